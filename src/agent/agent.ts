@@ -330,7 +330,8 @@ export class Agent extends ClusterNode implements ServedAgent {
       if (!names?.includes(member)) answers.push({ member, absence: "left", problem: "" });
     const probed = await probeAbsentBalancers(answers, this.serf, question.services, unlisted);
     if (question.isSurvey) return probed;
-    for (const one of probed) if ("absence" in one && one.balancer === "off") this.savedBalancers?.noteOff(one.member);
+    for (const one of probed)
+      if ("absence" in one && one.balancer === "off") this.savedBalancers?.recordOff(one.member);
     return probed;
   }
 

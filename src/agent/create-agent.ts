@@ -54,7 +54,7 @@ export async function createAgent(
     void agent.ended.then(() => Promise.all([lock?.release(), log.close()]));
     await joinAtStart(agent, config);
     agent.seeds.keep(retryJoinPlan(config, log, () => void agent.shutdown()));
-    agent.runs.noteReady();
+    agent.runs.markReady();
     return agent;
   } catch (error) {
     await Promise.all([lock?.release(), log.close()]);

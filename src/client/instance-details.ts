@@ -32,15 +32,16 @@ const membersMax = 100;
 /** The agent must be serf-ts. It asks all members for their balancers. */
 export async function readDetails(client: SerfClient, instances: readonly ListedInstance[]): Promise<InstanceDetails> {
   const problems: string[] = [];
-  const noteProblem = (error: unknown) => void problems.push(messageOf(error));
+  const recordProblem = (error: unknown) => void problems.push(messageOf(error));
   const checks = new Map<string, readonly CheckView[]>();
   const alive = instances.filter(({ health }) => health !== "failed" && health !== "unchecked");
   const nodes = [
     ...new Set(alive.toSorted((a, b) => Number(a.available) - Number(b.available)).map(({ node }) => node)),
   ];
   if (nodes.length > membersMax) problems.push(`Only the checks of ${membersMax} members are shown. Name a service`);
-  for (const node of nodes.slice(0, membersMax)) checks.set(node, (await client.checks(node).catch(noteProblem)) ?? []);
-  const answers = await askBalancers(client, instances).catch(noteProblem);
+  for (const node of nodes.slice(0, membersMax))
+    checks.set(node, (await client.checks(node).catch(recordProblem)) ?? []);
+  const answers = await askBalancers(client, instances).catch(recordProblem);
   const { pools, unknown } = viewPools(answers ?? [], instances);
   const balancers = viewsByInstance(pools.filter(({ kind }) => kind !== "file"));
   const files = viewsByInstance(pools.filter(({ kind }) => kind === "file"));

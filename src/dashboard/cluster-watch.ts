@@ -162,7 +162,7 @@ export class ClusterWatch {
     if (present.length > 0) this.history.add("failures", { timeMs: Date.now(), kind: "missed", reason });
     for (const change of changes) {
       if (present.length > 0) this.reportChange(change);
-      else this.roster.note(change);
+      else this.roster.record(change);
     }
     this.listDueMs = 0;
   }
@@ -209,7 +209,7 @@ export class ClusterWatch {
   }
 
   private reportChange(change: AppliedChange): void {
-    this.roster.note(change);
+    this.roster.record(change);
     const hasList = (member: Member) => this.isSerfTs && this.lists.isExpected(member);
     for (const [topic, event] of memberEvents(change, Date.now(), hasList)) this.report(topic, event);
     if (change.kind === "member-failed") this.onFailed?.(change.members.map(({ name }) => name));

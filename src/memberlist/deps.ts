@@ -86,7 +86,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     awareness,
     overload,
     allowed: new AllowedNetworks(options.allowedNetworks),
-    acks: new AckWaiters(timers, (from) => overload.noteLateAck(from)),
+    acks: new AckWaiters(timers, (from) => overload.recordLateAck(from)),
     arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort: seedPortOf(transport),

@@ -13,23 +13,23 @@ export class RejectionLog {
     this.metrics = metrics;
   }
 
-  notePacket(from: Endpoint, problem: Rejected): void {
-    this.note(from, problem, packetText(problem));
+  recordPacket(from: Endpoint, problem: Rejected): void {
+    this.record(from, problem, packetText(problem));
   }
 
-  noteStream(from: Endpoint, problem: Rejected): void {
+  recordStream(from: Endpoint, problem: Rejected): void {
     const isPlain = problem.reason === "not-encrypted";
-    this.note(from, problem, isPlain ? "rejected an unencrypted connection" : `failed to receive: ${problem.detail}`);
+    this.record(from, problem, isPlain ? "rejected an unencrypted connection" : `failed to receive: ${problem.detail}`);
   }
 
   /** The inbox was full for messages of this kind. */
-  noteOverflow(from: Endpoint, kind: string): void {
+  recordOverflow(from: Endpoint, kind: string): void {
     this.metrics.increment("memberlist.inbox.dropped");
     const text = `handler queue full, dropping message (${kind}) from=${formatEndpoint(from)}`;
     this.log.log("WARN", "inbox overflow", `memberlist: ${text}`);
   }
 
-  private note(from: Endpoint, problem: Rejected, text: string): void {
+  private record(from: Endpoint, problem: Rejected, text: string): void {
     this.metrics.increment(`memberlist.rejected.${problem.reason}`);
     const level = problem.reason === "bad-checksum" ? "WARN" : "ERR";
     this.log.log(level, `${from.address} ${problem.reason}`, `memberlist: ${text} from=${formatEndpoint(from)}`);

@@ -33,20 +33,20 @@ export class PluginServices {
     return problems;
   }
 
-  /** Leaves a note for the next process. */
+  /** Leaves a state file for the next process. */
   handOver(): void {
     for (const [plugin, instances] of this.files ? this.declared : [])
       writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances });
   }
 
-  /** Call it before the agent joins. A note counts once, and only for a restart: after a pause, its ports are stale. */
+  /** Call it before the agent joins. A state file counts once, and only for a restart: after a pause, its ports are stale. */
   takeOver(): void {
     try {
       for (const { name, enabled } of this.files?.read().configs ?? []) {
-        const note = readStateFile(this.pathOf(name), { what: "note", schema, hint: "" });
-        if (note === undefined) continue;
+        const savedState = readStateFile(this.pathOf(name), { what: "note", schema, hint: "" });
+        if (savedState === undefined) continue;
         writeStateFile(this.pathOf(name), undefined);
-        if (enabled && Math.abs(Date.now() - note.atMs) < restartMsMax) this.set(name, note.instances);
+        if (enabled && Math.abs(Date.now() - savedState.atMs) < restartMsMax) this.set(name, savedState.instances);
       }
     } catch {
       // The plugins declare their instances in a moment.

@@ -71,7 +71,7 @@ export class GossipDelegate implements UserDataDelegate {
   private receiveBytes(bytes: Uint8Array, arrivedMs: number | undefined): void {
     const message = decodeSerfMessage(bytes);
     if (isRejected(message)) {
-      this.note(message);
+      this.record(message);
       return;
     }
     if (message.kind === "user-event" && this.isEarly) {
@@ -130,10 +130,10 @@ export class GossipDelegate implements UserDataDelegate {
   *merge(state: Uint8Array, own?: OwnJoin): Generator<void, void> {
     const slice = new WorkSlice();
     const remote = yield* readPushPull(state, slice);
-    if (isRejected(remote)) return this.note(remote);
+    if (isRejected(remote)) return this.record(remote);
     const meeting = this.describe(remote, own);
     yield* mergeRemoteState(remote, this.deps, meeting, (intent) => this.passOn(intent), slice);
-    this.deps.joining().noteExchange(meeting.listing !== "none");
+    this.deps.joining().recordExchange(meeting.listing !== "none");
     if (this.earlyEvents.length > 0) yield;
     for (const { bytes, arrivedMs } of this.earlyEvents.splice(0)) this.receiveBytes(bytes, arrivedMs);
   }
@@ -206,7 +206,7 @@ export class GossipDelegate implements UserDataDelegate {
     if (this.host.logger.enabled("DEBUG")) this.host.logger.log("DEBUG", `serf: ${what}: ${detail}`);
   }
 
-  private note(problem: Rejected): void {
+  private record(problem: Rejected): void {
     this.host.metrics.increment(`serf.rejected.${problem.reason}`);
     const level = problem.reason === "unknown-kind" ? "WARN" : "ERR";
     this.rejectionLog.log(level, problem.reason, `serf: ${problem.detail}`);

@@ -108,7 +108,7 @@ export class Serf {
     const { events, leaveIntents, queries, snapshot } = this;
     const announce = () => this.announceJoin();
     this.heldEvents = new HeldEvents({ ...deps, events }, host);
-    const met = (wasListed: boolean) => this.heldEvents.noteMeeting(wasListed);
+    const met = (wasListed: boolean) => this.heldEvents.recordMeeting(wasListed);
     this.joining = new Joining({ ...deps, snapshot, announce, met, merge: gossip.merge.bind(gossip) }, host);
     this.joining.watch(() => this.heldEvents.review());
     const isStaying = () => this.currentState === "alive";
@@ -212,7 +212,7 @@ export class Serf {
   /** Announces this node at another address, where it must already listen. */
   move(to: Endpoint): void {
     if (this.currentState !== "alive") return;
-    this.reach.noteMove();
+    this.reach.recordMove();
     this.upkeep.move(to);
   }
 

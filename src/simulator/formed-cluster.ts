@@ -35,7 +35,7 @@ function introduce(node: SimulatedNode, members: readonly Member[]): void {
     table.insert(member, member.incarnation, "alive", 0);
     node.serfInside.membership.memberJoined(member);
   }
-  node.serf.joining.noteExchange();
+  node.serf.joining.recordExchange();
   (node.memberlistInside.broadcasts as BroadcastQueue).clear();
   // Its first push/pull was planned when it was alone. In a large cluster, they are rarer.
   const pushPull = node.serf.memberlist["pushPull"];

@@ -81,7 +81,7 @@ export class ScenarioRun {
   /** Runs one step, or a part of it if the step waits. Returns false when the scenario is complete. */
   advance(): boolean {
     // Before the step, because the caller can have added a fault too.
-    if (hasUsualSettings(this.scenario)) pairsOf(this.simulation).noteFaults(this.simulation.network.faults);
+    if (hasUsualSettings(this.scenario)) pairsOf(this.simulation).recordFaults(this.simulation.network.faults);
     return this.course.next().done !== true;
   }
 

@@ -231,7 +231,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     sender.command(() => {
       if (!sender.isUp) return;
       const event = { name, sender, atMs: this.nowMs };
-      this.pairs.noteEvent(sender, this.current.size);
+      this.pairs.recordEvent(sender, this.current.size);
       this.notifyCheckers((checker) => checker.eventSent?.(event));
       sender.serf.userEvent(name, payload, coalesce, (error) => {
         if (error === undefined) this.notifyCheckers((checker) => checker.eventAccepted?.(event));
@@ -266,7 +266,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     const call = { ...times, caller, callee };
     caller.command(() => {
       if (!caller.isUp) return;
-      this.pairs.noteCall(call, payload.length);
+      this.pairs.recordCall(call, payload.length);
       this.calls.make(call, payload);
     });
   }

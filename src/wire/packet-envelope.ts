@@ -94,19 +94,19 @@ class PacketWalk {
   open(part: Uint8Array, depth: number): Rejected | undefined {
     const type = part[0];
     if (type === messageTypes.compound || type === messageTypes.compress) {
-      if (depth === packetNestingMax) this.note(rejected("too-large", `parts nested more than ${depth} deep`));
+      if (depth === packetNestingMax) this.record(rejected("too-large", `parts nested more than ${depth} deep`));
       else if (type === messageTypes.compound) this.openCompound(part, depth);
       else this.openCompressed(part, depth);
     } else {
       const message = decodeMessage(part);
-      if (isRejected(message)) this.note(message);
+      if (isRejected(message)) this.record(message);
       else this.visit(message);
     }
     return this.problem;
   }
 
   private openCompound(part: Uint8Array, depth: number): void {
-    this.note(openCompound(part, (inner) => this.open(inner, depth + 1)));
+    this.record(openCompound(part, (inner) => this.open(inner, depth + 1)));
   }
 
   private openCompressed(part: Uint8Array, depth: number): void {
@@ -114,14 +114,14 @@ class PacketWalk {
     if (isRejected(inner)) {
       // An attempt that exceeds the limit uses up the whole budget, so that further parts cannot repeat the cost.
       if (inner.reason === "too-large") this.inflatableBytes = 0;
-      this.note(inner);
+      this.record(inner);
     } else {
       this.inflatableBytes -= inner.length;
       this.open(inner, depth + 1);
     }
   }
 
-  private note(problem: Rejected | undefined): void {
+  private record(problem: Rejected | undefined): void {
     this.problem ??= problem;
   }
 }

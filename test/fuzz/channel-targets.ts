@@ -145,7 +145,7 @@ function actOnRecords(input: Uint8Array): boolean {
   ends[0]!.handler = served.handler;
   const link = new CallLink(callDeps, { name: "peer", address: "", port: 1 }, false, {
     fallBack: ignore,
-    noteLargeAnswer: ignore,
+    recordLargeAnswer: ignore,
     closed: ignore,
   });
   const outcomes = [0, 0, 0];

@@ -206,7 +206,7 @@ test("call handlers that block the event loop after an await are started in smal
   );
   const startsOfTurn = (workMs: number) => {
     let starts = 0;
-    for (; pace.allowsStart(); starts++) pace.noteStart();
+    for (; pace.allowsStart(); starts++) pace.recordStart();
     clock.nowMs += 2 + starts * workMs;
     due.shift()!();
     return starts;

@@ -226,7 +226,7 @@ describe("the simulator's early-deaths checker", () => {
 
   it("the early-deaths checker finds a planted bug that treats silence as a refused connection", () => {
     vi.spyOn(Prober.prototype as Anything, "seekOtherWays").mockImplementation(function (this: Anything, probe) {
-      this.deps.crashes.noteRefused((probe as Anything).target.name);
+      this.deps.crashes.recordRefused((probe as Anything).target.name);
     });
     vi.spyOn(StreamConversation.prototype as Anything, "fail").mockImplementation(function (this: Anything) {
       const failure = { kind: "refused", detail: "" };

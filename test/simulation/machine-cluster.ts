@@ -95,7 +95,7 @@ export class MachineCluster {
       table.insert(member, member.incarnation, "alive", 0);
       serf.membership.memberJoined(member);
     }
-    serf.joining.noteExchange();
+    serf.joining.recordExchange();
     serf.membership.onChange((name) => {
       if (serf.member(name)?.status === "failed" && !all.get(name)!.host.isCrashed) this.falseFailures.add(name);
     });

@@ -50,7 +50,7 @@ test.each([1, 2])("a cluster that was short of CPU time for a minute becomes idl
 
 test("the idle checker detects nodes that mistake late acks for blocked UDP", () => {
   vi.spyOn(OverloadDetector.prototype, "factor", "get").mockReturnValue(1);
-  vi.spyOn(TcpFallback.prototype, "noteUdpAck").mockReturnValue();
+  vi.spyOn(TcpFallback.prototype, "recordUdpAck").mockReturnValue();
   const { receiveAck } = AckWaiters.prototype;
   vi.spyOn(AckWaiters.prototype, "receiveAck").mockImplementation(function (this: AckWaiters, _, ack, atMs) {
     receiveAck.call(this, { address: "10.9.9.9", port: 1 }, ack, atMs);

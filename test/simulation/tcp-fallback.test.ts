@@ -152,7 +152,7 @@ test("a node that gets late acks opens its TCP fallback streams slowly, but open
   const { network } = cluster;
   network.setLink([node!], others.slice(0, 10), { latency: 700 });
   network.run(10_000);
-  for (const other of nodes.slice(1)) other.serf.memberlist.tcpFallback.noteMissedAck = () => undefined;
+  for (const other of nodes.slice(1)) other.serf.memberlist.tcpFallback.recordMissedAck = () => undefined;
   network.setLink([node!], others.slice(10), blocked);
   network.run(20_000);
   expect(streamsOf(nodes[0]!)).toBeLessThan(4);

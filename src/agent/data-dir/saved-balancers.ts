@@ -83,7 +83,7 @@ export class SavedBalancers {
   }
 
   /** A probe has found that the member's balancer takes no connections. */
-  noteOff(name: string): void {
+  recordOff(name: string): void {
     const { goneSinceMs = Infinity } = this.members.get(name) ?? {};
     if (this.host.clock.wallMs() - goneSinceMs >= offMsMax) this.forget(name);
   }

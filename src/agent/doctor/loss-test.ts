@@ -32,12 +32,12 @@ export async function testLoss(
   const completed = new Promise<void>((done) => {
     complete = done;
   });
-  const noteAnswer = (isAnswered: boolean) => isAnswered && --lost === 0 && complete();
+  const recordAnswer = (isAnswered: boolean) => isAnswered && --lost === 0 && complete();
   const awaitAnswers = () => Promise.race([completed, sleep(reorderMs, undefined, { ref: false })]);
   try {
     while (pings.length < sent) {
       if (pings.length > 0) await sleep(pingGapMs, undefined, { ref: false });
-      pings.push(paths.testUdp(peer, { pings: 1, waitMs: pingLifeMs }, noteAnswer));
+      pings.push(paths.testUdp(peer, { pings: 1, waitMs: pingLifeMs }, recordAnswer));
     }
     await awaitAnswers();
     if (lost > 0 && !(await new Promise<boolean>((done) => paths.testUdp(peer, {}, done)))) return {};

@@ -110,7 +110,7 @@ export class ResourceWatch {
     const recovered = this.memory.allocatorKeeps
       ? `${inUse}, and only ${mebibytes(usage.held)} MiB hold anything`
       : `${inUse}, no longer too much`;
-    this.note("memory", this.memory.isShort, inUse, recovered);
+    this.record("memory", this.memory.isShort, inUse, recovered);
   }
 
   private checkFiles(usage: Usage | undefined): void {
@@ -118,10 +118,10 @@ export class ResourceWatch {
     const share = usage.used / usage.limit;
     const isShort = share >= (this.short.has("files") ? enoughBelow : shortFrom);
     const inUse = `${usage.used} of ${usage.limit} open files are in use`;
-    this.note("files", isShort, inUse, `${inUse}, no longer too much`);
+    this.record("files", isShort, inUse, `${inUse}, no longer too much`);
   }
 
-  private note(resource: Resource, isShort: boolean, inUse: string, recovered: string): void {
+  private record(resource: Resource, isShort: boolean, inUse: string, recovered: string): void {
     if (isShort === this.short.has(resource)) return;
     const { logger } = this.options;
     if (isShort) {

@@ -142,7 +142,7 @@ class Connections {
       whyNotOwner: async () => (this.admitsOnlyOwner ? undefined : whyNotOwner(socket)),
       ...this.limits,
       refused,
-      grew: (bytes) => this.noteGrowth(bytes),
+      grew: (bytes) => this.recordGrowth(bytes),
       trusted: trust,
     });
     this.sessions.set(session, socket);
@@ -171,7 +171,7 @@ class Connections {
     }
   }
 
-  private noteGrowth(bytes: number): void {
+  private recordGrowth(bytes: number): void {
     this.grownBytes += bytes;
     if (this.grownBytes < growthBytes) return;
     this.grownBytes = 0;

@@ -57,23 +57,23 @@ export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Lo
 /** Offers the handlers `run:NAME` of the current configuration to the members. */
 export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, config: () => AgentConfig): AgentRuns {
   const { serf } = agent;
-  let noteReady = (): void => undefined;
+  let markReady = (): void => undefined;
   const isReady = new Promise<void>((resolve) => {
-    noteReady = resolve;
+    markReady = resolve;
   });
   const target = new RunTarget(targetDeps(agent, records, host, config), isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
   const channels = new KeptChannels(serf);
-  const noteChange = pingAfterChanges(serf);
+  const handleChange = pingAfterChanges(serf);
   const holds = new ClientHolds(async (request) => {
     if (serf.state === "alive") await new Promise((resolve) => callRun(channels, request, emptyBytes, resolve));
   });
   return {
     call: (client, request, payload, receive) =>
       callRun(channels, request, payload, (record) => {
-        if (record.Type === "result") holds.note(client, request, record);
-        if (changing.includes(request.Action) && record.Type !== "output") noteChange();
+        if (record.Type === "result") holds.record(client, request, record);
+        if (changing.includes(request.Action) && record.Type !== "output") handleChange();
         receive(record);
       }),
     isFromScript: ({ ID, Token }) => {
@@ -82,7 +82,7 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
     },
     cutOver: (request, clientName) => target.cutOver(request, clientName),
     release: (client) => holds.release(client),
-    noteReady,
+    markReady,
     stop: () => target.stop(),
   };
 }

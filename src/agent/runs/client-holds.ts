@@ -16,7 +16,7 @@ export class ClientHolds {
   }
 
   /** Takes each request with its result. A release can come over another connection. */
-  note(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
+  record(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
     const { Nonce } = result;
     const key = JSON.stringify([ID, Node]);
     if (kindOfReply(result) === "released") this.holds.delete(key);

@@ -9,7 +9,7 @@ import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
-import { noteRedirect } from "../../services/own/deployed.ts";
+import { describeRedirect } from "../../services/own/deployed.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
@@ -273,7 +273,7 @@ export class LocalRun {
     const { cutover, deploy } = this.record;
     const { instances, versions } = this.deps;
     try {
-      const ofChecks = deploy && noteRedirect(instances.judgedChecks(deploy.service));
+      const ofChecks = deploy && describeRedirect(instances.judgedChecks(deploy.service));
       const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks];
       return { status: "ok", reason: remarks.filter(Boolean).join("; ") };
     } catch (error) {

@@ -28,7 +28,7 @@ export interface AgentRuns {
   /** The connection of this client has ended. */
   release(client: object): void;
   /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */
-  noteReady(): void;
+  markReady(): void;
   /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
   stop(): Promise<void>;
 }

@@ -20,7 +20,7 @@ export interface InMemoryMetricsOptions {
 }
 
 /** The number of measurements that are added up at once. */
-const notedMax = 256;
+const pendingMax = 256;
 
 /** The last value of a gauge, or the sum of all values. */
 interface Total {
@@ -48,11 +48,11 @@ export class InMemoryMetrics implements Metrics {
   private readonly namesMax: number;
   private readonly keyOf: (kind: MetricKind, name: string) => string;
   /** The measurements that were not added up yet. They are stored in columns, so that a new one allocates nothing. */
-  private readonly kinds: MetricKind[] = new Array<MetricKind>(notedMax).fill("gauge");
-  private readonly names: string[] = new Array<string>(notedMax).fill("");
-  private readonly values = new Float64Array(notedMax);
-  private readonly times = new Float64Array(notedMax);
-  private notedCount = 0;
+  private readonly kinds: MetricKind[] = new Array<MetricKind>(pendingMax).fill("gauge");
+  private readonly names: string[] = new Array<string>(pendingMax).fill("");
+  private readonly values = new Float64Array(pendingMax);
+  private readonly times = new Float64Array(pendingMax);
+  private pendingCount = 0;
   private readonly totalsByName = {
     gauge: new Map<string, Total>(),
     counter: new Map<string, Total>(),
@@ -71,15 +71,15 @@ export class InMemoryMetrics implements Metrics {
   }
 
   increment(name: string, by = 1): void {
-    this.note("counter", name, by);
+    this.record("counter", name, by);
   }
 
   gauge(name: string, value: number): void {
-    this.note("gauge", name, value);
+    this.record("gauge", name, value);
   }
 
   sample(name: string, value: number): void {
-    this.note("sample", name, value);
+    this.record("sample", name, value);
   }
 
   /**
@@ -107,17 +107,17 @@ export class InMemoryMetrics implements Metrics {
     );
   }
 
-  private note(kind: MetricKind, name: string, value: number): void {
-    const at = this.notedCount++;
+  private record(kind: MetricKind, name: string, value: number): void {
+    const at = this.pendingCount++;
     this.kinds[at] = kind;
     this.names[at] = name;
     this.values[at] = value;
     this.times[at] = this.wallMs();
-    if (this.notedCount === notedMax) this.addUp();
+    if (this.pendingCount === pendingMax) this.addUp();
   }
 
   private addUp(): void {
-    for (let at = 0; at < this.notedCount; at++) {
+    for (let at = 0; at < this.pendingCount; at++) {
       const kind = this.kinds[at]!;
       this.addToTotal(kind, this.names[at]!, this.values[at]!);
       const { gauges, counters, samples } = this.intervalAt(this.times[at]!);
@@ -126,7 +126,7 @@ export class InMemoryMetrics implements Metrics {
         this.ingest(kind === "counter" ? counters : samples, key, this.values[at]!, this.times[at]!);
       else if (gauges.size < this.namesMax || gauges.has(key)) gauges.set(key, this.values[at]!);
     }
-    this.notedCount = 0;
+    this.pendingCount = 0;
   }
 
   private addToTotal(kind: MetricKind, name: string, value: number): void {

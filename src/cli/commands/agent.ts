@@ -171,7 +171,7 @@ async function runUntilEnd(
   });
   agent.seeds.keep(retryJoinPlan(config, log, giveUp));
   const plugins = startPlugins(agent, config, log, services);
-  agent.runs.noteReady();
+  agent.runs.markReady();
   const exitCode = await superviseAgent({
     agent,
     onSignal: (receive) => signals.forwardTo(receive),

@@ -65,12 +65,12 @@ export const servicesCommand = defineCommand({
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
       if (terminal.screen !== undefined && options.format === "text")
         printStateRemarks(shown.filter(isPlain), terminal);
-      noteDetails(shown, details, terminal);
+      printDetailRemarks(shown, details, terminal);
       for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
         terminal.printError(
           escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
         );
-      noteVersions(members, name, terminal);
+      printVersionRemarks(members, name, terminal);
       const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
@@ -85,7 +85,11 @@ async function askForDetails(client: SerfClient, stats: AgentStats, shown: reado
   return readDetails(client, shown);
 }
 
-function noteDetails(shown: readonly ListedInstance[], details: InstanceDetails | undefined, terminal: Terminal): void {
+function printDetailRemarks(
+  shown: readonly ListedInstance[],
+  details: InstanceDetails | undefined,
+  terminal: Terminal,
+): void {
   for (const problem of details?.problems ?? []) terminal.printError(escapeUnprintable(problem));
   if (terminal.screen !== undefined && details === undefined && shown.some(({ health }) => health === "down"))
     terminal.printError('"serf services -detailed" shows why an instance is down.');
@@ -124,7 +128,7 @@ function printStateRemarks(instances: readonly ListedInstance[], terminal: Termi
     terminal.printError(escapeUnprintable(`${one.service} on ${one.node}: ${detailsOf(one)}`));
 }
 
-function noteVersions(members: readonly ServiceProvider[], name: string | undefined, terminal: Terminal): void {
+function printVersionRemarks(members: readonly ServiceProvider[], name: string | undefined, terminal: Terminal): void {
   for (const [service, versions] of countVersions(members))
     if (versions.length > 1 && (name ?? service) === service)
       terminal.printError(escapeUnprintable(`The versions of ${service} differ: ${describeVersions(versions)}`));

@@ -9,13 +9,13 @@ import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { describeLosses, findBehindProxy, findCutOff, findOrphanedVolumes, inheritedBy, isMounted } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
 import { refuseOtherPaths } from "./data-paths.ts";
-import { noteOutdated, updateFollowers } from "./followers.ts";
+import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
 import { refuseOtherOrigin } from "./origin.ts";
 import { whyOnlyOne } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { startBeside, startInPlace } from "./start.ts";
-import { isNew, listParts, noteInherited, remove, renewDependents, showLog, stop } from "./steps.ts";
+import { isNew, listParts, remove, renewDependents, reportInherited, showLog, stop } from "./steps.ts";
 
 const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
@@ -47,7 +47,7 @@ export async function deployProject(project: Project): Promise<void> {
     old.filter((one) => !isKept(one)),
   );
   await updateFollowers(project);
-  await noteOutdated(project);
+  await reportOutdated(project);
 }
 
 function refuseUnfit(project: Project): void {
@@ -112,7 +112,7 @@ async function prepare({ containers, docker, plan, startsFirst }: Project, image
 async function cutOver(project: Project): Promise<CutoverResult> {
   const { docker, plan, script, startsFirst } = project;
   const added = await listNew(project);
-  noteInherited(project, added);
+  reportInherited(project, added);
   const newIds = added.map(({ name }) => name);
   const [exit, over] = [new AbortController(), new AbortController()];
   for (const name of newIds)

@@ -5,7 +5,7 @@ import { findBehindProxy, findJobs } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
 import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
-import { awaitParts, isNew, listParts, noteInherited, renewDependents, showLog } from "./steps.ts";
+import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog } from "./steps.ts";
 
 /** A container without a check must run for this time. */
 const followerMs = 2_000;
@@ -24,7 +24,7 @@ export async function updateFollowers(project: Project): Promise<void> {
     renewed.push(...(await renewDependents(project, rest)));
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);
-  noteInherited(project, started);
+  reportInherited(project, started);
   await judge(
     project,
     started.filter((one) => isNew(project, one) || [...plan.versioned, ...renewed].includes(one.part)),
@@ -69,7 +69,7 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   }
 }
 
-export async function noteOutdated({ containers, docker, plan, script }: Project): Promise<void> {
+export async function reportOutdated({ containers, docker, plan, script }: Project): Promise<void> {
   let outdated = containers.filter(({ part }) => plan.untouched.includes(part));
   // To an older Compose, a part with `depends_on` has changed unless it was created with the same flag.
   for (const flags of [["--no-deps"], []])

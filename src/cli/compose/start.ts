@@ -7,7 +7,7 @@ import { findBehindProxy, findDependents, findInheritances, hasHostName, unnamed
 import { type Container, describeExit, type Mount } from "./container.ts";
 import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
-import { awaitParts, isNew, noteInherited, remove, renewDependents } from "./steps.ts";
+import { awaitParts, isNew, remove, renewDependents, reportInherited } from "./steps.ts";
 
 type Counts = readonly (readonly [part: string, count: number])[];
 
@@ -93,7 +93,7 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
     await withVersion(project, () => docker.show("compose", "up", "--detach", ...only(config, companions)));
   // Compose has not waited for a migration that only a worker needs.
   const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
-  noteInherited(project, ended);
+  reportInherited(project, ended);
   for (const one of ended) {
     const exit = describeExit(one, {});
     if (exit && Object.values(config.services).some(({ depends_on }) => depends_on[one.part]?.required))

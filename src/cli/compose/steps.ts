@@ -36,7 +36,7 @@ export function isNew({ containers }: Project, { id }: Container): boolean {
   return !containers.some((one) => one.id === id);
 }
 
-export function noteInherited(project: Project, containers: readonly Container[]): void {
+export function reportInherited(project: Project, containers: readonly Container[]): void {
   for (const added of containers.filter((one) => isNew(project, one)))
     for (const { source, target } of inheritedBy(added, project))
       project.script.say(`${added.name} keeps the volume ${source} at ${target}`);

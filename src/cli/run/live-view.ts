@@ -41,7 +41,7 @@ export class LiveView {
       if (this.rests.get(node)) this.addOutput(node, "\n");
       this.active.delete(node);
       this.done += 1;
-      if (status !== "ok") this.noteFailure(progress.result);
+      if (status !== "ok") this.reportFailure(progress.result);
     } else this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
     this.drawProgress();
   }
@@ -52,7 +52,7 @@ export class LiveView {
     else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));
     else if (notice.kind === "phase" && notice.phase === "waiting") this.active.delete(notice.node);
     else if (notice.kind === "phase") this.active.set(notice.node, ` (${notice.phase})`);
-    else if (notice.kind === "revised" && notice.result.status === "failed") this.noteFailure(notice.result);
+    else if (notice.kind === "revised" && notice.result.status === "failed") this.reportFailure(notice.result);
     this.drawProgress();
   }
 
@@ -69,7 +69,7 @@ export class LiveView {
   }
 
   /** A pipe gets only the summary, which scripts read. */
-  private noteFailure({ node, reason, status }: RunResult): void {
+  private reportFailure({ node, reason, status }: RunResult): void {
     this.notOk += 1;
     if (this.terminal.screen === undefined || this.lines === undefined || status === "skipped") return;
     this.eraseProgress();

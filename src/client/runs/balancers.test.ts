@@ -64,7 +64,7 @@ test.each<[string, Route[], string | RegExp]>([
     lookAtPools: (serving) => balancers.look(serving),
     deployed: () => [],
     fall: () => {},
-    noteWait: () => {},
+    reportWait: () => {},
     warn: () => {},
   });
   const chosen = await gate.choose(["a"], 1, () => false);

@@ -256,7 +256,7 @@ export class CalledRun {
         this.target(node).settle(result);
         this.notify({ kind: "revised", result });
       },
-      noteWait: (reason) => this.notify({ kind: "waiting", reason }),
+      reportWait: (reason) => this.notify({ kind: "waiting", reason }),
       warnOfEmpty: (pools) =>
         this.notify({ kind: "warning", reason: `no instance takes requests in ${pools.join(", ")}` }),
       warn: (reason) => {

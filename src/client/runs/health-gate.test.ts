@@ -19,7 +19,7 @@ function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partia
     checks: async (node) => (failing.has(node) ? [failed] : []),
     deployed: () => deployed.filter((node) => !fallen.includes(node)),
     fall: (node) => fallen.push(node),
-    noteWait: () => {},
+    reportWait: () => {},
     warn: () => {},
     ...more,
   });
@@ -197,7 +197,10 @@ test("a stopped run neither pauses nor waits for a batch", async () => {
 
 test("a rolling run reports its wait once after two seconds, and stops exactly at its limit", async () => {
   const notedMs: number[] = [];
-  const { gate, nowMs } = setUp({ a: up, b: down }, [], { limitMs: 3_000, noteWait: () => void notedMs.push(nowMs()) });
+  const { gate, nowMs } = setUp({ a: up, b: down }, [], {
+    limitMs: 3_000,
+    reportWait: () => void notedMs.push(nowMs()),
+  });
   await gate.choose(["a"], 1, never);
   expect([notedMs, nowMs()]).toEqual([[2_000], 3_000]);
 });

@@ -41,7 +41,7 @@ export interface GateDeps extends Plan {
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
-  noteWait(reason: string): void;
+  reportWait(reason: string): void;
   /** A batch will leave a pool without an instance, or a deployed member gets no requests. */
   warn(text: string): void;
   /** These pools have no instance that takes requests at the end of a deploy. */
@@ -219,7 +219,7 @@ export class HealthGate {
 
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
   private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
-    const { limitMs, noteWait, nowMs, sleep } = this.deps;
+    const { limitMs, reportWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
     for (let noted = ""; ; await sleep(pollMs)) {
       const isLate = nowMs() - beganMs >= limitMs;
@@ -229,7 +229,7 @@ export class HealthGate {
       if (isLate) return `stopped after waiting ${formatDuration(limitMs)}: ${describeObstacle(obstacle)}`;
       const { reason } = obstacle;
       if (reason === noted || nowMs() - beganMs < quietMs) continue;
-      noteWait(reason);
+      reportWait(reason);
       noted = reason;
     }
   }

@@ -96,7 +96,7 @@ async function deploy({
       deployed = [];
       lines.push(`failed: ${reason}`);
     },
-    noteWait: () => undefined,
+    reportWait: () => undefined,
     warn: (text) => lines.push(text),
     warnOfEmpty: (pools) => lines.push(`empty: ${pools}`),
   });

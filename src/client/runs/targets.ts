@@ -101,15 +101,15 @@ export async function select(
     problem: chosen.size > 0 && missing.length === 0 ? "" : `No members match${what}. "serf members" lists them.`,
     notes: [
       ...leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
-      ...noteUnreached("because they have left", gone),
-      ...noteUnreached(`and may have ${service}`, doubted),
+      ...describeUnreached("because they have left", gone),
+      ...describeUnreached(`and may have ${service}`, doubted),
     ],
     isAlone,
     isOnlyOwner: isAlone && has(targets[0]!) === true,
   };
 }
 
-function noteUnreached(why: string, names: ReadonlySet<string>): string[] {
+function describeUnreached(why: string, names: ReadonlySet<string>): string[] {
   if (names.size === 0) return [];
   return [`Not reached, ${why}: ${sortNaturally([...names]).join(", ")}. Repeat this if they return.`];
 }

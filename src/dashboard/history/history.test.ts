@@ -82,7 +82,10 @@ test("a history file of a newer format version is reported and left unchanged", 
 
 test("the dashboard remembers members that the agent has forgotten for a day, across restarts", () => {
   const roster = () => new Roster(new DataDirectory(folder));
-  roster().note({ kind: "member-join", members: ["alive", "failed", "left"].map((status) => member(status, status)) });
+  roster().record({
+    kind: "member-join",
+    members: ["alive", "failed", "left"].map((status) => member(status, status)),
+  });
   for (const nowMs of [0, dayMs]) {
     expect(roster().complete([], true, nowMs)).toMatchObject([{ name: "failed", unlistedSinceMs: 0 }]);
     expect(roster().missing).toEqual(["alive"]);

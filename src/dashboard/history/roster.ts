@@ -43,7 +43,7 @@ export class Roster {
     );
   }
 
-  note({ kind, members }: MemberChange): void {
+  record({ kind, members }: MemberChange): void {
     if (kind !== "member-reap") this.change(members, []);
     else
       this.change(

@@ -135,7 +135,7 @@ export class ChannelDuplex extends SocketLike {
     if (this.readableEnded) this.releaseReceipt();
     const hasRoom = this.sendData(chunks);
     this.deps.used();
-    this.noteActivity();
+    this.recordActivity();
     if (hasRoom) done();
     else this.afterDrain = done;
     if (this.lateFailure !== undefined) this.settle();
@@ -240,7 +240,7 @@ export class ChannelDuplex extends SocketLike {
 
   private receive(message: Uint8Array): void {
     if (this.destroyed) return;
-    this.noteActivity();
+    this.recordActivity();
     if (message[0] === types.receipt) this.continueAfter("afterReceipt");
     else if (message[0] === types.end) {
       this.hasPeerEnded = true;
@@ -254,7 +254,7 @@ export class ChannelDuplex extends SocketLike {
   }
 
   private drained(): void {
-    this.noteActivity();
+    this.recordActivity();
     this.continueAfter("afterDrain");
     if (this.hasSentEnd) this.settle();
   }

@@ -42,7 +42,7 @@ export class SocketLike extends Duplex {
     else if (listener !== undefined) this.off("timeout", listener);
     this.idleTimer?.cancel();
     this.idleTimer = undefined;
-    this.noteActivity();
+    this.recordActivity();
     return this;
   }
 
@@ -79,7 +79,7 @@ export class SocketLike extends Duplex {
     return Boolean(_httpMessage ?? parser);
   }
 
-  protected noteActivity(): void {
+  protected recordActivity(): void {
     if (!this.timeout || this.destroyed) return;
     this.activeMs = this.deps.clock.monotonicMs();
     if (this.idleTimer === undefined) this.watchIdle(this.timeout);

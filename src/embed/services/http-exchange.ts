@@ -106,14 +106,14 @@ export class HttpExchange {
 
   /** Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`. */
   cutIfSilent(limitMs: number, reason: Error): void {
-    if (this.control?.paused) this.noteActivity();
+    if (this.control?.paused) this.recordActivity();
     if (this.state !== "waiting" && this.deps.clock.monotonicMs() - this.activeMs < limitMs) return;
     this.cutBy = reason;
     this.reject(reason);
     this.control?.abort(reason);
   }
 
-  private noteActivity(): void {
+  private recordActivity(): void {
     this.activeMs = this.deps.clock.monotonicMs();
   }
 
@@ -129,7 +129,7 @@ export class HttpExchange {
       else this.control.abort(this.cutBy);
     });
     if (dialect.start === "onConnect") this.watchPauses(handler);
-    for (const name of [dialect.start, ...dialect.receives]) follow(handler, name, () => this.noteActivity());
+    for (const name of [dialect.start, ...dialect.receives]) follow(handler, name, () => this.recordActivity());
     for (const name of dialect.ends) follow(handler, name, () => this.deps.ended(this));
   }
 
@@ -154,10 +154,10 @@ export class HttpExchange {
       let rest = chunk;
       for (; rest instanceof Uint8Array && rest.length > partBytes; rest = rest.subarray(partBytes)) {
         yield rest.subarray(0, partBytes);
-        this.noteActivity();
+        this.recordActivity();
       }
       yield rest;
-      this.noteActivity();
+      this.recordActivity();
     }
   }
 

@@ -94,7 +94,7 @@ export class AddressWatch {
    */
   screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
-    if (localAddress !== undefined && localAddress !== remote.address) this.noteStream(direction, localAddress);
+    if (localAddress !== undefined && localAddress !== remote.address) this.recordStream(direction, localAddress);
     if (direction === "outgoing" && localAddress !== remote.address)
       this.peers = [...this.peers.filter(({ address }) => address !== remote.address), remote].slice(-rememberedMax);
     const { node, source } = this;
@@ -111,7 +111,7 @@ export class AddressWatch {
     return source.isConfigured ? undefined : problem;
   }
 
-  private noteStream(direction: "incoming" | "outgoing", localAddress: string): void {
+  private recordStream(direction: "incoming" | "outgoing", localAddress: string): void {
     if (direction === "outgoing") this.sources = [...this.sources, localAddress].slice(-rememberedMax);
     else if (localAddress === this.node.localMember.address) this.hasAccepted = true;
   }
@@ -133,7 +133,7 @@ export class AddressWatch {
   private followMachine(listensOn: string, machine: Machine, isUrgent: boolean): void {
     const { localMember, membership } = this.node;
     const { address: current } = localMember;
-    const loss = this.noteAddresses(current, machine);
+    const loss = this.recordAddresses(current, machine);
     this.failed &&= successorOf(this.failed, machine);
     const isUnreached = this.testPath(current);
     const { address, reason } = chooseAddress(machine, {
@@ -176,7 +176,7 @@ export class AddressWatch {
 
   private followInterface(current: string, machine: Machine): void {
     const { interfaceName: home, isConfigured } = this.source;
-    const loss = this.noteAddresses(current, machine);
+    const loss = this.recordAddresses(current, machine);
     if (loss === undefined && current === this.own?.address) return;
     if (home === undefined) {
       this.warnOfLoss(current, "If it has changed, restart this node with the new bind address");
@@ -195,7 +195,7 @@ export class AddressWatch {
   }
 
   /** Returns undefined if the machine has the address `current`. */
-  private noteAddresses(current: string, { interfaces }: Machine): Situation["loss"] {
+  private recordAddresses(current: string, { interfaces }: Machine): Situation["loss"] {
     const nowMs = this.deps.clock.monotonicMs();
     const place = locate(current, interfaces);
     if (place === undefined) {

@@ -271,7 +271,7 @@ export class ChannelEnd implements Channel, StreamHandler {
 
   private reject(problem: Rejected): void {
     const kind = this.state === "opening" ? "unreachable" : "lost";
-    this.deps.rejections.noteStream(this.stream!.remote, problem);
+    this.deps.rejections.recordStream(this.stream!.remote, problem);
     this.refuse({ refusal: "abort", reason: problem.detail });
     this.report({ kind, detail: problem.detail });
   }

@@ -28,10 +28,10 @@ export class CrashBackoff extends RecentKeys {
   }
 
   /** A member is about to be alive again, and `deadMs` ago it was declared dead. */
-  noteReturn(name: string, deadMs: number): void {
+  recordReturn(name: string, deadMs: number): void {
     const { options, table } = this;
     if (deadMs >= suspicionTimeoutMs(options.suspicionMult, table.length, options.probeIntervalMs)) return;
     this.metrics.increment("memberlist.failure.refuted");
-    this.note(name);
+    this.record(name);
   }
 }

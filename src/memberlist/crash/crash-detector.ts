@@ -67,7 +67,7 @@ export class CrashDetector {
     for (const member of neighbours) {
       const { name, versions } = member;
       if (this.watched.has(name) || !understandsStreamPing(versions)) continue;
-      this.watched.set(name, new WatchedPeer(this.deps, member, () => this.noteRefused(name)));
+      this.watched.set(name, new WatchedPeer(this.deps, member, () => this.recordRefused(name)));
     }
   }
 
@@ -78,7 +78,7 @@ export class CrashDetector {
   }
 
   /** The host of that member refused a connection. */
-  noteRefused(name: string): void {
+  recordRefused(name: string): void {
     const { crashBackoff, membership, options } = this.deps;
     if (!this.enabled || !options.streamPings || membership.hasLeft) return;
     if (this.probes.has(name) || this.probes.size >= probesMax || crashBackoff.has(name)) return;

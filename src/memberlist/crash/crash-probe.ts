@@ -45,7 +45,7 @@ export class CrashProbe {
     this.rules = { dwellMs, noticeMs: noticeShare * dwellMs, confirmations };
     this.ended = ended;
     this.evidence.push({ kind: "refused", atMs: deps.clock.monotonicMs() });
-    deps.membership.failures.noteRefused(target);
+    deps.membership.failures.recordRefused(target);
     this.askRelays();
     this.awaitStep();
   }
@@ -143,13 +143,13 @@ export class CrashProbe {
   private learn(item: CrashEvidence): void {
     if (this.isEnded) return;
     this.evidence.push(item);
-    if (item.kind === "confirmed") this.deps.membership.failures.noteRefused(this.target, item.by);
+    if (item.kind === "confirmed") this.deps.membership.failures.recordRefused(this.target, item.by);
     const verdict = decideCrash(this.evidence, this.rules);
     if (verdict.kind === "suspect") this.suspect();
     else if (verdict.kind === "crashed") this.declare(verdict.confirmations);
     else if (verdict.kind === "cleared") {
       // It was nearly declared failed. Either the refusals did not mean a crash, or it was started again just in time.
-      if (verdict.by === "life" && this.isSuspected) this.deps.crashBackoff.note(this.target.name);
+      if (verdict.by === "life" && this.isSuspected) this.deps.crashBackoff.record(this.target.name);
       this.end();
     }
   }

@@ -34,7 +34,7 @@ export class FailureLog {
   }
 
   /** The member's host refused a connection. `confirmer` cannot reach the member: this node, or another one. */
-  noteRefused(member: Member, confirmer = this.deps.options.nodeName): void {
+  recordRefused(member: Member, confirmer = this.deps.options.nodeName): void {
     const atMs = this.deps.clock.wallMs();
     const refusal = this.refusalOf(member) ?? { incarnation: member.incarnation, atMs, confirmers: new Map() };
     if (!refusal.confirmers.has(confirmer)) refusal.confirmers.set(confirmer, atMs);
@@ -42,7 +42,7 @@ export class FailureLog {
   }
 
   /** `suspectedBy` has monotonic times. */
-  noteDead(member: Member, declaredBy: string, suspectedBy: readonly Accuser[] = []): void {
+  recordDead(member: Member, declaredBy: string, suspectedBy: readonly Accuser[] = []): void {
     const { clock } = this.deps;
     const atMs = clock.wallMs();
     const refusal = this.refusalOf(member);

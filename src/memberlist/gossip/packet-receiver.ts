@@ -28,7 +28,7 @@ export class PacketReceiver {
       lengthMax: deps.options.inboxLengthMax,
       timers: deps.timers,
       handle: (from, message) => this.handle(from, message),
-      overflowed: (from, { kind }) => deps.rejections.noteOverflow(from, kind),
+      overflowed: (from, { kind }) => deps.rejections.recordOverflow(from, kind),
     });
   }
 
@@ -36,12 +36,12 @@ export class PacketReceiver {
     const opening = this.deps.envelopes.opening();
     const problem = openPacket(packet, opening, (message) => this.receive(from, message, atMs, isUdp));
     if (problem === undefined) this.deps.crashes.heardFrom(from);
-    else this.deps.rejections.notePacket(from, problem);
+    else this.deps.rejections.recordPacket(from, problem);
   }
 
   /** Pings and acks measure time, so they are handled at once. All other messages wait in the inbox. */
   private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
-    if (isUdp) this.deps.arrivals.noteUdp(from, message.kind);
+    if (isUdp) this.deps.arrivals.recordUdp(from, message.kind);
     switch (message.kind) {
       case "ping":
         this.deps.pings.receivePing(from, message, isUdp);
@@ -51,7 +51,7 @@ export class PacketReceiver {
         return;
       case "ack":
         this.deps.acks.receiveAck(from, message, atMs);
-        if (isUdp) this.deps.tcpFallback.noteUdpAck(from, message);
+        if (isUdp) this.deps.tcpFallback.recordUdpAck(from, message);
         return;
       case "nack":
         this.deps.acks.receiveNack(message);
@@ -75,7 +75,7 @@ export class PacketReceiver {
       case "alive": {
         const { size } = membership;
         membership.receiveAliveFrom(from, message);
-        if (membership.size > size) this.deps.joinSync.noteNewMember();
+        if (membership.size > size) this.deps.joinSync.recordNewMember();
         return;
       }
       case "suspect":

@@ -210,7 +210,7 @@ export class Membership {
         return;
       case "gone":
         if (verdict.state === "dead")
-          this.failures.noteDead(table.view(row), dead.from, this.suspicions.find(dead.node)?.accusers);
+          this.failures.recordDead(table.view(row), dead.from, this.suspicions.find(dead.node)?.accusers);
         this.suspicions.end(dead.node);
         this.broadcast(dead, finished, origin);
         metrics.increment("memberlist.msg.dead");
@@ -303,7 +303,7 @@ export class Membership {
     // A message of protocol 1 has no versions. Then the known ones stay.
     const versions = alive.versions ?? table.descriptorOf(row).versions;
     checkReturningAddress(this.deps, row, alive);
-    if (table.stateOf(row) === "dead") crashBackoff.noteReturn(alive.node, nowMs - table.stateChangedMsOf(row));
+    if (table.stateOf(row) === "dead") crashBackoff.recordReturn(alive.node, nowMs - table.stateChangedMsOf(row));
     table.setDescriptor(row, claimedMember({ ...alive, versions }));
     table.setIncarnation(row, alive.incarnation);
     table.setState(row, "alive", nowMs);
@@ -350,7 +350,7 @@ export class Membership {
 
   private reportConflict(row: number, alive: Alive): void {
     const { limitedLog, table, crashBackoff } = this.deps;
-    crashBackoff.note(alive.node);
+    crashBackoff.record(alive.node);
     const existing = table.view(row);
     limitedLog.log("ERR", `conflict ${alive.node} ${alive.address}:${alive.port}`, conflictLine(existing, alive));
     this.conflict(existing, claimedMember(alive));

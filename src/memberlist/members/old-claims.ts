@@ -54,7 +54,7 @@ export class OldClaims {
     const { incarnation, name } = member;
     if (name === options.nodeName || this.notified.has(name)) return;
     mark("a member is sent its own leave");
-    this.notified.note(name);
+    this.notified.record(name);
     packets.send(member, name, [encodeMessage({ kind: "dead", incarnation, node: name, from: name })]);
   }
 }

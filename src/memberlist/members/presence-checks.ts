@@ -36,7 +36,7 @@ export class PresenceChecks {
     const { acks, options, packets } = this.deps;
     const place = formatEndpoint(member);
     if (this.asked.has(place) || this.checks.size >= checksMax) return;
-    this.asked.note(place);
+    this.asked.record(place);
     let byStream: Presence | undefined;
     const end = (): void => {
       this.checks.delete(end);

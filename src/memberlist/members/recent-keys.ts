@@ -15,7 +15,7 @@ export class RecentKeys {
     this.forMs = forMs;
   }
 
-  note(key: string): void {
+  record(key: string): void {
     setNewest(this.notedMs, key, this.clock.monotonicMs(), keysMax);
   }
 

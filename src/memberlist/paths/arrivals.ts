@@ -14,14 +14,14 @@ export class Arrivals {
     this.advertised = advertised;
   }
 
-  noteUdp(from: Endpoint, kind: string): void {
+  recordUdp(from: Endpoint, kind: string): void {
     // If another member advertises the same address, this node gets its own packets for that one.
     if (isSameEndpoint(from, this.advertised())) return;
     this.count += 1;
     if (kind === "ack") this.ackCount += 1;
   }
 
-  noteStreamPing(): void {
+  recordStreamPing(): void {
     this.count += 1;
   }
 }

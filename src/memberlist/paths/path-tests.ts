@@ -98,7 +98,7 @@ export class PathTests {
     return () => this.listeners.delete(listener);
   }
 
-  noteUdpPing(sourceNode: string): void {
+  recordUdpPing(sourceNode: string): void {
     if (this.listeners.size > 0) for (const listener of this.listeners) listener(sourceNode);
   }
 

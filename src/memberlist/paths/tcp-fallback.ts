@@ -65,7 +65,7 @@ export class TcpFallback {
   }
 
   /** The direct ping of a probe got no ack. `isAlive` is true if the member answered in another way. */
-  noteMissedAck(member: Member, isAlive: boolean): void {
+  recordMissedAck(member: Member, isAlive: boolean): void {
     const key = formatEndpoint(member);
     // After an outage, TCP can wait for minutes until it sends again. A new stream works at once.
     this.closeIncoming(key);
@@ -77,7 +77,7 @@ export class TcpFallback {
    * An ack by UDP proves both directions, however late it is: pings over a stream are answered over the stream. Other
    * packets prove only one direction, and so does the ack that pads a test.
    */
-  noteUdpAck(from: Endpoint, ack: Ack): void {
+  recordUdpAck(from: Endpoint, ack: Ack): void {
     if (this.fallbacks.size > 0 && ack.sequence !== streamSequence) this.fallbacks.get(formatEndpoint(from))?.end();
   }
 

@@ -61,7 +61,7 @@ export class OverloadDetector {
     else logger.log("WARN", "memberlist: Several members answer late. Failure detection is slower in this overload");
   }
 
-  noteLateAck(sender: Endpoint): void {
+  recordLateAck(sender: Endpoint): void {
     const from = formatEndpoint(sender);
     if (from !== this.lastLate.from) this.otherLateMs = this.lastLate.atMs;
     this.lastLate = { from, atMs: this.clock.monotonicMs() };

@@ -32,7 +32,7 @@ export class PingResponder {
     const payload = delegates.ping?.ackPayload() ?? emptyBytes;
     const ack = encodeMessage({ kind: "ack", sequence: ping.sequence, payload });
     const asker = answerTo(from, ping);
-    if (isUdp) this.deps.paths.noteUdpPing(ping.sourceNode);
+    if (isUdp) this.deps.paths.recordUdpPing(ping.sourceNode);
     // An ack over a stream would make the asker believe that UDP works.
     if (isUdp && packets.streamTo(asker, ping.sourceNode) !== undefined) packets.sendDatagram(asker, [ack]);
     else packets.sendFilled(asker, ping.sourceNode, ack);

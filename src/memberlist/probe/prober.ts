@@ -161,7 +161,7 @@ export class Prober {
     const isLate = probe.pingTimer === undefined || (overload.isOverload && roundTripMs > options.probeTimeoutMs);
     // A late ack may come from a relay, and its round trip means nothing.
     if (!isLate) delegates.ping?.pingCompleted(probe.target, roundTripMs, payload);
-    else if (probe.isPingAnswered) overload.noteLateAck(from);
+    else if (probe.isPingAnswered) overload.recordLateAck(from);
     this.learn(probe, { kind: "ack", atMs });
   }
 
@@ -210,7 +210,7 @@ export class Prober {
     } else if (outcome.kind === "failed") {
       // It is normal that a failed node does not open the stream.
       if (outcome.opened) this.logFallbackFailure(outcome.reason);
-      if (isRefused(outcome)) this.deps.crashes.noteRefused(probe.target.name);
+      if (isRefused(outcome)) this.deps.crashes.recordRefused(probe.target.name);
     }
   }
 
@@ -230,7 +230,7 @@ export class Prober {
     // A probe says nothing about a stream that was opened after its ping.
     const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
     if (probe.pingTimer === undefined && !probe.isPingAnswered && stream === probe.stream)
-      tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
+      tcpFallback.recordMissedAck(probe.target, verdict.kind === "alive");
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);
     const isOfRound = probe === this.current;

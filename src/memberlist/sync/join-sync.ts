@@ -43,7 +43,7 @@ export class JoinSync {
   }
 
   /** Gossip brought a member that was not listed here. */
-  noteNewMember(): void {
+  recordNewMember(): void {
     this.hasNewMembers = true;
   }
 

@@ -46,7 +46,7 @@ export class StreamServer {
     const incoming = new IncomingStream(this, stream);
     this.open.add(incoming);
     if (this.open.size > streamsMax) {
-      rejections.noteStream(stream.remote, rejected("too-large", `more than ${streamsMax} streams are open`));
+      rejections.recordStream(stream.remote, rejected("too-large", `more than ${streamsMax} streams are open`));
       incoming.drop();
     }
     return incoming;
@@ -173,7 +173,7 @@ class IncomingStream implements StreamHandler {
         return;
       case "ack":
       case "error":
-        this.note(rejected("unknown-kind", `a stream cannot begin with ${message.kind}`));
+        this.record(rejected("unknown-kind", `a stream cannot begin with ${message.kind}`));
         this.drop();
         return;
       default:
@@ -189,7 +189,7 @@ class IncomingStream implements StreamHandler {
       return;
     }
     const { sequence, sourceNode } = ping;
-    if (ping.node !== "") this.server.deps.arrivals.noteStreamPing();
+    if (ping.node !== "") this.server.deps.arrivals.recordStreamPing();
     const channel = channels.answer(this.stream, ping, () => this.release());
     if (channel !== undefined) {
       this.channel = channel.handler;
@@ -223,7 +223,7 @@ class IncomingStream implements StreamHandler {
 
   /** Sends the reason, except to nodes with another label, which belong to another cluster. */
   private refuse(problem: Rejected): void {
-    this.note(problem);
+    this.record(problem);
     if (problem.reason === "wrong-label") this.drop();
     else this.reply(encodeMessage({ kind: "error", error: problem.detail }));
   }
@@ -245,8 +245,8 @@ class IncomingStream implements StreamHandler {
     this.stream.write(bytes);
   }
 
-  private note(problem: Rejected): void {
-    this.server.deps.rejections.noteStream(this.stream.remote, problem);
+  private record(problem: Rejected): void {
+    this.server.deps.rejections.recordStream(this.stream.remote, problem);
   }
 
   /** Logs once a minute for each peer and `kind`. */

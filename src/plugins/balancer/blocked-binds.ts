@@ -10,12 +10,12 @@
 import { connect, createServer } from "node:net";
 import * as v from "valibot";
 import { opened } from "../../checks/probes.ts";
-import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 
 const connectMsMax = 1_000;
-const noteName = "blocked.json";
+const stateFileName = "blocked.json";
 const bindSchema = v.object({ address: v.string(), settings: v.string() });
-const noteSchema = v.object({ worker: v.optional(v.number()), binds: v.array(bindSchema) });
+const stateSchema = v.object({ worker: v.optional(v.number()), binds: v.array(bindSchema) });
 
 /** `address` is `HOST:PORT`, with an empty host or `*` for all. */
 export type Bind = v.InferOutput<typeof bindSchema>;
@@ -24,7 +24,7 @@ export interface Reload {
   readonly wanted: readonly Bind[];
   /** Those that the program has, as far as that is known. */
   readonly open: readonly Bind[];
-  /** Identifies the running configuration. While it stays the same, the note knows better than `open`. */
+  /** Identifies the running configuration. While it stays the same, the state file knows better than `open`. */
   readonly worker?: number | undefined;
 }
 
@@ -34,28 +34,34 @@ interface Place {
 }
 
 /** The program has kept its configuration. Returns the likely reason, if there is one. */
-export async function noteRefusal(folder: NoteFolder, { wanted, open, worker }: Reload): Promise<string | undefined> {
+export async function recordRefusal(
+  folder: StateFolder,
+  { wanted, open, worker }: Reload,
+): Promise<string | undefined> {
   const added = wanted.filter((bind) => !isOpen(bind, open));
   const reasons = await Promise.all(added.map(whyBlocked));
-  await saveNote(folder, noteName, { worker, binds: added.filter((_, index) => reasons[index] !== undefined) });
+  await savePluginState(folder, stateFileName, {
+    worker,
+    binds: added.filter((_, index) => reasons[index] !== undefined),
+  });
   return reasons.find((reason) => reason !== undefined);
 }
 
 /** Returns why the reload would be refused again, or undefined. */
-export async function findBlocked(folder: NoteFolder, { wanted, open, worker }: Reload): Promise<string | undefined> {
-  const note = await readNote(folder, noteName, noteSchema);
-  if (note === undefined) return undefined;
-  const isSameWorker = worker !== undefined && worker === note.worker;
+export async function findBlocked(folder: StateFolder, { wanted, open, worker }: Reload): Promise<string | undefined> {
+  const savedState = await readPluginState(folder, stateFileName, stateSchema);
+  if (savedState === undefined) return undefined;
+  const isSameWorker = worker !== undefined && worker === savedState.worker;
   const isAdded = (bind: Bind) =>
     wanted.some(({ address, settings }) => address === bind.address && settings === bind.settings) &&
     (isSameWorker || !isOpen(bind, open));
-  if (!note.binds.every(isAdded)) return undefined;
-  const reasons = await Promise.all(note.binds.map(whyBlocked));
+  if (!savedState.binds.every(isAdded)) return undefined;
+  const reasons = await Promise.all(savedState.binds.map(whyBlocked));
   return reasons.includes(undefined) ? undefined : reasons[0];
 }
 
-export function forgetRefusal(folder: NoteFolder): Promise<void> {
-  return saveNote(folder, noteName, undefined);
+export function forgetRefusal(folder: StateFolder): Promise<void> {
+  return savePluginState(folder, stateFileName, undefined);
 }
 
 /** Whether the address refuses connections, which shows that no program listens there. */

@@ -1,5 +1,5 @@
 /**
- * Finds out which inputs a load balancer has loaded if the note of note.ts is missing. That happens after an upgrade,
+ * Finds out which inputs a load balancer has loaded if the file of saved-state.ts is missing. That happens after an upgrade,
  * and without a data folder.
  *
  * A starting plugin without saved members keeps the servers in its file, if it uses the built-in template. A new
@@ -8,11 +8,11 @@
 
 import * as v from "valibot";
 import type { OptionDeclarations } from "../../base/options/options.ts";
-import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf, type KnownMembers } from "../members/known-members.ts";
 import type { Inputs } from "./next-step.ts";
-import { type Note, noteName, savedOptions, saveOwnNote } from "./note.ts";
 import { type PoolsModel, type PoolsOptions, poolsOf } from "./pools.ts";
+import { type SavedState, saveBalancerState, savedOptions, stateFileName } from "./saved-state.ts";
 import { bindsByPool, mayHaveOtherChoice } from "./written-servers.ts";
 
 export interface Source<O> {
@@ -26,15 +26,15 @@ export interface Source<O> {
 }
 
 /**
- * Converts the notes of serf-ts 0.4.0, if there are any, into one note of the current format. `text` is the content of
+ * Converts the state files of serf-ts 0.4.0, if there are any, into one state file of the current format. `text` is the content of
  * the load balancer's file, and `today` has the current inputs.
  */
-export async function importNotes<O>(
-  folder: NoteFolder,
+export async function importState<O>(
+  folder: StateFolder,
   source: Source<O>,
   text: string,
   today: Inputs<O> | undefined,
-): Promise<Note<O>> {
+): Promise<SavedState<O>> {
   const config = v.literal(source.config);
   const options = savedOptions(source.declarations);
   const worker = v.optional(v.number());
@@ -44,23 +44,23 @@ export async function importNotes<O>(
     v.transform((pools) => ({ ...today?.options, ...pools })),
     options,
   );
-  const unconfirmed = await readNote(folder, "unconfirmed.json", v.object({ config, text: v.string(), worker }));
-  const retired = await readNote(folder, "retired.json", v.object({ text: v.string(), options: parsed }));
-  const pools = await readNote(folder, noteName, v.object({ config, options: completed }));
-  const hasOldNotes = Boolean(unconfirmed ?? retired ?? pools);
-  if (!hasOldNotes) return {};
+  const unconfirmed = await readPluginState(folder, "unconfirmed.json", v.object({ config, text: v.string(), worker }));
+  const retired = await readPluginState(folder, "retired.json", v.object({ text: v.string(), options: parsed }));
+  const pools = await readPluginState(folder, stateFileName, v.object({ config, options: completed }));
+  const hasOldState = Boolean(unconfirmed ?? retired ?? pools);
+  if (!hasOldState) return {};
   const loaded = unconfirmed?.text ?? text;
   const isCurrent = unconfirmed !== undefined || !source.known.isRewritten(source.config, text, retired?.text);
   const inputs = today && pools && isCurrent ? { ...today, options: pools.options as O } : undefined;
-  const note = {
+  const savedState = {
     applied: inputs && (await renders(source, inputs, loaded)) ? inputs : undefined,
     digest: digestOf(text),
     pending: unconfirmed && { mayStay: true, before: loaded, worker: unconfirmed.worker },
     retired: retired?.text === loaded ? (retired.options as O) : undefined,
   };
-  await saveOwnNote(folder, source.config, note);
-  for (const name of ["unconfirmed.json", "retired.json"]) await saveNote(folder, name, undefined);
-  return note;
+  await saveBalancerState(folder, source.config, savedState);
+  for (const name of ["unconfirmed.json", "retired.json"]) await savePluginState(folder, name, undefined);
+  return savedState;
 }
 
 /**

@@ -9,18 +9,18 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
-import type { NoteFolder } from "../files/notes.ts";
+import type { StateFolder } from "../files/plugin-state.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, Serving, StartCause } from "../plugin.ts";
 import { findPoolsClash, findRivalClash } from "./clashes.ts";
 import { readConfigFile, writeConfigFile } from "./config-file.ts";
-import { guessInputs, importNotes, type Source } from "./importer.ts";
+import { guessInputs, importState, type Source } from "./importer.ts";
 import type { Candidate, Inputs } from "./next-step.ts";
-import { type Note, readOwnNote, saveOwnNote } from "./note.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";
 import { isSame, Reconciler } from "./reconciler.ts";
 import { Renderer } from "./renderer.ts";
+import { readBalancerState, type SavedState, saveBalancerState } from "./saved-state.ts";
 
 export interface Report {
   readonly status: string;
@@ -35,7 +35,7 @@ interface Parts<O extends CommonOptions> extends Source<O> {
   readonly kind: BalancerKind<O>;
   readonly context: PluginContext<O>;
   readonly renderer: Renderer<O>;
-  readonly folder: NoteFolder;
+  readonly folder: StateFolder;
 }
 
 export class Updater<O extends CommonOptions> {
@@ -66,13 +66,13 @@ export class Updater<O extends CommonOptions> {
       render: (inputs) => renderer.render(inputs),
       liveModel: (options) => kind.model(known.live(), options),
     };
-    const note =
-      (await readOwnNote<O>(folder, config, declarations, text)) ??
-      (await importNotes(folder, parts, text ?? "", await renderer.readInputs().catch(() => undefined)));
-    return new Updater(parts, note, text);
+    const savedState =
+      (await readBalancerState<O>(folder, config, declarations, text)) ??
+      (await importState(folder, parts, text ?? "", await renderer.readInputs().catch(() => undefined)));
+    return new Updater(parts, savedState, text);
   }
 
-  private constructor(parts: Parts<O>, { retired, ...state }: Note<O>, text: string | undefined) {
+  private constructor(parts: Parts<O>, { retired, ...state }: SavedState<O>, text: string | undefined) {
     const { kind, context, known, renderer, folder, config } = parts;
     this.parts = parts;
     this.renderer = renderer;
@@ -88,7 +88,7 @@ export class Updater<O extends CommonOptions> {
           context.logger.info(`wrote ${config}`);
           if (renderer.written === undefined) known.wrote(config, content);
         },
-        save: (next) => saveOwnNote(folder, config, { ...next, retired: this.retired }),
+        save: (next) => saveBalancerState(folder, config, { ...next, retired: this.retired }),
         nowMs: () => performance.now(),
       },
       state,
@@ -121,7 +121,7 @@ export class Updater<O extends CommonOptions> {
   async setRetired(isRetired: boolean): Promise<void> {
     const { context, folder, config } = this.parts;
     this.retired = isRetired ? context.options : undefined;
-    await saveOwnNote(folder, config, { ...this.reconciler.state, retired: this.retired });
+    await saveBalancerState(folder, config, { ...this.reconciler.state, retired: this.retired });
   }
 
   /** With `waits`, the file has servers that no inputs can render yet. */

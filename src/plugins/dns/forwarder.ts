@@ -162,7 +162,7 @@ export class Forwarder {
         if (answer === "loop") continue;
         const key = keyOf(server, asked.isUdp);
         if (answer === undefined) {
-          this.noteSilence(key, asked.request.question.key);
+          this.recordSilence(key, asked.request.question.key);
           silent.push(server);
           continue;
         }
@@ -221,7 +221,7 @@ export class Forwarder {
    * Records an unanswered name. Without this, every question would wait for a dead server first, longer than some
    * programs do.
    */
-  private noteSilence(key: string, name: string): void {
+  private recordSilence(key: string, name: string): void {
     const names = this.unanswered.get(key) ?? new Set();
     if (names.size === unansweredMax) return;
     this.unanswered.set(key, names.add(name));

@@ -121,7 +121,7 @@ export class ContainerWatch {
       // After a restart with live-restore, newer Dockers restart the health check too (moby#47051).
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;
-      this.crashes.note(id, container?.RestartCount ?? 0, Date.now());
+      this.crashes.record(id, container?.RestartCount ?? 0, Date.now());
       return { name, container };
     } catch (error) {
       // If the whole engine has failed, so has the reading.

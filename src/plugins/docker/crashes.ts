@@ -15,7 +15,7 @@ export class Crashes {
   private readonly histories = new Map<string, History>();
 
   /** `restarts` is the engine's count, which includes no restart by an operator. */
-  note(id: string, restarts: number, nowMs: number): void {
+  record(id: string, restarts: number, nowMs: number): void {
     const before = this.histories.get(id) ?? { restarts, crashesMs: [] };
     const added = Array.from({ length: Math.min(crashesMax, restarts - before.restarts) }, () => nowMs);
     const crashesMs = restarts < before.restarts ? [] : [...before.crashesMs, ...added].slice(-crashesMax);

@@ -1,16 +1,16 @@
 /** The files whose reader has not been notified since they changed. The debt outlasts the process and its options. */
 
 import * as v from "valibot";
-import { type NoteFolder, readNote, saveNote } from "./notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "./plugin-state.ts";
 
-const noteName = "reloads.json";
+const stateFileName = "reloads.json";
 
 export class OwedReloads {
-  private readonly folder: NoteFolder;
+  private readonly folder: StateFolder;
   /** Resolves when the last change is saved. */
   private paths: Promise<readonly string[]> | undefined;
 
-  constructor(folder: NoteFolder) {
+  constructor(folder: StateFolder) {
     this.folder = folder;
   }
 
@@ -22,14 +22,14 @@ export class OwedReloads {
     this.paths = this.list().then(async (before) => {
       if (before.includes(path) === isOwed) return before;
       const paths = isOwed ? [...before, path] : before.filter((one) => one !== path);
-      await saveNote(this.folder, noteName, paths.length > 0 ? paths : undefined);
+      await savePluginState(this.folder, stateFileName, paths.length > 0 ? paths : undefined);
       return paths;
     });
     await this.paths;
   }
 
   private list(): Promise<readonly string[]> {
-    this.paths ??= readNote(this.folder, noteName, v.array(v.string())).then((saved) => saved ?? []);
+    this.paths ??= readPluginState(this.folder, stateFileName, v.array(v.string())).then((saved) => saved ?? []);
     return this.paths;
   }
 }

@@ -2,13 +2,13 @@
 
 import * as v from "valibot";
 import { ChildProgram, commandOf } from "../balancer/child-program.ts";
-import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import type { PluginContext } from "../plugin.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";
 
 /** Has the master process that a killed agent has left. A failed start replaces its sockets. */
-const noteName = "orphan.json";
+const stateFileName = "orphan.json";
 
 /** The files and sockets of a child. */
 export interface HaproxyPlace {
@@ -24,7 +24,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   readonly socket: string;
   readonly masterSocket: string;
   private readonly place: HaproxyPlace;
-  private readonly notes: NoteFolder;
+  private readonly stateFolder: StateFolder;
   /** The master process from which this HAProxy has taken the ports. */
   private predecessor: number | undefined;
 
@@ -42,7 +42,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     };
     super({ title: "HAProxy", stopSignal: "SIGUSR1", explain, log, ended }, processes);
     this.place = place;
-    this.notes = { dataDirectory };
+    this.stateFolder = { dataDirectory };
     this.socket = place.socket;
     this.masterSocket = place.masterSocket;
   }
@@ -58,7 +58,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
       const state = await askMaster(masterSocket);
       return state?.pid === pid && (await hasWorker(masterSocket, state));
     });
-    await saveNote(this.notes, noteName, undefined);
+    await savePluginState(this.stateFolder, stateFileName, undefined);
   }
 
   async hasPredecessor(): Promise<boolean> {
@@ -75,11 +75,11 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     const former = await askMaster(masterSocket);
     if (former !== undefined) {
       this.predecessor = former.pid;
-      await saveNote(this.notes, noteName, { pid: former.pid });
+      await savePluginState(this.stateFolder, stateFileName, { pid: former.pid });
       return ["-x", socket, "-sf", String(former.pid)];
     }
-    const note = await readNote(this.notes, noteName, v.object({ pid: v.number() }));
-    this.predecessor = note?.pid;
+    const savedState = await readPluginState(this.stateFolder, stateFileName, v.object({ pid: v.number() }));
+    this.predecessor = savedState?.pid;
     return (await this.hasPredecessor()) ? ["-sf", String(this.predecessor)] : [];
   }
 }

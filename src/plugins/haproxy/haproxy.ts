@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
-import { findBlocked, noteRefusal, type Reload } from "../balancer/blocked-binds.ts";
+import { findBlocked, type Reload, recordRefusal } from "../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
@@ -16,7 +16,7 @@ import { checkConfig, listFiles } from "./check.ts";
 import { bindsOf, type ConfigText, findSharedAddress, readConfig } from "./config-text.ts";
 import { askThroughMaster, noReason } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
-import { Roster, type RosterNotes } from "./roster.ts";
+import { Roster, type RosterState } from "./roster.ts";
 import { askSocket, readWorker } from "./runtime-socket.ts";
 import { ServerFinder } from "./server-finder.ts";
 
@@ -57,7 +57,7 @@ export class Haproxy implements BalancerProgram {
    */
   private usesMaster = false;
 
-  constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
+  constructor(process: HaproxyProcess, context: Context, savedState?: RosterState) {
     this.process = process;
     this.context = context;
     this.finder = new ServerFinder(process);
@@ -67,7 +67,7 @@ export class Haproxy implements BalancerProgram {
       accepts: async ({ address, port }) => (await context.pools!.connect(address, port, connectMsMax)) === "accepted",
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
-      notes,
+      savedState,
     });
   }
 
@@ -96,7 +96,7 @@ export class Haproxy implements BalancerProgram {
     // If the file could not be read at the start, only the socket knows the servers.
     const known = running === "" && isUrgent && this.hasSocket ? text : running;
     const [wanted, loaded] = [readConfig(text, base), readConfig(known, base)];
-    await this.noteWorker(base);
+    await this.recordWorker(base);
     if (this.process.socket === "") this.usesMaster ||= await this.needsMaster();
     if (loaded.rest !== wanted.rest) return "more than servers has changed";
     if (isUrgent) this.usesMaster = await this.needsMaster();
@@ -119,11 +119,11 @@ export class Haproxy implements BalancerProgram {
     await this.roster.reload(binds && readConfig(running, base), readConfig(text, base), async () => {
       await process.load().catch(async (error: unknown) => {
         if (!(error instanceof NotApplied) || binds === undefined) throw error;
-        const reason = await noteRefusal(context, binds);
+        const reason = await recordRefusal(context, binds);
         throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
       });
       this.usesMaster = process.socket === "" && (await this.needsMaster());
-      await this.noteWorker(base);
+      await this.recordWorker(base);
     });
   }
 
@@ -182,7 +182,7 @@ export class Haproxy implements BalancerProgram {
 
   private async describeReload(text: string, running: string): Promise<Reload> {
     const base = await this.readBase();
-    const worker = await this.noteWorker(base);
+    const worker = await this.recordWorker(base);
     // With these settings, HAProxy opens addresses that the agent cannot.
     const wanted = bindsOf(`${base}\n${text}`).filter((one) => !/\s(transparent|namespace)\b/.test(one.settings));
     return { wanted, open: bindsOf(`${this.loadedBase?.text}\n${running}`), worker };
@@ -195,7 +195,7 @@ export class Haproxy implements BalancerProgram {
     return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
   }
 
-  private async noteWorker(base: string): Promise<number | undefined> {
+  private async recordWorker(base: string): Promise<number | undefined> {
     const worker = await this.findWorker();
     if (this.loadedBase === undefined || (worker !== undefined && worker !== this.loadedBase.worker))
       this.loadedBase = { worker, text: base };

@@ -20,7 +20,7 @@ import {
   serverSettings,
   templatePools,
 } from "./options.ts";
-import { saveNotes, takeSavedNotes } from "./roster-notes.ts";
+import { saveRosterState, takeRosterState } from "./roster-state.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { HaproxyService } from "./service.ts";
 
@@ -47,7 +47,7 @@ export const plugin = definePlugin({
     const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
     // A child ends with the plugin, and all its states with it.
-    const program = new Haproxy(process, context, process.isChild ? undefined : await takeSavedNotes(context));
+    const program = new Haproxy(process, context, process.isChild ? undefined : await takeRosterState(context));
     const balancer: Balancer<HaproxyOptions> = await Balancer.load(
       {
         program,
@@ -76,8 +76,8 @@ export const plugin = definePlugin({
       actions: { ...actions, servers },
       stop: async (ending) => {
         await stop(ending);
-        const notes = process.isChild ? undefined : await program.roster.handOver().catch(() => undefined);
-        if (notes !== undefined && ending === "stopped") await saveNotes(context, notes);
+        const savedState = process.isChild ? undefined : await program.roster.handOver().catch(() => undefined);
+        if (savedState !== undefined && ending === "stopped") await saveRosterState(context, savedState);
       },
     };
   },

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readConfig } from "./config-text.ts";
-import { Roster, type RosterNotes } from "./roster.ts";
+import { Roster, type RosterState } from "./roster.ts";
 
 const drainMs = 1_000;
 const config = (...servers: string[]) =>
@@ -21,13 +21,13 @@ class Worker {
     this.rows = rows;
   }
 
-  roster(notes: RosterNotes | "none" = { drained: [], settings: [] }): Roster {
+  roster(savedState: RosterState | "none" = { drained: [], settings: [] }): Roster {
     return new Roster({
       ask: (command) => Promise.resolve(this.answer(command)),
       nowMs: () => this.nowMs,
       accepts: async () => this.isReachable,
       drainMs,
-      notes: notes === "none" ? undefined : notes,
+      savedState: savedState === "none" ? undefined : savedState,
     });
   }
 

@@ -40,11 +40,11 @@ export interface RosterOptions {
   nowMs(): number;
   readonly drainMs: number;
   /** Undefined if the former process has left none: serf-ts 0.3.0 drained servers without a mark. */
-  readonly notes?: RosterNotes | undefined;
+  readonly savedState?: RosterState | undefined;
 }
 
 /** What the worker does not show to the next process of the plugin. */
-export interface RosterNotes {
+export interface RosterState {
   /** The servers that an operator has drained. */
   readonly drained: readonly string[];
   readonly settings: readonly (readonly [key: string, setting: Setting])[];
@@ -118,7 +118,7 @@ export class Roster {
 
   constructor(options: RosterOptions) {
     this.options = options;
-    this.settings = new Map(options.notes?.settings);
+    this.settings = new Map(options.savedState?.settings);
   }
 
   get leavingCount(): number {
@@ -129,7 +129,7 @@ export class Roster {
    * Brings up the servers that the plugin has marked as down, because serf-ts 0.5.0 and earlier would not. They stay
    * drained. Rejects if HAProxy does not answer.
    */
-  async handOver(): Promise<RosterNotes> {
+  async handOver(): Promise<RosterState> {
     const drained: string[] = [];
     for (const [key, state] of await this.readStates()) {
       if (state.admin !== "drain") continue;
@@ -168,7 +168,7 @@ export class Roster {
         !wanted.others.has(key) &&
         !/\bdisabled\b/.test(loaded?.servers.get(key)?.settings ?? "")
       )
-        this.noteSetting(key, admin, weight, configured);
+        this.recordSetting(key, admin, weight, configured);
     }
     this.leaving.clear();
     this.isNew = false;
@@ -261,11 +261,11 @@ export class Roster {
 
   /** Whether the server was taken out by this process of the plugin or a former one, and not by an operator. */
   private owns(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
-    const { notes } = this.options;
+    const { savedState } = this.options;
     const leaving = this.leaving.get(key);
     if (leaving !== undefined) return leaving.isOwn;
-    if (!this.isNew || admin !== "drain" || notes?.drained.includes(key)) return false;
-    return weight === 0 || (notes === undefined && !isInFile);
+    if (!this.isNew || admin !== "drain" || savedState?.drained.includes(key)) return false;
+    return weight === 0 || (savedState === undefined && !isInFile);
   }
 
   private async takeOut(key: string, state: WorkerServer | undefined, loaded: ConfigText) {
@@ -283,7 +283,7 @@ export class Roster {
     this.leaving.set(key, leaving);
     if (state.down !== undefined) this.leftDown.add(key);
     if (this.leftDown.size > leftDownMax) this.leftDown.delete(this.leftDown.values().next().value!);
-    this.noteSetting(key, "ready", weight, configured?.weight);
+    this.recordSetting(key, "ready", weight, configured?.weight);
     await this.hold(key, state, leaving);
   }
 
@@ -292,7 +292,7 @@ export class Roster {
     const { ask } = this.options;
     const isOut = weight === 0 && (!leaving.marksDown || down === "untilCommand");
     if (admin === "ready" || (admin === "drain" && leaving.isOwn && !isOut)) {
-      if (leaving.isOwn && weight !== 0) this.noteSetting(key, "ready", weight, leaving.configuredWeight);
+      if (leaving.isOwn && weight !== 0) this.recordSetting(key, "ready", weight, leaving.configuredWeight);
       leaving.isOwn = true;
       await ask(`set server ${key} weight 0; ${drainCommands(key, leaving.marksDown)}`);
     } else if (admin === "maint" && leaving.isOwn) {
@@ -313,7 +313,7 @@ export class Roster {
     return false;
   }
 
-  private noteSetting(
+  private recordSetting(
     key: string,
     admin: Setting["admin"],
     weight: number | undefined,
@@ -350,7 +350,7 @@ export class Roster {
     ];
     const answer = await this.options.ask(commands.join("; "));
     if (answer.startsWith("New server registered")) return undefined;
-    this.noteSetting(key, admin, weight, server.weight);
+    this.recordSetting(key, admin, weight, server.weight);
     return `server ${key} is not added: ${answer}`;
   }
 

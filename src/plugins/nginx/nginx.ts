@@ -1,6 +1,6 @@
 /** nginx as a load balancer. It reloads for every change, because it has no other way. No request fails. */
 
-import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
+import { findBlocked, recordRefusal } from "../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from "../balancer/program.ts";
 import { describeFailure } from "../files/file-commands.ts";
-import type { NoteFolder } from "../files/notes.ts";
+import type { StateFolder } from "../files/plugin-state.ts";
 import type { PluginContext } from "../plugin.ts";
 import type { Test } from "./check.ts";
 import { type Directive, listensOf, serversIn } from "./config-text.ts";
@@ -43,7 +43,7 @@ export class Nginx implements BalancerProgram {
   readonly process: NginxProcess;
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
-  private readonly notes: NoteFolder;
+  private readonly stateFolder: StateFolder;
   private readonly records: WorkerRecords;
   /** A new process tries at once, because an operator may have mended the cause. */
   private refused: { readonly atMs: number; readonly message: string } | undefined;
@@ -56,8 +56,8 @@ export class Nginx implements BalancerProgram {
     this.process = process;
     this.options = options;
     this.processes = processes;
-    this.notes = { dataDirectory };
-    this.records = new WorkerRecords(() => process.findMasters(), this.notes);
+    this.stateFolder = { dataDirectory };
+    this.records = new WorkerRecords(() => process.findMasters(), this.stateFolder);
   }
 
   async setServers(text: string, running: string): Promise<string | undefined> {
@@ -82,15 +82,15 @@ export class Nginx implements BalancerProgram {
     await this.process.load(await this.findErrorLog()).catch(async (error: unknown) => {
       if (!(error instanceof NotApplied)) throw error;
       this.refused = { atMs: performance.now(), message: error.message };
-      await noteRefusal(this.notes, { wanted: listensOf(text), open: listensOf(running) });
+      await recordRefusal(this.stateFolder, { wanted: listensOf(text), open: listensOf(running) });
       throw error;
     });
   }
 
   async whyBlocked(text: string, running: string): Promise<string | undefined> {
-    const { refused, notes } = this;
+    const { refused, stateFolder } = this;
     if (refused === undefined || performance.now() - refused.atMs >= holdMsMax) return undefined;
-    return (await findBlocked(notes, { wanted: listensOf(text), open: listensOf(running) })) && refused.message;
+    return (await findBlocked(stateFolder, { wanted: listensOf(text), open: listensOf(running) })) && refused.message;
   }
 
   async whyNotServing(running: string): Promise<string | undefined> {

@@ -1,6 +1,6 @@
 /**
  * Knows which servers the running nginx has. nginx cannot be asked, but a worker keeps its configuration for life. So
- * this module records the servers of each worker, in a note that outlasts a restart of the agent.
+ * this module records the servers of each worker, in a state file that outlasts a restart of the agent.
  *
  * The requests of a server are the connections that nginx's user has to it. After a restart without a data directory,
  * all servers outside the file are doubtful until the plugin's next reload.
@@ -8,7 +8,7 @@
 
 import * as v from "valibot";
 import { NotApplied, type RunningServer, type RunningServers } from "../balancer/program.ts";
-import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf } from "../members/known-members.ts";
 import { readConnections } from "../system.ts";
 import { serversIn, type UpstreamServer, upstreamsIn } from "./config-text.ts";
@@ -19,9 +19,9 @@ const attemptsMax = 3;
 const unseen =
   "the workers of nginx cannot be seen. Run the agent on Linux beside the nginx that includes config, without hidepid or ProtectProc";
 
-const noteName = "workers.json";
+const stateFileName = "workers.json";
 const savedServers = v.array(v.object({ pool: v.string(), endpoint: v.optional(v.string()) }));
-const noteSchema = v.object({
+const stateSchema = v.object({
   /** The hashes of the texts before and after the last reload. With any other text, `offered` is out of date. */
   digests: v.array(v.string()),
   offered: savedServers,
@@ -37,7 +37,7 @@ interface Group {
 /** Calls of its methods must not overlap. */
 export class WorkerRecords {
   private readonly findMasters: () => Promise<readonly number[] | undefined>;
-  private readonly notes: NoteFolder;
+  private readonly stateFolder: StateFolder;
   private masters: readonly number[] | undefined;
   /** The servers that a new worker can have: those of the last proven reload, and of all files since. */
   private offered: readonly UpstreamServer[] = [];
@@ -45,9 +45,9 @@ export class WorkerRecords {
   private isRestored = false;
   private hasSeenWorker = false;
 
-  constructor(findMasters: WorkerRecords["findMasters"], notes: NoteFolder) {
+  constructor(findMasters: WorkerRecords["findMasters"], stateFolder: StateFolder) {
     this.findMasters = findMasters;
-    this.notes = notes;
+    this.stateFolder = stateFolder;
   }
 
   /** Calls `load`, which makes nginx read `text`. Rejects with a NotApplied if nginx only replaces crashed workers. */
@@ -68,7 +68,11 @@ export class WorkerRecords {
       );
     } finally {
       const { offered, groups } = this;
-      await saveNote(this.notes, noteName, { digests: [running, text].map(digestOf), offered, groups });
+      await savePluginState(this.stateFolder, stateFileName, {
+        digests: [running, text].map(digestOf),
+        offered,
+        groups,
+      });
     }
   }
 
@@ -119,12 +123,12 @@ export class WorkerRecords {
     return workers;
   }
 
-  /** Without a note, the workers probably have the servers of `running`, but they can have any others too. */
+  /** Without a state file, the workers probably have the servers of `running`, but they can have any others too. */
   private async restore(running: string): Promise<void> {
-    const note = await readNote(this.notes, noteName, noteSchema);
+    const savedState = await readPluginState(this.stateFolder, stateFileName, stateSchema);
     const guessed = [...serversIn(running), ...upstreamsIn(running).map((pool) => ({ pool }))];
-    this.offered = note?.digests.includes(digestOf(running)) ? note.offered : guessed;
-    this.groups = note?.groups ?? [];
+    this.offered = savedState?.digests.includes(digestOf(running)) ? savedState.offered : guessed;
+    this.groups = savedState?.groups ?? [];
     this.isRestored = true;
   }
 

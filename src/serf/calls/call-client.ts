@@ -111,7 +111,7 @@ export class CallClient {
         this.fallBackUntilMs.set(member, this.deps.clock.monotonicMs() + fallBackMs);
         for (const call of calls) this.sendByLine(member, call);
       },
-      noteLargeAnswer: (name) => {
+      recordLargeAnswer: (name) => {
         if (this.bulkNames.size >= bulkNamesMax) this.bulkNames.clear();
         this.bulkNames.add(name);
       },

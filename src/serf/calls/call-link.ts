@@ -38,7 +38,7 @@ export interface Call {
 export interface LinkOwner {
   /** The member has no such service. None of the calls was sent. */
   fallBack(calls: readonly Call[]): void;
-  noteLargeAnswer(name: string): void;
+  recordLargeAnswer(name: string): void;
   closed(): void;
 }
 
@@ -103,7 +103,7 @@ export class CallLink implements RecordListener {
     if (call === undefined) return false;
     if (length > bulkBytes) {
       this.isBulk = true;
-      this.owner.noteLargeAnswer(call.name);
+      this.owner.recordLargeAnswer(call.name);
     }
     if (kind !== "ok" || length <= callBytesMax) return true;
     this.cancel(id);

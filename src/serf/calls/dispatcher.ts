@@ -140,7 +140,7 @@ export class Dispatcher {
   finish(job: Job, result: Uint8Array | HandlerError): void {
     assert(job.state === "running", "a handler returns once");
     this.deps.metrics.increment("serf.calls.served");
-    this.pace.noteReturn();
+    this.pace.recordReturn();
     if (job.givenUp !== undefined) this.release(job);
     else if ("message" in result) this.answer(job, failure(result));
     else {
@@ -235,7 +235,7 @@ export class Dispatcher {
       this.offerTurn(lane);
       if (clock.monotonicMs() > endMs) break;
     }
-    if (this.turns.size === 0) this.pace.noteIdle();
+    if (this.turns.size === 0) this.pace.recordIdle();
     // Handlers that return in a microtask must not count as running, so the pace is asked only in the next turn.
     const goesOn = this.turns.size > 0 && this.deps.serf.state !== "shutdown" && !this.pace.isResting;
     this.timer = goesOn ? this.deps.timers.after(0, () => this.startGroup()) : undefined;
@@ -247,7 +247,7 @@ export class Dispatcher {
     if (gate !== undefined) gate.free -= 1;
     if (handler === undefined) this.answer(job, { status: "no-handler", payload: emptyBytes });
     else {
-      this.pace.noteStart();
+      this.pace.recordStart();
       handler(job);
     }
     // It would keep its whole batch in memory.

@@ -31,16 +31,16 @@ export class StartPace {
     return this.rest === undefined;
   }
 
-  noteStart(): void {
+  recordStart(): void {
     this.growth += 1;
   }
 
-  noteReturn(): void {
+  recordReturn(): void {
     if (this.growth > 0) this.growth -= 1;
   }
 
   /** No call waits. The next burst may be of another kind. */
-  noteIdle(): void {
+  recordIdle(): void {
     this.quota = quotaMin;
   }
 

@@ -19,7 +19,7 @@ function createNode() {
   const antiEntropy = new AntiEntropy({ history, pull }, host);
   const hear = (time: number, { byExchange = false } = {}) => {
     history.add(time, { name: "deploy", payload: utf8Encode(`${time}`) });
-    antiEntropy.noteNewEvent(byExchange);
+    antiEntropy.recordNewEvent(byExchange);
   };
   const hearAll = (from: number, to: number) => {
     for (let time = from; time < to; time++) hear(time);

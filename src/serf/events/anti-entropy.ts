@@ -53,14 +53,14 @@ export class AntiEntropy {
   }
 
   /** An event of another member was new here. */
-  noteNewEvent(byPushPull: boolean): void {
+  recordNewEvent(byPushPull: boolean): void {
     if (byPushPull) this.pullsLeft = emptyPullsMax;
     else this.gossiped += 1;
     this.checkSoon();
   }
 
   /** A push/pull ended. Its clock may show that this node lacks events. */
-  notePushPull(): void {
+  recordPushPull(): void {
     if (this.deps.history.clock.time > this.checkTime) this.checkSoon();
   }
 

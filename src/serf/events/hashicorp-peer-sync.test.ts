@@ -72,7 +72,7 @@ function createSync(
     for (; sent < count && passedMs < 60_000; passedMs++) {
       for (let index = 0; index < perMs && sent < count && sync.isReady; index++, sent++) {
         clock.witness(clock.time);
-        sync.noteSent();
+        sync.recordSent();
         behindMax = Math.max(behindMax, ...[...syncedBefore.values()].map((before) => clock.time - before));
       }
       network.run(1);
@@ -83,7 +83,7 @@ function createSync(
   const receive = (perSecond: number, seconds: number) => {
     for (let index = 0; index < perSecond * seconds; index++) {
       clock.witness(clock.time);
-      sync.noteReceived(event, "gossip");
+      sync.recordReceived(event, "gossip");
       network.run(1_000 / perSecond);
     }
   };
@@ -208,10 +208,10 @@ describe("syncing HashiCorp Serf agents while other members send many events", (
 
   test("an event from a push/pull is rebroadcast only during a sync with a HashiCorp Serf agent", () => {
     const { sync, receive, broadcasts } = createSync(["a"], { syncMs: () => 5_000 });
-    sync.noteReceived(event, "push-pull");
+    sync.recordReceived(event, "push-pull");
     expect(broadcasts.events.length).toBe(0);
     receive(400, 1);
-    sync.noteReceived(event, "push-pull");
+    sync.recordReceived(event, "push-pull");
     expect(broadcasts.events.length).toBe(1);
   });
 });

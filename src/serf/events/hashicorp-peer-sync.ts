@@ -100,8 +100,8 @@ export class HashicorpPeerSync {
   }
 
   /** This node sent an event. */
-  noteSent(): void {
-    this.noteEvent();
+  recordSent(): void {
+    this.recordEvent();
     this.count.sent += 1;
     if (this.isSending || this.count.sent < burstEvents) return;
     this.isSending = true;
@@ -112,13 +112,13 @@ export class HashicorpPeerSync {
    * An event of another member was new here. If a push/pull brought it, it is passed on: no other node may have asked
    * that HashiCorp agent.
    */
-  noteReceived(event: UserEventMessage, source: EventSource): void {
+  recordReceived(event: UserEventMessage, source: EventSource): void {
     if (source === "push-pull") {
       this.passOn(event);
       return;
     }
     if (this.isSending) return;
-    this.noteEvent();
+    this.recordEvent();
     this.count.received += 1;
     if (this.count.received >= flowEvents && this.timer === undefined) this.begin();
   }
@@ -129,7 +129,7 @@ export class HashicorpPeerSync {
     this.timer?.cancel();
   }
 
-  private noteEvent(): void {
+  private recordEvent(): void {
     const nowMs = this.host.clock.monotonicMs();
     const { time } = this.deps.events.clock;
     if (nowMs - this.count.sinceMs > countMs) this.count = { sinceMs: nowMs, sinceTime: time, sent: 0, received: 0 };

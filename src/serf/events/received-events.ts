@@ -17,8 +17,8 @@ import {
   type Meeting,
   moveCutoff,
   noCutoff,
-  noteRepeat,
   type ReplayCutoff,
+  recordRepeat,
 } from "./replay-cutoff.ts";
 
 const doubtedMax = 512;
@@ -128,7 +128,7 @@ export class ReceivedEvents {
     }
     this.order.takeAll(newEvents.sort(([a], [b]) => a - b));
     if (isFirst) this.order.settleBefore(eventTime);
-    this.antiEntropy.notePushPull();
+    this.antiEntropy.recordPushPull();
   }
 
   /** Continues after the last event that a former process of this node reported. */
@@ -160,7 +160,7 @@ export class ReceivedEvents {
     if (isOld(sighting, this.cutoff)) {
       if (arrivedMs <= (this.cutoff.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
         this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
-      this.cutoff = noteRepeat(this.cutoff, message.lamportTime, arrivedMs);
+      this.cutoff = recordRepeat(this.cutoff, message.lamportTime, arrivedMs);
       return undefined;
     }
     const event = this.receiveFrom("gossip", message, arrivedMs);
@@ -200,7 +200,7 @@ export class ReceivedEvents {
     const event = this.add(message, sentAtMs);
     if (event === undefined) return undefined;
     this.deps.accepted(message, source);
-    this.antiEntropy.noteNewEvent(source === "push-pull");
+    this.antiEntropy.recordNewEvent(source === "push-pull");
     return event;
   }
 

@@ -5,8 +5,8 @@ import {
   type Meeting,
   moveCutoff,
   noCutoff,
-  noteRepeat,
   type ReplayCutoff,
+  recordRepeat,
 } from "./replay-cutoff.ts";
 
 const gossiped = (lamportTime: number, arrivedMs: number) => ({ by: "gossip", lamportTime, arrivedMs }) as const;
@@ -44,7 +44,7 @@ describe("old and new events at the replay cutoff", () => {
     ["after the repeats of a burst is old", [10, 50], gossiped(60, 2_899), true],
     ["a second after the repeats of a burst is new", [10, 50], gossiped(60, 2_900), false],
   ])("a gossiped event that arrives %s", (_, times, event, expected) => {
-    const later = times.reduce<ReplayCutoff>((one, time) => noteRepeat(one, time, 1_900), {
+    const later = times.reduce<ReplayCutoff>((one, time) => recordRepeat(one, time, 1_900), {
       ...cutoff,
       sinceTime: 100,
     });

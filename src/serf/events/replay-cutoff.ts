@@ -83,7 +83,7 @@ export function isOld(event: Sighting, cutoff: ReplayCutoff): boolean {
 }
 
 /** Returns the replay cutoff after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
-export function noteRepeat(cutoff: ReplayCutoff, lamportTime: number, arrivedMs: number): ReplayCutoff {
+export function recordRepeat(cutoff: ReplayCutoff, lamportTime: number, arrivedMs: number): ReplayCutoff {
   const { blindUntilMs = 0, gossip } = cutoff;
   if (arrivedMs < blindUntilMs && lamportTime > burstTimes) {
     const isOfBurst = lamportTime > Math.max(cutoff.restoredTime, cutoff.sinceTime);

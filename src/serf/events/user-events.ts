@@ -31,7 +31,8 @@ export class UserEvents {
     const { options, broadcasts, peerKinds, memberlist, report } = deps;
     const canPull = (name: string) => peerKinds.supportsPull(name);
     const pull = (done: () => void) => memberlist().exchangeState(canPull, done);
-    const accepted = (event: UserEventMessage, source: EventSource) => this.hashicorpPeers.noteReceived(event, source);
+    const accepted = (event: UserEventMessage, source: EventSource) =>
+      this.hashicorpPeers.recordReceived(event, source);
     this.received = new ReceivedEvents({ options, pull, accepted, report }, host);
     this.lone = new LoneEvents(deps, this.received, host);
     this.hashicorpPeers = new HashicorpPeerSync({ events: this.received, peerKinds, broadcasts, memberlist }, host);
@@ -88,7 +89,7 @@ export class UserEvents {
       this.received.addReported(event);
       renumbered(event.lamportTime);
     } else this.received.addOwn(event);
-    this.hashicorpPeers.noteSent();
+    this.hashicorpPeers.recordSent();
   }
 
   private compose({ name, payload, coalesce }: EventContent): UserEventMessage {

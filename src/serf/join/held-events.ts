@@ -68,7 +68,7 @@ export class HeldEvents {
   }
 
   /** The node has met its first members. If they knew it, it has restarted, and they missed what it sent alone. */
-  noteMeeting(wasListed: boolean): void {
+  recordMeeting(wasListed: boolean): void {
     this.held = new Set([...this.deps.events.lone.end(wasListed), ...this.held]);
   }
 

@@ -260,7 +260,7 @@ export class Joining {
   }
 
   /** This node has merged the state of another one, whichever of them began the exchange. */
-  noteExchange(wasListed = false): void {
+  recordExchange(wasListed = false): void {
     if (this.isReturning) this.review();
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
     // The programs of its own machine do not show that an agent has found its cluster.
@@ -324,7 +324,7 @@ export class Joining {
     this.exchange(addresses, { replay, isCommand }, (result) => {
       // If a leave has begun meanwhile, a newer join intent would cancel it at the other members.
       if (result.joined > 0 && !this.isStopped) this.deps.announce();
-      if (result.reachedSelf && !this.hasJoined) this.noteOwnAnswer(addresses, result);
+      if (result.reachedSelf && !this.hasJoined) this.recordOwnAnswer(addresses, result);
       try {
         done(result);
       } finally {
@@ -338,7 +338,7 @@ export class Joining {
     const join = { ...wish, beganMs: this.host.clock.monotonicMs(), isNewcomer: this.current !== "joined" };
     const finish = (result: JoinResult): void => {
       this.running.delete(join);
-      if (result.joined > 0) this.noteExchange();
+      if (result.joined > 0) this.recordExchange();
       if (!this.hasJoined) {
         this.attempts += 1;
         this.lastFailure = result.failures.length > 0 ? describeFailures(result) : "";
@@ -358,7 +358,7 @@ export class Joining {
   }
 
   /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
-  private noteOwnAnswer(addresses: readonly string[], result: JoinResult): void {
+  private recordOwnAnswer(addresses: readonly string[], result: JoinResult): void {
     const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
     mark("a join leads to the node itself");
     this.ownAnswer = result;

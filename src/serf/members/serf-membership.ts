@@ -172,7 +172,7 @@ export class SerfMembership implements MemberDelegate {
     const known = this.records.get(member.name);
     const record = known ?? this.createRecord(member);
     if (known !== undefined) {
-      this.noteFlap(known);
+      this.recordFlap(known);
       this.show(known, this.viewOf(member, "alive"));
       known.goneAtMs = undefined;
     }
@@ -319,7 +319,7 @@ export class SerfMembership implements MemberDelegate {
     return this.recentIntents.keep(intent.node, kind, intent.lamportTime, this.host.clock.monotonicMs());
   }
 
-  private noteFlap(record: MemberRecord): void {
+  private recordFlap(record: MemberRecord): void {
     if (record.view.status !== "failed" || record.goneAtMs === undefined || isRestarting(record.view)) return;
     if (this.host.clock.monotonicMs() - record.goneAtMs >= this.times.flapTimeoutMs) return;
     this.host.metrics.increment("serf.member.flap");

@@ -62,7 +62,7 @@ export class OpenQuery {
     if (this.hasEnded) return;
     const isAck = (flags & queryFlags.ack) !== 0;
     if (isAck && !this.options.acksWanted) return;
-    if (!this.note(isAck ? this.acks : this.responses, from, isAck ? "acks" : "responses")) return;
+    if (!this.record(isAck ? this.acks : this.responses, from, isAck ? "acks" : "responses")) return;
     if (isAck) this.listener.acked?.(from);
     else this.listener.responded?.(from, payload.slice());
     this.considerEnd(from);
@@ -90,7 +90,7 @@ export class OpenQuery {
   }
 
   /** Returns false for a duplicate, and for names beyond the limit. */
-  private note(heard: Set<string>, from: string, what: "acks" | "responses"): boolean {
+  private record(heard: Set<string>, from: string, what: "acks" | "responses"): boolean {
     if (heard.has(from)) {
       this.metrics.increment(`serf.query_duplicate_${what}`);
       return false;

@@ -78,7 +78,7 @@ export class Reach {
   }
 
   /** The node has another address, so earlier results do not count. */
-  noteMove(): void {
+  recordMove(): void {
     this.formerAckCount = this.deps.memberlist().inspect().arrivals.ackCount;
     this.looksAsMember = 0;
     this.round = undefined;
@@ -102,9 +102,9 @@ export class Reach {
     this.arrivalCount = arrivals.count;
     this.lookAfter(hasTraffic && this.hasAck ? intervals.healthy : 1);
     if (aliveCount > 1 || this.looksAsMember > 0) this.looksAsMember += 1;
-    if (hasTraffic) this.noteReached(Math.max(this.waits, intervals.silent));
+    if (hasTraffic) this.recordReached(Math.max(this.waits, intervals.silent));
     // The last node of a cluster must not keep its own pools empty.
-    else if (aliveCount <= 1) this.noteReached(intervals.silent);
+    else if (aliveCount <= 1) this.recordReached(intervals.silent);
     else if (this.round === undefined && --this.waits <= 0) this.ask();
   }
 
@@ -120,7 +120,7 @@ export class Reach {
         if (answer === "reached") this.witness = member.name;
         if (round !== this.round) return;
         if (answer === "failed" && this.informants.size < informantsMax) this.informants.add(member.name);
-        if (answer === "reached") this.noteReached(intervals.rest);
+        if (answer === "reached") this.recordReached(intervals.rest);
         else if (round.size === asked.length) this.conclude(round, others.length);
       });
   }
@@ -143,7 +143,7 @@ export class Reach {
     else this.waits = before === undefined || (hasFailure(round) && !hasFailure(before)) ? 1 : intervals.rest;
   }
 
-  private noteReached(waits: number): void {
+  private recordReached(waits: number): void {
     this.round = undefined;
     this.lastRound = undefined;
     this.informants.clear();

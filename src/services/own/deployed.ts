@@ -109,7 +109,7 @@ export function judgedOf(instances: readonly AnnouncedInstance[]): readonly Anno
 }
 
 /** An application can redirect each request to HTTPS or to its login before it looks at its health. Returns a remark, or "". */
-export function noteRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
+export function describeRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
   const [{ service = "" } = {}, check] =
     checks.find(([, { options, result }]) => options.status === checkFields.status.default && /^HTTP 3/.test(result)) ??
     [];

@@ -170,13 +170,13 @@ export class OwnInstances {
   }
 
   /** Call it before the instance is declared. A deploy then counts it as old if it counts the former one so. */
-  noteRestart(restart: Restart): void {
+  recordRestart(restart: Restart): void {
     this.change({ sources: withRestart(this.current.sources, restart) });
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.followRestart(restart);
   }
 
   /** Call it when the instance of a crashed program is no longer declared. */
-  noteCrash(crashed: Pick<Declaration, "id" | "service">): void {
+  recordCrash(crashed: Pick<Declaration, "id" | "service">): void {
     for (const scope of this.drains.scopes)
       if (scope.kind === "cutover") scope.followCrash(crashed, this.declaredOf(crashed.service));
   }

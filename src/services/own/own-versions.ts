@@ -71,7 +71,7 @@ export class OwnVersions {
     const beside = deploy && sparesOld ? this.describeBeside(deploy) : undefined;
     for (const { service } of affected) {
       try {
-        this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true, ...(beside && { beside }) });
+        this.record({ service, version: deploy?.former ?? "", handler, isInDoubt: true, ...(beside && { beside }) });
       } catch (error) {
         // A failed deploy that has filled the disk must not keep out the one that goes back.
         if (!this.lastDeploy(service)?.isInDoubt) throw error;
@@ -85,7 +85,7 @@ export class OwnVersions {
     if (this.isProtectedFrom(run)) return "its version stays, because only a signed deploy can change that";
     const fronts = run.cutover?.fronts;
     if (deploy)
-      this.note({
+      this.record({
         service: deploy.service,
         version: deploy.version,
         handler,
@@ -140,7 +140,7 @@ export class OwnVersions {
     return this.instances.state.sources.deployed.find((one) => one.service === service);
   }
 
-  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside" | "fronts">): void {
+  private record(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside" | "fronts">): void {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;

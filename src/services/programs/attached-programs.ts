@@ -38,7 +38,10 @@ const forgetMs = 5_000;
 const namedProblemsMax = 3;
 
 export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "timers"> {
-  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "noteCrash" | "noteRestart" | "of" | "state">;
+  readonly instances: Pick<
+    OwnInstances,
+    "announceChanges" | "change" | "recordCrash" | "recordRestart" | "of" | "state"
+  >;
   isOwnAddress(address: string): boolean;
   listensOn(): string;
   /** Keeps the instances for the agent's next process. Called when they differ in more than their verdicts. */
@@ -222,7 +225,7 @@ export class AttachedPrograms {
     const provided = attachedFirst.flatMap((program) => program.instances.map((one) => toDeclaration(one, program)));
     if (isDeepStrictEqual(provided, sources.provided)) return;
     instances.change({ sources: withCrashed({ ...sources, provided }, crashed) });
-    for (const one of crashed) instances.noteCrash(one);
+    for (const one of crashed) instances.recordCrash(one);
     instances.announceChanges();
     const lasting = provided.map(({ health: _, ...one }) => ({ ...one, verdict: "starting" as const }));
     if (this.serf === undefined || isDeepStrictEqual(lasting, this.saved)) return;
@@ -245,13 +248,13 @@ export class AttachedPrograms {
     if (this.turn !== undefined || this.programs.size === 0) return;
     this.turn = this.deps.timers.after(reportEveryMs, () => {
       for (const program of [...this.programs.values()])
-        if (++program.silentTurns === silentTurnsMax + 1) this.noteSilence(program);
+        if (++program.silentTurns === silentTurnsMax + 1) this.recordSilence(program);
       this.turn = undefined;
       this.countSilence();
     });
   }
 
-  private noteSilence(program: Program): void {
+  private recordSilence(program: Program): void {
     if (program.channel === undefined) this.remove(program, "it has not returned after the start of the agent");
     else {
       this.log("WARN", `The program ${program.name} is frozen, so its instances are down`);

@@ -18,7 +18,7 @@ interface Ended extends ReportedInstance {
 }
 
 export class Restarts {
-  private readonly instances: Pick<OwnInstances, "noteRestart" | "of">;
+  private readonly instances: Pick<OwnInstances, "recordRestart" | "of">;
   private readonly clock: Clock;
   /** The instances that nothing has replaced yet. */
   private ended: Ended[] = [];
@@ -42,7 +42,7 @@ export class Restarts {
     for (const { id, origin, service } of now.filter((it) => it.origin && !formerKeys.has(instanceKey(it)))) {
       const former = this.ended.findLast((one) => one.origin === origin && one.service === service);
       this.ended = this.ended.filter((one) => one !== former);
-      if (former !== undefined) this.instances.noteRestart({ service, formerId: former.id, id });
+      if (former !== undefined) this.instances.recordRestart({ service, formerId: former.id, id });
     }
   }
 

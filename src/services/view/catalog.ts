@@ -128,7 +128,7 @@ export class Catalog {
 
   private receiveChange(name: string): void {
     const member = this.serf.membership.member(name);
-    if (name !== this.serf.options.nodeName) this.lists.note(name, member);
+    if (name !== this.serf.options.nodeName) this.lists.record(name, member);
     this.machines.follow(name, member);
     this.reviewWithAgent(name);
   }

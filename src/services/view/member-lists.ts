@@ -57,7 +57,7 @@ export class MemberLists {
   }
 
   /** Takes each change of a member. */
-  note(name: string, member: SerfMember | undefined): void {
+  record(name: string, member: SerfMember | undefined): void {
     let entry = this.entries.get(name);
     if (member === undefined || member.status === "left" || !Object.hasOwn(member.tags, listTag)) {
       this.entries.delete(name);
@@ -84,7 +84,7 @@ export class MemberLists {
   }
 
   stop(): void {
-    for (const name of this.entries.keys()) this.note(name, undefined);
+    for (const name of this.entries.keys()) this.record(name, undefined);
   }
 
   private isStale(entry: Entry): boolean {

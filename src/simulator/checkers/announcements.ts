@@ -25,7 +25,7 @@ class Announcements implements Checker {
     if (this.changeCounts[node.id] === table.changeCount) return;
     this.changeCounts[node.id] = table.changeCount;
     const row = table.find(node.name);
-    if (row >= 0) this.note(node, table.incarnationOf(row), table.descriptorOf(row));
+    if (row >= 0) this.record(node, table.incarnationOf(row), table.descriptorOf(row));
   }
 
   memberChanged({ observer, after }: MemberChange): void {
@@ -36,7 +36,7 @@ class Announcements implements Checker {
     this.report(`believes ${what}, which that node never announced`, observer);
   }
 
-  private note(node: SimulatedNode, incarnation: number, descriptor: Descriptor): void {
+  private record(node: SimulatedNode, incarnation: number, descriptor: Descriptor): void {
     const processKey = `${node.id} ${incarnation}`;
     const content = contentOf(descriptor);
     const before = this.announcedByProcess.get(processKey);

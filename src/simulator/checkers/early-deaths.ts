@@ -45,12 +45,12 @@ class EarlyDeaths implements Checker {
     const target = this.findProcess(after.name);
     // The former address of a node that has moved is really without a process.
     if (target === undefined || target === observer || !isSameEndpoint(after.descriptor, target.host)) return;
-    if (after.state === "suspect") this.noteSuspicion(observer, target, after.incarnation);
+    if (after.state === "suspect") this.recordSuspicion(observer, target, after.incarnation);
     else if (before !== undefined && !isGone(before.state) && !this.isLateMessage(after.name))
       this.judge(observer, target, after.incarnation);
   }
 
-  private noteSuspicion(observer: SimulatedNode, target: SimulatedNode, incarnation: number): void {
+  private recordSuspicion(observer: SimulatedNode, target: SimulatedNode, incarnation: number): void {
     const known = this.suspicions.get(target) ?? new Map<number, Suspicion>();
     this.suspicions.set(target, known);
     if (!known.has(incarnation))

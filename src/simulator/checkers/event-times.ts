@@ -18,14 +18,14 @@ export class EventTimes {
     this.restored.set(node, readClocks(node.formerSnapshot)?.eventClock ?? 0);
   }
 
-  note(node: SimulatedNode, name: string, time: number, atMs: number): void {
+  record(node: SimulatedNode, name: string, time: number, atMs: number): void {
     this.times.set(name, time);
     this.highest.set(node, Math.max(this.knownAt(node), time));
-    this.noteUsed(time, atMs);
+    this.recordUsed(time, atMs);
   }
 
   /** A kept event leaves before any node reports it under its new time. */
-  noteUsed(time: number, atMs: number): void {
+  recordUsed(time: number, atMs: number): void {
     if (time > this.newest) this.rises.push({ atMs, time });
   }
 

@@ -56,7 +56,7 @@ class HealthyPairs {
   }
 
   /** Call it before each step of a scenario, and during waits. Without these calls, no pair is healthy. */
-  noteFaults(links: readonly LinkSet[]): void {
+  recordFaults(links: readonly LinkSet[]): void {
     const { nowMs, running } = this.world;
     const nodes = running.filter((node) => isHit(node) || !node.hasExchanged);
     this.knowsFaults = true;
@@ -65,11 +65,11 @@ class HealthyPairs {
   }
 
   /** At worst, an event takes one packet for each member. */
-  noteEvent(sender: SimulatedNode, members: number): void {
+  recordEvent(sender: SimulatedNode, members: number): void {
     this.addWork(sender, Math.max(1, (1000 * members) / sender.serf.memberlist.options.eagerPacketsPerSecond));
   }
 
-  noteCall({ caller, callee }: MadeCall, bytes: number): void {
+  recordCall({ caller, callee }: MadeCall, bytes: number): void {
     for (const node of [caller, callee]) this.addWork(node, 1 + bytes / streamBytesPerMs);
   }
 

@@ -83,7 +83,7 @@ class UserEvents implements Checker {
       const commonTime = Math.min(this.times.newest, ...members.map((member) => this.times.knownAt(member)));
       this.firstExchanges.set(node, { atMs: nowMs, time: this.times.newest, commonTime });
     }
-    if (this.kept.has(node)) this.times.noteUsed(node.serfInside.events.clock.time - 1, this.world.nowMs);
+    if (this.kept.has(node)) this.times.recordUsed(node.serfInside.events.clock.time - 1, this.world.nowMs);
     for (const delivery of this.kept.get(node) ?? [])
       delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
     this.kept.delete(node);
@@ -138,7 +138,7 @@ class UserEvents implements Checker {
     if (reporters === undefined) this.report(`received the event ${name}, which was never sent`, node);
     else if (reporters.has(node)) this.report(`received the event ${name} twice`, node);
     reporters?.add(node);
-    this.times.note(node, name, lamportTime, this.world.nowMs);
+    this.times.record(node, name, lamportTime, this.world.nowMs);
   }
 
   unsettled(): string | undefined {

@@ -1,15 +1,15 @@
-/** The one note about what a load balancer has loaded. It describes the program, and so outlasts the instance. */
+/** The one state file about what a load balancer has loaded. It describes the program, and so outlasts the instance. */
 
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
-import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf } from "../members/known-members.ts";
 import type { State } from "./reconciler.ts";
 
-/** After a downgrade, 0.4.0 replaces a note of this name, so that it cannot be out of date at the next upgrade. */
-export const noteName = "pools.json";
+/** After a downgrade, 0.4.0 replaces a state file of this name, so that it cannot be out of date at the next upgrade. */
+export const stateFileName = "pools.json";
 
-export interface Note<O> extends State<O> {
+export interface SavedState<O> extends State<O> {
   /** The options with which the instance was disabled or removed, until it has started again. */
   readonly retired?: O | undefined;
 }
@@ -23,12 +23,12 @@ export function savedOptions(declarations: OptionDeclarations) {
 }
 
 /** Returns undefined if there is none for this file. It is empty if another program has written `text` since. */
-export async function readOwnNote<O>(
-  folder: NoteFolder,
+export async function readBalancerState<O>(
+  folder: StateFolder,
   config: string,
   declarations: OptionDeclarations,
   text: string | undefined,
-): Promise<Note<O> | undefined> {
+): Promise<SavedState<O> | undefined> {
   const options = savedOptions(declarations);
   const inputs = v.optional(v.object({ options, template: v.string(), certificates: v.string() }));
   const pending = v.object({ inputs, mayStay: v.boolean(), before: v.string(), worker: v.optional(v.number()) });
@@ -40,10 +40,10 @@ export async function readOwnNote<O>(
     pending: v.optional(pending),
     retired: v.optional(options),
   });
-  const note = (await readNote(folder, noteName, schema)) as Note<O> | undefined;
-  return note && !note.pending && text && note.digest !== digestOf(text) ? {} : note;
+  const savedState = (await readPluginState(folder, stateFileName, schema)) as SavedState<O> | undefined;
+  return savedState && !savedState.pending && text && savedState.digest !== digestOf(text) ? {} : savedState;
 }
 
-export function saveOwnNote<O>(folder: NoteFolder, config: string, note: Note<O>): Promise<void> {
-  return saveNote(folder, noteName, { format: 2, config, ...note });
+export function saveBalancerState<O>(folder: StateFolder, config: string, savedState: SavedState<O>): Promise<void> {
+  return savePluginState(folder, stateFileName, { format: 2, config, ...savedState });
 }

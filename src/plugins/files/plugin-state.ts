@@ -6,11 +6,11 @@ import * as v from "valibot";
 import type { PluginContext } from "../plugin.ts";
 import { writeFileChecked } from "./checked-file.ts";
 
-export type NoteFolder = Pick<PluginContext, "dataDirectory">;
+export type StateFolder = Pick<PluginContext, "dataDirectory">;
 
-/** Resolves to undefined if the note is missing or damaged. */
-export function readNote<T>(
-  context: NoteFolder,
+/** Resolves to undefined if the state file is missing or damaged. */
+export function readPluginState<T>(
+  context: StateFolder,
   name: string,
   schema: v.GenericSchema<unknown, T>,
 ): Promise<T | undefined> {
@@ -20,12 +20,16 @@ export function readNote<T>(
     .catch(() => undefined);
 }
 
-/** Removes the note if `note` is undefined. */
-export async function saveNote(context: NoteFolder, name: string, note: object | undefined): Promise<void> {
+/** Removes the state file if `savedState` is undefined. */
+export async function savePluginState(
+  context: StateFolder,
+  name: string,
+  savedState: object | undefined,
+): Promise<void> {
   try {
     const path = join(await context.dataDirectory(), name);
-    if (note === undefined) await rm(path, { force: true });
-    else await writeFileChecked({ path, content: JSON.stringify(note), mode: 0o600 });
+    if (savedState === undefined) await rm(path, { force: true });
+    else await writeFileChecked({ path, content: JSON.stringify(savedState), mode: 0o600 });
   } catch {
     // There is no folder, or the disk is full.
   }

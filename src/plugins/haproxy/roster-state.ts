@@ -1,0 +1,24 @@
+/** Keeps the state of the roster for the next process of the plugin. Without a data folder, there is none. */
+
+import * as v from "valibot";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
+import type { RosterState } from "./roster.ts";
+
+const fileName = "roster.json";
+const setting = v.object({
+  admin: v.picklist(["ready", "drain", "maint"]),
+  weight: v.number(),
+  configuredWeight: v.optional(v.number()),
+});
+const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
+
+/** Leaves an empty state behind: after a crash, the old one would be out of date. */
+export async function takeRosterState(context: StateFolder): Promise<RosterState | undefined> {
+  const savedState = await readPluginState(context, fileName, schema);
+  await savePluginState(context, fileName, { drained: [], settings: [] });
+  return savedState;
+}
+
+export function saveRosterState(context: StateFolder, savedState: RosterState): Promise<void> {
+  return savePluginState(context, fileName, savedState);
+}

@@ -17,10 +17,10 @@ export type ReplyKind =
   | "released"
   /** The script does not start here, because the run was cancelled or stopped. */
   | "skipped"
-  /** The key is trusted, but the order cannot start a script here. */
+  /** The key is trusted, but the request cannot start a script here. */
   | "no-ticket"
   /** Another run has taken the handler. */
-  | "hold-lost"
+  | "reservation-lost"
   | "refused"
   | "unreachable"
   | "no-record"
@@ -48,7 +48,7 @@ export function kindOfReply({
       return skippedKinds.get(Reason) ?? "skipped";
     case "refused":
       if (Reason === runReasons.noTicket) return "no-ticket";
-      return Cancelled ? "hold-lost" : "refused";
+      return Cancelled ? "reservation-lost" : "refused";
     case "unreachable":
       return "unreachable";
     case "ok":
@@ -74,7 +74,7 @@ export function isBelowMinimum({ reason }: { readonly reason: string }): boolean
 export function whyRunStops(step: CallerStep, node: string, reply: RunRecord): string | undefined {
   const { Cancelled, Reason } = reply;
   if (!Cancelled) return undefined;
-  if (step === "renew" && kindOfReply(reply) === "hold-lost") return `stopped, because ${node} is ${Reason}`;
+  if (step === "renew" && kindOfReply(reply) === "reservation-lost") return `stopped, because ${node} is ${Reason}`;
   // A script can end by itself at the moment that it is cancelled.
   return step === "run" && !Reason.startsWith(runReasons.cancelledBy) ? "cancelled" : Reason;
 }
@@ -85,7 +85,7 @@ export function phaseOf({ Reason, Run }: RunRecord): RunPhase | undefined {
   return runPhases.find((phase) => phase === named);
 }
 
-/** Targets of 0.4.0 refuse a trusted key if the order is only a try. Returns the reply of later ones. */
+/** Targets of 0.4.0 refuse a trusted key if the request is only a try. Returns the reply of later ones. */
 export function withTrustedKey(reply: RunRecord): RunRecord {
   return kindOfReply(reply) === "no-ticket" ? { ...reply, Status: "skipped", Reason: runReasons.wouldRun } : reply;
 }

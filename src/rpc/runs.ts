@@ -10,14 +10,14 @@ export type RunFacts = NonNullable<RunRecord["Run"]>;
 
 /** serf-ts 0.3.0 sends no version, and removes it from the records that it passes on. */
 export const runVersion = 3;
-/** The first versions with holds, and with deploys, `stop` and channels that serve several renewals. */
+/** The first versions with reservations, and with deploys, `stop` and channels that serve several renewals. */
 export const runVersions = { holds: 2, deploys: 3 } as const;
 export const deployDrainMsDefault = 10_000;
 export const drainTimeoutMsDefault = 30_000;
 /** A target keeps a handler for a rolling run this long after the caller's last request. */
-export const runHoldMs = 25_000;
-/** A drain lapses sooner than a hold, because it can empty a pool. A caller with many targets needs longer to renew all. */
-export const runDrainLeaseMs = (targets: number): number => Math.min(runHoldMs, 4_000 + 50 * targets);
+export const runReservationMs = 25_000;
+/** A drain lapses sooner than a reservation, because it can empty a pool. A caller with many targets needs longer to renew all. */
+export const runDrainLeaseMs = (targets: number): number => Math.min(runReservationMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;
 export const runPayloadTooLarge = "the payload is larger than 16 MiB. Send a URL that the script downloads";

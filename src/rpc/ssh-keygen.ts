@@ -1,4 +1,4 @@
-/** Runs OpenSSH's `ssh-keygen`, which signs and verifies orders. */
+/** Runs OpenSSH's `ssh-keygen`, which signs and verifies requests. */
 
 import { execFile } from "node:child_process";
 

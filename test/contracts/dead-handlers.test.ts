@@ -6,8 +6,8 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { loadConfig } from "../../src/agent/config/config.ts";
 import { validateConfig } from "../../src/agent/config/validation.ts";
 import { createAgent } from "../../src/agent/create-agent.ts";
-import { verifyOrder } from "../../src/agent/runs/signers.ts";
-import { signatureNamespace } from "../../src/rpc/run-orders.ts";
+import { verifySignature } from "../../src/agent/runs/signers.ts";
+import { signatureNamespace } from "../../src/rpc/signed-requests.ts";
 import { expectFinding, runDoctor } from "../support/agents/doctor.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -43,7 +43,7 @@ describe.skipIf(requirePeer("ssh-keygen") === undefined)("signed handlers", () =
 
   async function acceptsOrder(): Promise<boolean> {
     const sign = (key: string) => keygen("-Y", "sign", "-f", key, "-n", signatureNamespace);
-    const results = ["KEY", "KEY-cert.pub"].map((key) => verifyOrder(`${folder}/signers`, "order", sign(key)));
+    const results = ["KEY", "KEY-cert.pub"].map((key) => verifySignature(`${folder}/signers`, "order", sign(key)));
     return (await Promise.all(results)).some((result) => "signer" in result);
   }
 

@@ -4,7 +4,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { verifyOrder } from "../../src/agent/runs/signers.ts";
+import { verifySignature } from "../../src/agent/runs/signers.ts";
 import { signRun } from "../../src/client/runs/signing.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../src/rpc/runs.ts";
 import { job, TargetBench, verdictOf } from "../support/fakes/run-server.ts";
@@ -114,7 +114,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     const ask = async (request: RunRequest) => verdictOf(await bench.target.dryRun({ ...request, from: "ops" }));
     // An agent on the way can reserve another handler, and pass its nonce on to the signer.
     const signWithHoldOn = async (Name: string) => {
-      const { Nonce } = await bench.hold({ ID: Name, Name, Signs: true });
+      const { Nonce } = await bench.reserve({ ID: Name, Name, Signs: true });
       const request = runRequest("dry-run", Name, { Name: "job", Nonce, Hold: true, Signs: true });
       return { ...(await signRun(request, Buffer.of(), [{ Node: "web-1", Nonce }], path("ann"))), Name };
     };
@@ -188,7 +188,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     writeFileSync(path("ssh-keygen"), '#!/bin/sh\necho "$4" >&2; exit 1\n', { mode: 0o755 });
     onTestFinished(() => void vi.unstubAllEnvs());
     vi.stubEnv("PATH", path(""));
-    const { problem: copy } = (await verifyOrder(path("signers"), "order", "signature")) as { problem: string };
+    const { problem: copy } = (await verifySignature(path("signers"), "order", "signature")) as { problem: string };
     expect([basename(copy), existsSync(dirname(copy))]).toEqual(["signers", false]);
   });
 

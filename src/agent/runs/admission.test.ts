@@ -3,30 +3,30 @@ import { serfMember } from "../../../test/support/fakes/members.ts";
 import { job } from "../../../test/support/fakes/run-server.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, whyTaken } from "./admission.ts";
-import { Holds } from "./holds.ts";
+import { Reservations } from "./reservations.ts";
 import { newRecord } from "./run-records.ts";
 
 const rival = { id: "a", name: "job", user: "ann", from: "ops", signer: "", nonce: "n", targets: 2 };
-const hold = { ...rival, sinceMs: 0, blocks: true, takesOrder: true };
+const reservation = { ...rival, sinceMs: 0, blocks: true, takesSignedRequest: true };
 const claim = { id: "b", name: "job", concurrency: 1, sinceMs: 1_000, nowMs: 2_000 };
 
 test("a rolling run's hold on a handler expires within 30 seconds unless it is renewed", () => {
   let nowMs = 0;
-  const holds = new Holds(() => nowMs);
-  holds.keep(hold);
+  const reservations = new Reservations(() => nowMs);
+  reservations.keep(reservation);
   nowMs = 20_000;
-  holds.keep(hold);
+  reservations.keep(reservation);
   nowMs = 40_000;
-  expect(whyTaken(claim, [], holds.live())).toBe("held by the rolling run a of claimed:ann@ops");
+  expect(whyTaken(claim, [], reservations.live())).toBe("held by the rolling run a of claimed:ann@ops");
   nowMs = 50_000;
-  expect(whyTaken(claim, [], holds.live())).toBeUndefined();
+  expect(whyTaken(claim, [], reservations.live())).toBeUndefined();
 });
 
 test("a flood of unsigned holds does not evict a blocking hold on a handler", () => {
-  const holds = new Holds(() => 0);
-  holds.keep(hold);
-  for (let id = 0; id < 1_000; id++) holds.keep({ ...hold, id: String(id), blocks: false });
-  expect([holds.live(), holds.get("0")]).toEqual([[hold], undefined]);
+  const reservations = new Reservations(() => 0);
+  reservations.keep(reservation);
+  for (let id = 0; id < 1_000; id++) reservations.keep({ ...reservation, id: String(id), blocks: false });
+  expect([reservations.live(), reservations.get("0")]).toEqual([[reservation], undefined]);
 });
 
 test.each([
@@ -40,9 +40,9 @@ test.each([
 });
 
 test("a target keeps 256 holds, and forgets the least recently renewed one first", () => {
-  const holds = new Holds(() => 0);
-  for (const id of [...Array(256).keys(), 0, 256]) holds.keep({ ...hold, id: String(id) });
-  expect([..."012"].map((id) => holds.isLive(id))).toEqual([true, false, true]);
+  const reservations = new Reservations(() => 0);
+  for (const id of [...Array(256).keys(), 0, 256]) reservations.keep({ ...reservation, id: String(id) });
+  expect([..."012"].map((id) => reservations.isLive(id))).toEqual([true, false, true]);
 });
 
 test.each([
@@ -51,7 +51,7 @@ test.each([
   ["a run of another handler does not count", "other", "c", undefined],
 ])("with a handler's concurrency of 2, %s", (_, name, id, expected) => {
   const run = { ...newRecord(rival, 0), name, phase: "running" } as const;
-  expect(whyTaken({ ...claim, concurrency: 2 }, [run], [{ ...hold, id }])).toBe(expected);
+  expect(whyTaken({ ...claim, concurrency: 2 }, [run], [{ ...reservation, id }])).toBe(expected);
 });
 
 test("a run is overtaken neither by its own script nor by that of another handler", () => {

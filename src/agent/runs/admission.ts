@@ -4,7 +4,7 @@ import { nearestWord } from "../../base/text/nearest-word.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { type EventScript, hasCommand } from "../scripts/event-handler.ts";
-import type { Hold } from "./holds.ts";
+import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
 /** Returns the handler, or the reason for a refusal. */
@@ -45,19 +45,23 @@ export interface Claim {
 }
 
 /** Returns the reason for a refusal if other runs have the handler, or another deploy has the service. */
-export function whyTaken(claim: Claim, runs: readonly StoredRun[], holds: readonly Hold[]): string | undefined {
-  const hasHandler = ({ id, name }: Hold | StoredRun) => id !== claim.id && name === claim.name;
-  const hasService = ({ id, deploy }: Hold | StoredRun) =>
+export function whyTaken(
+  claim: Claim,
+  runs: readonly StoredRun[],
+  reservations: readonly Reservation[],
+): string | undefined {
+  const hasHandler = ({ id, name }: Reservation | StoredRun) => id !== claim.id && name === claim.name;
+  const hasService = ({ id, deploy }: Reservation | StoredRun) =>
     id !== claim.id && deploy && deploy.service === claim.service;
   return (
-    findRival(claim, runs.filter(hasHandler), holds.filter(hasHandler)) ??
-    findRival({ ...claim, concurrency: 1 }, runs.filter(hasService), holds.filter(hasService))
+    findRival(claim, runs.filter(hasHandler), reservations.filter(hasHandler)) ??
+    findRival({ ...claim, concurrency: 1 }, runs.filter(hasService), reservations.filter(hasService))
   );
 }
 
-function findRival(claim: Claim, runs: readonly StoredRun[], holds: readonly Hold[]): string | undefined {
+function findRival(claim: Claim, runs: readonly StoredRun[], reservations: readonly Reservation[]): string | undefined {
   const busy = runs.filter(({ phase, survivors }) => phase !== "done" || survivors);
-  const held = holds.filter((hold) => !busy.some(({ id }) => id === hold.id));
+  const held = reservations.filter((reservation) => !busy.some(({ id }) => id === reservation.id));
   if (busy.length + held.length >= claim.concurrency) {
     const [first] = held;
     const named = busy.map(({ id, survivors }) =>
@@ -66,7 +70,7 @@ function findRival(claim: Claim, runs: readonly StoredRun[], holds: readonly Hol
     if (busy.length > 0 || first === undefined) return `busy with run ${named.join(", ")}`;
     return `held by the rolling run ${first.id} of ${describeCaller({ From: first.from, Signer: first.signer, User: first.user })}`;
   }
-  // The hold had lapsed meanwhile. To go on would put an older version over a newer one.
+  // The reservation had lapsed meanwhile. To go on would put an older version over a newer one.
   const later = runs.find((run) => run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
   return later === undefined || claim.concurrency > 1 ? undefined : `overtaken by run ${later.id}`;
 }

@@ -17,7 +17,7 @@ import { startScript } from "../scripts/script-process.ts";
 import { readContainers } from "../services/containers.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { signersOf } from "./admission.ts";
-import { ClientHolds } from "./client-holds.ts";
+import { ClientReservations } from "./client-reservations.ts";
 import { scopeOfCutover } from "./cutover.ts";
 import { KeptChannels } from "./kept-channels.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
@@ -66,13 +66,13 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
   const channels = new KeptChannels(serf);
   const handleChange = pingAfterChanges(serf);
-  const holds = new ClientHolds(async (request) => {
+  const reservations = new ClientReservations(async (request) => {
     if (serf.state === "alive") await new Promise((resolve) => callRun(channels, request, emptyBytes, resolve));
   });
   return {
     call: (client, request, payload, receive) =>
       callRun(channels, request, payload, (record) => {
-        if (record.Type === "result") holds.record(client, request, record);
+        if (record.Type === "result") reservations.record(client, request, record);
         if (changing.includes(request.Action) && record.Type !== "output") handleChange();
         receive(record);
       }),
@@ -81,7 +81,7 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
       return record?.deploy !== undefined && acceptsToken(record, Token);
     },
     cutOver: (request, clientName) => target.cutOver(request, clientName),
-    release: (client) => holds.release(client),
+    release: (client) => reservations.release(client),
     markReady,
     stop: () => target.stop(),
   };

@@ -1,11 +1,11 @@
 /** What a target is asked, and what it answers. `wire-answers` translates these to and from the released records. */
 
 import type { RunRequest } from "../../rpc/runs.ts";
-import type { Hold } from "./holds.ts";
+import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
 /** A request, with the member that has sent it. A signature covers its released form, so it keeps that. */
-export type Order = RunRequest & { readonly from: string };
+export type ReceivedRequest = RunRequest & { readonly from: string };
 
 /** The steps of a run in their order, and then the requests of onlookers. "try" changes nothing. */
 export type Step =
@@ -27,8 +27,8 @@ export type Refusal =
   /** The node lacks the checks, the data directory or the declaration that the run needs. */
   | { readonly kind: "lacks-means"; readonly detail: string }
   | { readonly kind: "handler-taken"; readonly detail: string }
-  /** Another run has taken the handler while the hold of this one had lapsed. The caller must stop. */
-  | { readonly kind: "hold-lost"; readonly detail: string }
+  /** Another run has taken the handler while the reservation of this one had lapsed. The caller must stop. */
+  | { readonly kind: "reservation-lost"; readonly detail: string }
   | { readonly kind: "already-started"; readonly id: string }
   | { readonly kind: "other-caller" }
   | { readonly kind: "other-deploy" }
@@ -68,7 +68,7 @@ export type Answer =
   | { readonly kind: "undrained" }
   | { readonly kind: "released" }
   /** A run whose turn has not come. */
-  | { readonly kind: "hold"; readonly hold: Hold; readonly phase: "waiting" | "draining" }
+  | { readonly kind: "reservation"; readonly reservation: Reservation; readonly phase: "waiting" | "draining" }
   /** A run that has a record, under way or over. */
   | { readonly kind: "run"; readonly run: StoredRun; readonly isHeld: boolean; readonly output?: Uint8Array }
   | { readonly kind: "no-record" }

@@ -1,7 +1,7 @@
-/** Keeps a channel to each target between the renewals of its hold, because a new connection costs much more. */
+/** Keeps a channel to each target between the renewals of its reservation, because a new connection costs much more. */
 
 import type { Channel, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
-import { runHoldMs } from "../../rpc/runs.ts";
+import { runReservationMs } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { runMessageBytesMax, runService } from "./run-messages.ts";
 
@@ -42,7 +42,7 @@ export class KeptChannels {
       return line;
     };
     const end = (): void => take().channel.end();
-    const timer = setTimeout(end, runHoldMs / 2).unref();
+    const timer = setTimeout(end, runReservationMs / 2).unref();
     this.idle.get(name)?.().channel.end();
     this.idle.set(name, take);
     line.handler = { received: end, ended: end, closed: take };

@@ -10,11 +10,11 @@ import {
 import { emptyBytes, utf8Decode } from "../../base/bytes.ts";
 import { survivorsText } from "../scripts/script-process.ts";
 import type { ScriptEnding } from "./adopted-script.ts";
-import type { Order } from "./answers.ts";
+import type { ReceivedRequest } from "./answers.ts";
 import type { LocalRun } from "./local-run.ts";
 import { RunRecords } from "./run-records.ts";
 
-type Plan = Partial<Order>;
+type Plan = Partial<ReceivedRequest>;
 
 const running = "unknown: still running";
 const cancelled = "cancelled by claimed:ann@ops";

@@ -19,7 +19,7 @@ import type { ScriptEnding } from "./adopted-script.ts";
 import type { Report } from "./answers.ts";
 import { Cutover, type CutoverDeps, scopeOfCutover } from "./cutover.ts";
 import type { StoredRun } from "./run-records.ts";
-import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptOrder } from "./run-script.ts";
+import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptRequest } from "./run-script.ts";
 
 export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
@@ -42,7 +42,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
 }
 
 type Start =
-  | ({ readonly kind: "new" } & ScriptOrder)
+  | ({ readonly kind: "new" } & ScriptRequest)
   /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
   | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
@@ -157,12 +157,12 @@ export class LocalRun {
     if (cutover) this.deps.drains.restore(id, scopeOfCutover(cutover));
   }
 
-  private async runScript(order: ScriptOrder): Promise<Outcome> {
+  private async runScript(request: ScriptRequest): Promise<Outcome> {
     const { record, script } = this;
     this.tell("started");
     let ending: ScriptEnding | undefined;
     try {
-      ending = await script.start(order, this.report, this.isSaved);
+      ending = await script.start(request, this.report, this.isSaved);
     } catch (error) {
       return { status: "refused", reason: messageOf(error) };
     }

@@ -3,7 +3,7 @@
 import type { Logger, LogLevel } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeCaller } from "../../rpc/runs.ts";
-import type { Order, Refusal } from "./answers.ts";
+import type { ReceivedRequest, Refusal } from "./answers.ts";
 import type { StoredRun } from "./run-records.ts";
 import { describeRefusal, stepOf } from "./wire-answers.ts";
 
@@ -25,9 +25,9 @@ export class RunLog {
   }
 
   /** Renewals repeat, and an unsigned try changes nothing, so their refusals are not logged. */
-  refusal(order: Order, refusal: Refusal): void {
-    const { ID, Name, Signature, User, from } = order;
-    const step = stepOf(order);
+  refusal(request: ReceivedRequest, refusal: Refusal): void {
+    const { ID, Name, Signature, User, from } = request;
+    const step = stepOf(request);
     const isLogged = ["reserve", "drain", "run", "cancel"].includes(step) || (step === "try" && Signature !== "");
     if (!isLogged) return;
     const what = step === "cancel" ? "Cancelling run" : "Run";

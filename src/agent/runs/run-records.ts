@@ -14,8 +14,8 @@ import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { makePrivateDirectory, replaceFile } from "../../host/files/replace-file.ts";
 import type { ProcessFacts } from "../../host/processes/processes.ts";
 import { cutoverPhases } from "../../rpc/cutover.ts";
-import { hashOf } from "../../rpc/run-orders.ts";
 import { runStatuses } from "../../rpc/runs.ts";
+import { hashOf } from "../../rpc/signed-requests.ts";
 import { emptyNotes, findLasting, type LastingFiles } from "../scripts/lasting-script.ts";
 
 /** The most records that a target keeps. Runs under way are kept beyond that. */
@@ -94,10 +94,10 @@ const schema = v.object({
 });
 
 export type StoredRun = v.InferOutput<typeof schema>;
-type Order = Pick<StoredRun, "id" | "name" | "user" | "from" | "signer" | "nonce" | "targets" | "deploy">;
+type RunIdentity = Pick<StoredRun, "id" | "name" | "user" | "from" | "signer" | "nonce" | "targets" | "deploy">;
 
 export function newRecord(
-  { id, name, user, from, signer, nonce, targets, deploy }: Order,
+  { id, name, user, from, signer, nonce, targets, deploy }: RunIdentity,
   startedMs: number,
 ): StoredRun {
   return {

@@ -22,7 +22,7 @@ export interface RunScriptDeps {
   readonly startScript: typeof startScript;
 }
 
-export interface ScriptOrder {
+export interface ScriptRequest {
   readonly command: string;
   readonly payload: Uint8Array;
   /** Only for a deploy. */
@@ -59,7 +59,7 @@ export class RunScript {
 
   /** Resolves when the script has ended. With `savesOutput`, its output reaches the disk while it runs. */
   start(
-    { command, payload, token }: ScriptOrder,
+    { command, payload, token }: ScriptRequest,
     report: Report,
     savesOutput: boolean,
   ): Promise<ScriptEnding | undefined> {

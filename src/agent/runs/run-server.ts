@@ -5,9 +5,9 @@ import type { Channel, ChannelHandler, ChannelService } from "../../memberlist/c
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { type RunRecord, runPayloadBytesMax, runRecord } from "../../rpc/runs.ts";
-import type { Answer, Order } from "./answers.ts";
+import type { Answer, ReceivedRequest } from "./answers.ts";
 import type { LocalRun } from "./local-run.ts";
-import type { Admitted } from "./order-check.ts";
+import type { Admitted } from "./request-check.ts";
 import { decodeRunMessage } from "./run-messages.ts";
 import type { RunTarget } from "./run-target.ts";
 import { answerRecord, progressRecord, stepOf } from "./wire-answers.ts";
@@ -39,22 +39,22 @@ export class RunServer implements ChannelService {
     };
     const unexpected = (): void => undefined;
     const receiveRequest = (message: Uint8Array): void => {
-      const request = decodeRunMessage(commands.run.request, message);
-      if (request === undefined || (isKept && stepOf(request) !== "renew"))
+      const decoded = decodeRunMessage(commands.run.request, message);
+      if (decoded === undefined || (isKept && stepOf(decoded) !== "renew"))
         return void channel.abort("invalid request");
-      const order = { ...request, from: channel.peer.name };
-      isKept = stepOf(order) === "renew" || stepOf(order) === "reserve";
+      const request = { ...decoded, from: channel.peer.name };
+      isKept = stepOf(request) === "renew" || stepOf(request) === "reserve";
       const proceed = (answer: Answer | Admitted): void => {
         if (answer.kind !== "admitted") return void finish(answer);
         receive = (payload) => {
-          const started = this.target.start(order, answer.signer, payload, (step) => send(progressRecord(step)));
+          const started = this.target.start(request, answer.signer, payload, (step) => send(progressRecord(step)));
           if (started.kind !== "started") return finish(started);
           run = started.run;
           void started.result.then(finish);
         };
         send(runRecord("ready"));
       };
-      this.answer(order, send).then(proceed, (error: unknown) => channel.abort(messageOf(error)));
+      this.answer(request, send).then(proceed, (error: unknown) => channel.abort(messageOf(error)));
     };
     let receive = receiveRequest;
     return {
@@ -74,28 +74,28 @@ export class RunServer implements ChannelService {
   }
 
   /** Resolves to the answer, or to the admission of a script that waits for its payload. */
-  private async answer(order: Order, send: (record: RunRecord) => boolean): Promise<Answer | Admitted> {
+  private async answer(request: ReceivedRequest, send: (record: RunRecord) => boolean): Promise<Answer | Admitted> {
     const { target } = this;
-    switch (stepOf(order)) {
+    switch (stepOf(request)) {
       case "run":
-        return target.admit(order);
+        return target.admit(request);
       case "try":
-        return target.try(order);
+        return target.try(request);
       case "reserve":
-        return target.reserve(order);
+        return target.reserve(request);
       case "renew":
-        return target.renew(order);
+        return target.renew(request);
       case "release":
-        return target.release(order);
+        return target.release(request);
       case "drain":
-        return target.drain(order);
+        return target.drain(request);
       case "undrain":
-        return target.undrain(order);
+        return target.undrain(request);
       case "stop":
       case "cancel":
-        return target.cancel(order);
+        return target.cancel(request);
       case "result":
-        return target.result(order.ID);
+        return target.result(request.ID);
       case "list":
         for (const entry of target.list()) send({ ...answerRecord(entry), Type: "entry" });
         return { kind: "listed" };

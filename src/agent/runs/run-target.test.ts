@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { exit, FakeRecords, job, order, TargetBench, verdictOf } from "../../../test/support/fakes/run-server.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { hashOf, ticketOf } from "../../rpc/run-orders.ts";
-import { runDrainLeaseMs, runHoldMs } from "../../rpc/runs.ts";
-import type { Order } from "./answers.ts";
+import { runDrainLeaseMs, runReservationMs } from "../../rpc/runs.ts";
+import { hashOf, ticketOf } from "../../rpc/signed-requests.ts";
+import type { ReceivedRequest } from "./answers.ts";
 import { RunRecords } from "./run-records.ts";
 
 const held = "refused: held by the rolling run 1 of claimed:ann@ops";
@@ -13,7 +13,7 @@ const leaseMs = runDrainLeaseMs(1);
 const admitRival = async ({ target }: TargetBench) => verdictOf(await target.admit(order("run", { ID: "2" })));
 
 describe("admission", () => {
-  test.each<[Partial<Order>, string]>([
+  test.each<[Partial<ReceivedRequest>, string]>([
     [{ Name: "jop" }, "no handler run:jop"],
     [{ RestartTimeoutMs: 1 }, "-wait-restart needs an agent with -data-dir"],
     [{ HealthTimeoutMs: 1 }, "no checks to wait for"],
@@ -77,10 +77,10 @@ describe("admission", () => {
 describe("holds", () => {
   test("a dry run keeps rivals out only if it asks for a hold, and only until its release", async () => {
     const bench = new TargetBench();
-    await bench.hold({ Hold: false });
+    await bench.reserve({ Hold: false });
     expect(await admitRival(bench)).toBe("admitted");
-    const caller = await bench.hold();
-    expect(await bench.hold(caller)).toEqual(caller);
+    const caller = await bench.reserve();
+    expect(await bench.reserve(caller)).toEqual(caller);
     expect([await admitRival(bench), bench.verdict]).toEqual([held, "unknown: waits for its turn"]);
     expect(bench.target.result("2").Reason).toMatch(/^no record/);
     bench.target.release(order("release", caller));
@@ -92,7 +92,7 @@ describe("holds", () => {
     async (change) => {
       const bench = new TargetBench();
       const { target } = bench;
-      const caller = await bench.hold();
+      const caller = await bench.reserve();
       await target.drain(order("drain", caller));
       const stranger = { ...caller, ...change };
       expect([bench.start(stranger), verdictOf(target.renew(order("renew", stranger)))]).toEqual([known, known]);
@@ -106,10 +106,10 @@ describe("holds", () => {
     const bench = new TargetBench();
     bench.target.renew(order("renew"));
     expect(await admitRival(bench)).toBe(held);
-    await bench.advance(runHoldMs);
+    await bench.advance(runReservationMs);
     bench.start({ ID: "2" });
     await bench.end(exit(0));
-    expect(bench.target.renew(order("renew", { HeldMs: runHoldMs }))).toMatchObject({
+    expect(bench.target.renew(order("renew", { HeldMs: runReservationMs }))).toMatchObject({
       Reason: "overtaken by run 2",
       Cancelled: true,
     });
@@ -118,7 +118,7 @@ describe("holds", () => {
   test("a run that is cancelled before its turn frees the handler, and cannot start", async () => {
     const bench = new TargetBench();
     expect((await bench.target.cancel(order("cancel"))).Reason).toMatch(/^no record/);
-    const caller = await bench.hold();
+    const caller = await bench.reserve();
     await bench.target.cancel(order("cancel", { User: "bo" }));
     expect([bench.start(caller), await admitRival(bench)]).toEqual([
       "skipped: cancelled by claimed:bo@ops",
@@ -206,7 +206,7 @@ describe("the caller's verdict", () => {
   test("a target whose turn never came records the caller's reason", async () => {
     const bench = new TargetBench();
     const Verdict = { Problem: "", Reason: "stopped", Status: "skipped" };
-    bench.target.release(order("release", { ...(await bench.hold()), Verdict }));
+    bench.target.release(order("release", { ...(await bench.reserve()), Verdict }));
     expect(bench.verdict).toBe("skipped: stopped");
   });
 });
@@ -219,7 +219,7 @@ describe("handlers with signers", () => {
   async function announce() {
     const bench = new TargetBench();
     bench.scripts = [{ ...job, signers: "signers" }];
-    const { Nonce } = await bench.hold({ Signs: true });
+    const { Nonce } = await bench.reserve({ Signs: true });
     return { bench, signed: { Nonce, PayloadHash: hashOf(emptyBytes), Tickets: ticketOf("web-1", Nonce) } };
   }
 

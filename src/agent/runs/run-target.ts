@@ -16,18 +16,18 @@ import { scopeOfRun } from "../../services/own/drains.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler } from "./admission.ts";
-import type { Answer, FormerVersion, Order, Rejection, Report } from "./answers.ts";
+import type { Answer, FormerVersion, ReceivedRequest, Rejection, Report } from "./answers.ts";
 import { newCutover } from "./cutover.ts";
-import { type Hold, Holds } from "./holds.ts";
 import { LocalRun, type LocalRunDeps } from "./local-run.ts";
-import { type Admitted, OrderCheck, type OrderCheckDeps, refused } from "./order-check.ts";
+import { type Admitted, RequestCheck, type RequestCheckDeps, refused } from "./request-check.ts";
+import { type Reservation, Reservations } from "./reservations.ts";
 import { RunLog } from "./run-log.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 import { issueToken } from "./run-token.ts";
 import { watchSurvivors } from "./survivors.ts";
 import { stepOf } from "./wire-answers.ts";
 
-export interface RunTargetDeps extends LocalRunDeps, OrderCheckDeps {
+export interface RunTargetDeps extends LocalRunDeps, RequestCheckDeps {
   /** Whether the operator has put the node into maintenance. */
   isInMaintenance(): boolean;
   readonly restarts: Pick<Restarts, "pending">;
@@ -44,8 +44,8 @@ const textLengthMax = 500;
 
 export class RunTarget {
   private readonly deps: RunTargetDeps;
-  private readonly holds: Holds;
-  private readonly check: OrderCheck;
+  private readonly reservations: Reservations;
+  private readonly check: RequestCheck;
   private readonly log: RunLog;
   private readonly isReady: Promise<void>;
   private readonly stopped = new AbortController();
@@ -55,8 +55,8 @@ export class RunTarget {
   constructor(deps: RunTargetDeps, isReady: Promise<void>) {
     this.deps = deps;
     this.isReady = isReady;
-    this.holds = new Holds(() => deps.host.clock.monotonicMs());
-    this.check = new OrderCheck(deps, this.holds);
+    this.reservations = new Reservations(() => deps.host.clock.monotonicMs());
+    this.check = new RequestCheck(deps, this.reservations);
     this.log = new RunLog(deps.host.logger);
     for (const record of deps.records.all()) watchSurvivors(record, deps.records, this.stopped.signal);
     for (const record of deps.records.all().filter(({ phase }) => phase !== "done")) {
@@ -77,94 +77,98 @@ export class RunTarget {
   }
 
   /** Says whether the script would run, and changes nothing. */
-  async try(order: Order): Promise<Answer> {
-    const admitted = await this.check.admit(order);
-    const found = admitted.kind === "admitted" ? this.check.handlerFor(order) : admitted;
-    if (found.kind !== "usable") return this.reject(order, found);
-    return { kind: "tried", hasVersion: this.hasVersion(order), former: this.formerVersion(order) };
+  async try(request: ReceivedRequest): Promise<Answer> {
+    const admitted = await this.check.admit(request);
+    const found = admitted.kind === "admitted" ? this.check.handlerFor(request) : admitted;
+    if (found.kind !== "usable") return this.reject(request, found);
+    return { kind: "tried", hasVersion: this.hasVersion(request), former: this.formerVersion(request) };
   }
 
   /** Keeps the handler for this run. A signed run asks twice: for the nonce, and then with its signature. */
-  async reserve(order: Order): Promise<Answer> {
-    const admitted = await this.admit(order);
+  async reserve(request: ReceivedRequest): Promise<Answer> {
+    const admitted = await this.admit(request);
     if (admitted.kind !== "admitted") return admitted;
-    const found = this.check.handlerFor(order);
-    if (found.kind !== "usable") return this.reject(order, found);
-    const hold = this.holds.get(order.ID) ?? this.newHold(order, randomBytes(16).toString("hex"), true);
-    if (hold.deploy?.service !== order.Deploy?.Service || hold.deploy?.version !== order.Deploy?.Version)
-      return this.reject(order, refused({ kind: "other-deploy" }));
-    this.keepHold(hold, found.handler, admitted.signer);
-    const hasVersion = hold.blocks && this.hasVersion(order);
-    if (hasVersion) this.recordWithoutScript(hold, "ok", runReasons.hasVersion);
-    return { kind: "reserved", nonce: hold.nonce, hasVersion, former: this.formerVersion(order) };
+    const found = this.check.handlerFor(request);
+    if (found.kind !== "usable") return this.reject(request, found);
+    const reservation =
+      this.reservations.get(request.ID) ?? this.newReservation(request, randomBytes(16).toString("hex"), true);
+    if (
+      reservation.deploy?.service !== request.Deploy?.Service ||
+      reservation.deploy?.version !== request.Deploy?.Version
+    )
+      return this.reject(request, refused({ kind: "other-deploy" }));
+    this.keepReservation(reservation, found.handler, admitted.signer);
+    const hasVersion = reservation.blocks && this.hasVersion(request);
+    if (hasVersion) this.recordWithoutScript(reservation, "ok", runReasons.hasVersion);
+    return { kind: "reserved", nonce: reservation.nonce, hasVersion, former: this.formerVersion(request) };
   }
 
-  /** Extends the hold and the drain. After a restart of the agent it makes a new hold, which takes no signed order. */
-  renew(order: Order): Answer {
+  /** Extends the reservation and the drain. After a restart of the agent it makes a new reservation, which takes no signed request. */
+  renew(request: ReceivedRequest): Answer {
     const { drains, records } = this.deps;
-    const found = this.check.handlerFor(order);
-    if (found.kind !== "usable") return this.reject(order, found);
-    const hold = this.holds.get(order.ID) ?? this.newHold(order, order.Nonce, false);
-    this.keepHold(hold, found.handler, records.get(order.ID)?.signer ?? "");
-    drains.renew(order.ID, runDrainLeaseMs(order.Targets));
+    const found = this.check.handlerFor(request);
+    if (found.kind !== "usable") return this.reject(request, found);
+    const reservation = this.reservations.get(request.ID) ?? this.newReservation(request, request.Nonce, false);
+    this.keepReservation(reservation, found.handler, records.get(request.ID)?.signer ?? "");
+    drains.renew(request.ID, runDrainLeaseMs(request.Targets));
     return { kind: "renewed" };
   }
 
   /** Begins the drain, or says how long it has lasted. The caller watches the cluster meanwhile, and can undo it. */
-  async drain(order: Order): Promise<Answer> {
+  async drain(request: ReceivedRequest): Promise<Answer> {
     const { drains } = this.deps;
-    const admitted = await this.admit(order);
-    const renewed = admitted.kind === "admitted" ? this.renew(order) : admitted;
+    const admitted = await this.admit(request);
+    const renewed = admitted.kind === "admitted" ? this.renew(request) : admitted;
     if (renewed.kind !== "renewed") return renewed;
     // A caller before 0.6.0 drains every target.
-    if (this.startsFirst(order)) return { kind: "draining", lastedMs: order.DrainMs };
+    if (this.startsFirst(request)) return { kind: "draining", lastedMs: request.DrainMs };
     // Instances that are down have left their pools already, so their repair need not wait.
-    const replaced = order.Deploy ? this.deps.instances.of(order.Deploy.Service) : [];
-    const creditMs = replaced.length > 0 && replaced.every(({ verdict }) => verdict === "down") ? order.DrainMs : 0;
+    const replaced = request.Deploy ? this.deps.instances.of(request.Deploy.Service) : [];
+    const creditMs = replaced.length > 0 && replaced.every(({ verdict }) => verdict === "down") ? request.DrainMs : 0;
     try {
-      await drains.begin(order.ID, scopeOfRun(order.Deploy?.Service), runDrainLeaseMs(order.Targets), creditMs);
+      await drains.begin(request.ID, scopeOfRun(request.Deploy?.Service), runDrainLeaseMs(request.Targets), creditMs);
     } catch (error) {
-      drains.undo(order.ID);
-      return this.reject(order, refused({ kind: "drain-failed", detail: messageOf(error) }));
+      drains.undo(request.ID);
+      return this.reject(request, refused({ kind: "drain-failed", detail: messageOf(error) }));
     }
-    return { kind: "draining", lastedMs: drains.lastedMs(order.ID) };
+    return { kind: "draining", lastedMs: drains.lastedMs(request.ID) };
   }
 
   /** During the script of a start-first deploy, it makes the cutover go back. */
-  undrain(order: Order): Answer {
-    if (!this.check.isOfCaller(order)) return { kind: "undrained" };
-    this.deps.drains.undo(order.ID);
-    if (order.Nonce !== "") this.running.get(order.ID)?.run.cutover?.recall();
+  undrain(request: ReceivedRequest): Answer {
+    if (!this.check.isOfCaller(request)) return { kind: "undrained" };
+    this.deps.drains.undo(request.ID);
+    if (request.Nonce !== "") this.running.get(request.ID)?.run.cutover?.recall();
     return { kind: "undrained" };
   }
 
-  /** The first half of the step "run". If it admits the order, the caller sends the payload for `start`. */
-  async admit(order: Order): Promise<Admitted | Rejection> {
-    const admitted = await this.check.admit(order);
-    return admitted.kind === "admitted" ? admitted : this.reject(order, admitted);
+  /** The first half of the step "run". If it admits the request, the caller sends the payload for `start`. */
+  async admit(request: ReceivedRequest): Promise<Admitted | Rejection> {
+    const admitted = await this.check.admit(request);
+    return admitted.kind === "admitted" ? admitted : this.reject(request, admitted);
   }
 
-  start(order: Order, signer: string, payload: Uint8Array, report: Report): Started | Rejection {
+  start(request: ReceivedRequest, signer: string, payload: Uint8Array, report: Report): Started | Rejection {
     const { drains, host, instances, records, restarts } = this.deps;
-    const found = this.check.handlerToStart(order, signer, payload);
-    if (found.kind !== "usable") return this.reject(order, found);
+    const found = this.check.handlerToStart(request, signer, payload);
+    if (found.kind !== "usable") return this.reject(request, found);
     // A reload can add the service to `start_first` while it drains.
-    const startsFirst = this.startsFirst(order);
-    if (startsFirst) drains.undo(order.ID);
-    const drainMs = startsFirst ? 0 : order.DrainMs;
-    if (drains.lastedMs(order.ID) < drainMs) return this.reject(order, refused({ kind: "drain-interrupted" }));
-    const service = order.Deploy?.Service;
+    const startsFirst = this.startsFirst(request);
+    if (startsFirst) drains.undo(request.ID);
+    const drainMs = startsFirst ? 0 : request.DrainMs;
+    if (drains.lastedMs(request.ID) < drainMs) return this.reject(request, refused({ kind: "drain-interrupted" }));
+    const service = request.Deploy?.Service;
     const { handler } = found;
-    const hold = this.holds.get(order.ID);
-    if (hold !== undefined) hold.takesOrder = false;
+    const reservation = this.reservations.get(request.ID);
+    if (reservation !== undefined) reservation.takesSignedRequest = false;
     const record: StoredRun = {
-      ...newRecord({ ...this.newHold(order, order.Nonce, false), signer }, host.clock.wallMs()),
-      plan: { ...planOf(order, handler), drainMs },
+      ...newRecord({ ...this.newReservation(request, request.Nonce, false), signer }, host.clock.wallMs()),
+      plan: { ...planOf(request, handler), drainMs },
       ...(service !== undefined && instances.of(service).length === 0 && { isFirst: true }),
       ...(startsFirst && {
-        cutover: newCutover(order, [...instances.declaredOf(service!), ...restarts.pending(service!)]),
+        cutover: newCutover(request, [...instances.declaredOf(service!), ...restarts.pending(service!)]),
       }),
-      ...(order.RestartTimeoutMs > 0 && service === undefined && { returning: instances.reportedServices() }),
+      ...(request.RestartTimeoutMs > 0 && service === undefined && { returning: instances.reportedServices() }),
       payloadBytes: payload.length,
       phase: "running",
       wasInMaintenance: this.deps.isInMaintenance(),
@@ -179,15 +183,17 @@ export class RunTarget {
   }
 
   /** Frees the handler. The caller's verdict goes into the record, so that nobody finds a success that it has taken back. */
-  release(order: Order): Answer {
+  release(request: ReceivedRequest): Answer {
     const { drains, records, versions } = this.deps;
-    if (!this.check.isOfCaller(order) || order.Nonce === "") return refused({ kind: "other-caller" });
-    const { Problem = "", Reason = "", Status = "", Succeeded = false } = order.Verdict ?? {};
-    const hold = this.holds.get(order.ID);
-    const hasMissedItsTurn = records.get(order.ID) === undefined && hold?.blocks === true && Status !== "";
-    const record = hasMissedItsTurn ? this.recordWithoutScript(hold, "skipped", Reason) : records.get(order.ID);
-    this.holds.release(order.ID);
-    drains.undo(order.ID);
+    if (!this.check.isOfCaller(request) || request.Nonce === "") return refused({ kind: "other-caller" });
+    const { Problem = "", Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
+    const reservation = this.reservations.get(request.ID);
+    const hasMissedItsTurn = records.get(request.ID) === undefined && reservation?.blocks === true && Status !== "";
+    const record = hasMissedItsTurn
+      ? this.recordWithoutScript(reservation, "skipped", Reason)
+      : records.get(request.ID);
+    this.reservations.release(request.ID);
+    drains.undo(request.ID);
     if (record === undefined) return { kind: "released" };
     const hasFallen = record.status === "ok" && Status === "failed";
     if (hasFallen) {
@@ -202,23 +208,23 @@ export class RunTarget {
   }
 
   /** Takes the steps "cancel" and "stop". Resolves when the script is dead. "stop" spares a script that has begun. */
-  async cancel(order: Order): Promise<Answer> {
+  async cancel(request: ReceivedRequest): Promise<Answer> {
     const { drains, records } = this.deps;
-    const known = records.get(order.ID) ?? this.holds.get(order.ID);
+    const known = records.get(request.ID) ?? this.reservations.get(request.ID);
     if (known === undefined) return { kind: "no-record" };
-    const admitted = await this.check.admitCancel(order, known);
+    const admitted = await this.check.admitCancel(request, known);
     if (admitted.kind !== "admitted") {
-      this.log.refusal({ ...order, Name: known.name }, admitted);
+      this.log.refusal({ ...request, Name: known.name }, admitted);
       return { kind: "refused", refusal: admitted, targets: known.targets };
     }
-    const begun = records.get(order.ID);
-    if (begun !== undefined && stepOf(order) === "stop") return { kind: "run", run: begun, isHeld: false };
-    const by = cut(describeCaller({ From: order.from, Signer: admitted.signer, User: order.User }));
+    const begun = records.get(request.ID);
+    if (begun !== undefined && stepOf(request) === "stop") return { kind: "run", run: begun, isHeld: false };
+    const by = cut(describeCaller({ From: request.from, Signer: admitted.signer, User: request.User }));
     const record = begun ?? this.recordWithoutScript(known, "skipped", runReasons.cancelledBy + by);
-    const active = this.running.get(order.ID);
+    const active = this.running.get(request.ID);
     record.cancelledBy ||= by;
-    this.holds.release(order.ID);
-    drains.undo(order.ID);
+    this.reservations.release(request.ID);
+    drains.undo(request.ID);
     this.log.about(record, "WARN", `cancelled by ${by}`);
     void records.save(record);
     active?.run.cancel();
@@ -244,68 +250,68 @@ export class RunTarget {
   result(id: string): Answer {
     const { records } = this.deps;
     const run = records.get(id);
-    const isHeld = this.holds.isLive(id);
-    if (run === undefined) return isHeld ? this.describeHold(this.holds.get(id)!) : { kind: "no-record" };
+    const isHeld = this.reservations.isLive(id);
+    if (run === undefined) return isHeld ? this.describeReservation(this.reservations.get(id)!) : { kind: "no-record" };
     return { kind: "run", run, isHeld, output: this.running.get(id)?.run.outputSoFar ?? records.output(id) };
   }
 
   list(): Answer[] {
     const { records } = this.deps;
-    const waiting = this.holds.live().filter(({ id }) => records.get(id) === undefined);
+    const waiting = this.reservations.live().filter(({ id }) => records.get(id) === undefined);
     return [
-      ...records.all().map((run): Answer => ({ kind: "run", run, isHeld: this.holds.isLive(run.id) })),
-      ...waiting.map((hold) => this.describeHold(hold)),
+      ...records.all().map((run): Answer => ({ kind: "run", run, isHeld: this.reservations.isLive(run.id) })),
+      ...waiting.map((reservation) => this.describeReservation(reservation)),
     ];
   }
 
-  private describeHold(hold: Hold): Answer {
-    return { kind: "hold", hold, phase: this.deps.drains.has(hold.id) ? "draining" : "waiting" };
+  private describeReservation(reservation: Reservation): Answer {
+    return { kind: "reservation", reservation, phase: this.deps.drains.has(reservation.id) ? "draining" : "waiting" };
   }
 
   /** Whether a deploy can skip this node. */
-  private hasVersion({ Deploy, Name }: Order): boolean {
+  private hasVersion({ Deploy, Name }: ReceivedRequest): boolean {
     return Deploy?.Force === false && this.deps.versions.isHealthyWith(Deploy.Service, Deploy.Version, Name);
   }
 
-  private formerVersion(order: Order): FormerVersion | undefined {
+  private formerVersion(request: ReceivedRequest): FormerVersion | undefined {
     const { records, versions } = this.deps;
-    if (order.Deploy === undefined) return undefined;
-    const version = versions.lastKnown(order.Deploy.Service);
-    return { version, isSaved: records.hasFolder, startsFirst: this.startsFirst(order) };
+    if (request.Deploy === undefined) return undefined;
+    const version = versions.lastKnown(request.Deploy.Service);
+    return { version, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
   }
 
-  private startsFirst({ Deploy, Name }: Order): boolean {
+  private startsFirst({ Deploy, Name }: ReceivedRequest): boolean {
     const handler = chooseHandler(this.deps.scripts(), Name, this.deps.serf.localMember);
     return Deploy !== undefined && typeof handler !== "string" && handler.startFirst?.includes(Deploy.Service) === true;
   }
 
-  private newHold(order: Order, nonce: string, takesOrder: boolean): Hold {
+  private newReservation(request: ReceivedRequest, nonce: string, takesSignedRequest: boolean): Reservation {
     const { host, versions } = this.deps;
-    const { Force: force = false, Service: service, Version: version = "" } = order.Deploy ?? {};
+    const { Force: force = false, Service: service, Version: version = "" } = request.Deploy ?? {};
     return {
       ...(service && { deploy: { service, version, force, former: versions.lastKnown(service) } }),
-      id: order.ID,
-      name: order.Name,
-      user: cut(order.User),
-      from: cut(order.from),
+      id: request.ID,
+      name: request.Name,
+      user: cut(request.User),
+      from: cut(request.from),
       signer: "",
       nonce: cut(nonce),
-      targets: Math.max(1, order.Targets),
+      targets: Math.max(1, request.Targets),
       sinceMs: host.clock.wallMs(),
       blocks: false,
-      takesOrder,
+      takesSignedRequest,
     };
   }
 
-  private keepHold(hold: Hold, handler: EventScript, signer: string): void {
-    hold.signer ||= signer;
-    hold.blocks = handler.signers === undefined || hold.signer !== "";
-    this.holds.keep(hold);
+  private keepReservation(reservation: Reservation, handler: EventScript, signer: string): void {
+    reservation.signer ||= signer;
+    reservation.blocks = handler.signers === undefined || reservation.signer !== "";
+    this.reservations.keep(reservation);
   }
 
-  private recordWithoutScript(hold: Hold | StoredRun, status: RunStatus, reason: string): StoredRun {
+  private recordWithoutScript(reservation: Reservation | StoredRun, status: RunStatus, reason: string): StoredRun {
     const { host, records } = this.deps;
-    const record = newRecord(hold, "sinceMs" in hold ? hold.sinceMs : host.clock.wallMs());
+    const record = newRecord(reservation, "sinceMs" in reservation ? reservation.sinceMs : host.clock.wallMs());
     Object.assign(record, { status, reason: cut(reason) });
     records.add(record);
     void records.save(record);
@@ -325,18 +331,18 @@ export class RunTarget {
     await ended;
   }
 
-  private reject(order: Order, rejection: Rejection): Rejection {
-    if (rejection.kind === "refused") this.log.refusal(order, rejection.refusal);
+  private reject(request: ReceivedRequest, rejection: Rejection): Rejection {
+    if (rejection.kind === "refused") this.log.refusal(request, rejection.refusal);
     return rejection;
   }
 }
 
 /** The shorter of the caller's and the handler's time limit counts. */
-function planOf(order: Order, handler: EventScript): Omit<StoredRun["plan"], "drainMs"> {
-  const timeouts = [order.TimeoutMs, handler.limits?.timeoutMs ?? 0].filter((ms) => ms > 0);
+function planOf(request: ReceivedRequest, handler: EventScript): Omit<StoredRun["plan"], "drainMs"> {
+  const timeouts = [request.TimeoutMs, handler.limits?.timeoutMs ?? 0].filter((ms) => ms > 0);
   return {
-    healthMs: order.HealthTimeoutMs,
-    restartMs: order.RestartTimeoutMs,
+    healthMs: request.HealthTimeoutMs,
+    restartMs: request.RestartTimeoutMs,
     timeoutMs: timeouts.length > 0 ? Math.min(...timeouts) : 0,
   };
 }

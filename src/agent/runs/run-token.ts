@@ -5,7 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 import { utf8Encode } from "../../base/bytes.ts";
-import { hashOf } from "../../rpc/run-orders.ts";
+import { hashOf } from "../../rpc/signed-requests.ts";
 import type { StoredRun } from "./run-records.ts";
 
 const prefix = "serf-run-token-";

@@ -1,5 +1,5 @@
 /**
- * Verifies the signature of an order against a file of allowed signers, as git does.
+ * Verifies the signature of a request against a file of allowed signers, as git does.
  *
  * `ssh-keygen` judges a file of signers, with a sample key. A parser of our own could disagree with the installed
  * OpenSSH.
@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describeFileFailure, explainFileFailure } from "../../host/files/file-failure.ts";
 import { readTextFile } from "../../host/files/read-file.ts";
-import { signatureNamespace } from "../../rpc/run-orders.ts";
+import { signatureNamespace } from "../../rpc/signed-requests.ts";
 import { sshKeygen } from "../../rpc/ssh-keygen.ts";
 
 export type Verification = { readonly signer: string } | { readonly problem: string };
@@ -19,7 +19,7 @@ const keygenMs = 10_000;
 /** A line of authorized_keys, which lacks the name in front. */
 const bareKey = /^[ \t]*(ssh-|ecdsa-|sk-)\S+[ \t]+AAAA/m;
 const noMatch = /(\. )?No principal matched\.?/;
-/** A key and its signature of the empty text, which is not an order. Its private half was discarded. */
+/** A key and its signature of the empty text, which is not a request. Its private half was discarded. */
 const sampleKey =
   "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBAEvdgRv+KhGyfG5hdOLSdkPIigBSMlrQmEMQwFCGR3M0G4p8QFeL7V+vHWnNatkhe+a2Fax6AbZOxG8ypHhzCI=";
 const sampleSignature =
@@ -28,12 +28,16 @@ const sampleSignature =
 const triedKeysMax = 16;
 
 /** Never rejects. It reads the file each time, so a change takes effect at once. */
-export async function verifyOrder(signersPath: string, order: string, signature: string): Promise<Verification> {
+export async function verifySignature(
+  signersPath: string,
+  signedText: string,
+  signature: string,
+): Promise<Verification> {
   if (signature === "") return { problem: "the handler runs only signed orders. Use -sign KEY" };
   try {
     const read = readTextFile(signersPath);
     if ("problem" in read) return { problem: `${signersPath}: ${read.problem}` };
-    const verified = await verifyWith(read.text, order, signature);
+    const verified = await verifyWith(read.text, signedText, signature);
     if ("signer" in verified || !noMatch.test(verified.problem)) return verified;
     return { problem: `the key is not in ${signersPath}, or is not valid now${hintFor(read.text)}` };
   } catch (error) {
@@ -71,7 +75,7 @@ function hintFor(text: string): string {
   return bareKey.test(text) ? ". A line there lacks the signer's name before its key" : "";
 }
 
-async function verifyWith(text: string, order: string, signature: string): Promise<Verification> {
+async function verifyWith(text: string, signedText: string, signature: string): Promise<Verification> {
   let folder: string | undefined;
   try {
     // In memory if possible, so that a full disk does not lock the operator out.
@@ -80,7 +84,7 @@ async function verifyWith(text: string, order: string, signature: string): Promi
     await Promise.all([writeFile(signers, text.replace(/\r\n?/g, "\n")), writeFile(signatureFile, signature)]);
     const files = ["-f", signers, "-s", signatureFile];
     const found = await sshKeygen(["find-principals", ...files], "", keygenMs);
-    return "problem" in found ? found : await verifyAs(found.output.split("\n").filter(Boolean), files, order);
+    return "problem" in found ? found : await verifyAs(found.output.split("\n").filter(Boolean), files, signedText);
   } catch (error) {
     return { problem: `cannot check the signers: ${describeFileFailure(error)}` };
   } finally {
@@ -88,10 +92,14 @@ async function verifyWith(text: string, order: string, signature: string): Promi
   }
 }
 
-async function verifyAs(names: readonly string[], files: readonly string[], order: string): Promise<Verification> {
+async function verifyAs(names: readonly string[], files: readonly string[], signedText: string): Promise<Verification> {
   let problem = "no name";
   for (const signer of names) {
-    const verified = await sshKeygen(["verify", ...files, "-n", signatureNamespace, "-I", signer], order, keygenMs);
+    const verified = await sshKeygen(
+      ["verify", ...files, "-n", signatureNamespace, "-I", signer],
+      signedText,
+      keygenMs,
+    );
     if ("output" in verified) return { signer };
     problem = verified.problem;
   }

@@ -16,7 +16,7 @@ export function answerRecord(answer: Answer): RunRecord {
   switch (answer.kind) {
     case "refused":
       return resultRecord("refused", describeRefusal(answer.refusal), {
-        Cancelled: answer.refusal.kind === "hold-lost",
+        Cancelled: answer.refusal.kind === "reservation-lost",
         Targets: answer.targets ?? 0,
       });
     case "cancelled":
@@ -36,8 +36,8 @@ export function answerRecord(answer: Answer): RunRecord {
       return resultRecord("skipped", "not drained");
     case "released":
       return resultRecord("skipped", runReasons.released);
-    case "hold":
-      return holdRecord(answer);
+    case "reservation":
+      return reservationRecord(answer);
     case "run":
       return recordOfRun(answer);
     case "no-record":
@@ -84,10 +84,10 @@ function deployedField(former: FormerVersion | undefined): Partial<RunRecord> {
   };
 }
 
-function holdRecord({ hold, phase }: Extract<Answer, { kind: "hold" }>): RunRecord {
-  const Run = { ...factsOf(newRecord(hold, hold.sinceMs), true), Phase: phase };
+function reservationRecord({ reservation, phase }: Extract<Answer, { kind: "reservation" }>): RunRecord {
+  const Run = { ...factsOf(newRecord(reservation, reservation.sinceMs), true), Phase: phase };
   const reason = phase === "draining" ? runReasons.draining : "waits for its turn";
-  return resultRecord("unknown", reason, { Run, Targets: hold.targets });
+  return resultRecord("unknown", reason, { Run, Targets: reservation.targets });
 }
 
 /** Callers of 0.3.0 know a run under way as "unknown". */

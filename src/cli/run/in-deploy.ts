@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/errors.ts";
 import type { ResolvedOptions } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { CalledCutover, type CutoverOrder } from "../../client/runs/cutover.ts";
+import { CalledCutover, type CutoverOptions } from "../../client/runs/cutover.ts";
 import type { Terminal } from "../command.ts";
 import type { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -17,7 +17,7 @@ export interface DeployScript {
   readonly signal: AbortSignal;
   /** Prints a line to standard error. */
   say(line: string): void;
-  cutover(order?: Partial<CutoverOrder>): CalledCutover;
+  cutover(options?: Partial<CutoverOptions>): CalledCutover;
 }
 
 /** Resolves to the exit code. Messages go to standard error, because a script takes standard output for IDs. */
@@ -38,7 +38,7 @@ export async function inDeploy(
   const { signal } = stop;
   const quiet = { ...terminal, print: terminal.printError };
   const perform: Parameters<typeof withAgent>[3] = ({ agentLink }) => {
-    const cutover = (order = {}) => new CalledCutover(agentLink, { id, token, say, signal, ...order });
+    const cutover = (options = {}) => new CalledCutover(agentLink, { id, token, say, signal, ...options });
     return use({ service, signal, say, cutover }).catch((error: unknown) => {
       say(`Error: ${messageOf(error)}`);
       return 1;

@@ -28,7 +28,7 @@ const watchCutoversMs = 250;
 const failureMsMax = 15_000;
 const watchFailureMs = 500;
 
-export interface RunOrder {
+export interface RunSpec {
   readonly name: string;
   readonly payload: Uint8Array;
   readonly options: RunOptions & { readonly user: string };
@@ -48,7 +48,7 @@ interface RunLinks {
 export class CalledRun {
   private readonly connection: RpcConnection;
   private readonly side: SideLink;
-  private readonly order: RunOrder;
+  private readonly spec: RunSpec;
   private readonly targets: ReadonlyMap<string, Target>;
   private readonly balancers: Balancers;
   /** Fires with the reason when no more scripts may start. */
@@ -65,12 +65,12 @@ export class CalledRun {
   private unread = 0;
   private hasWarnedOfOutage = false;
 
-  constructor({ connection, side, toConsumers }: RunLinks, order: RunOrder) {
+  constructor({ connection, side, toConsumers }: RunLinks, spec: RunSpec) {
     this.connection = connection;
     this.side = side;
-    this.order = order;
-    this.problem = order.targets.problem;
-    this.request = requestOf(order);
+    this.spec = spec;
+    this.problem = spec.targets.problem;
+    this.request = requestOf(spec);
     // Each target that restarts waits on this signal.
     setMaxListeners(0, this.left.signal);
     const deps: TargetDeps = {
@@ -80,7 +80,7 @@ export class CalledRun {
       request: () => this.request,
       stop: (reason) => this.stop.abort(reason),
       hasLeft: () => this.left.signal.aborted,
-      limitMs: silenceMsOf(order.options),
+      limitMs: silenceMsOf(spec.options),
       sleep: (ms) => wait(ms, this.left.signal),
       notify: (notice) => this.notify(notice),
       report: (progress) => void this.report(progress),
@@ -92,16 +92,16 @@ export class CalledRun {
         const ask = () => toConsumers.use((link) => askForRoutes(link, question, members));
         return untilAborted(signal, ask).catch(() => undefined);
       },
-      services: order.deploy ? [order.deploy.Service] : [],
-      plan: order.drain,
+      services: spec.deploy ? [spec.deploy.Service] : [],
+      plan: spec.drain,
       notify: deps.notify,
     });
-    this.targets = new Map(order.targets.nodes.map((node) => [node, new Target(node, deps)]));
+    this.targets = new Map(spec.targets.nodes.map((node) => [node, new Target(node, deps)]));
   }
 
   /** Rejects only if it cannot sign. */
   async perform(): Promise<RunReport> {
-    const { signal, stopSignal } = this.order.options;
+    const { signal, stopSignal } = this.spec.options;
     const interrupt = (): void => this.stop.abort("interrupted");
     const leave = (): void => {
       interrupt();
@@ -120,7 +120,7 @@ export class CalledRun {
       // A run that never began adds nothing to the records.
       const { hasBegun, results } = this;
       const hasSucceeded =
-        this.order.deploy !== undefined &&
+        this.spec.deploy !== undefined &&
         problem === "" &&
         results.length === this.targets.size &&
         results.every(({ status }) => status === "ok");
@@ -142,7 +142,7 @@ export class CalledRun {
   }
 
   private async rollOut(): Promise<void> {
-    const { options, targets } = this.order;
+    const { options, targets } = this.spec;
     const { batch, drainMs, pauseMs = 0, sign, waitHealthy, waitRestart } = options;
     const settle = (result: RunResult): void => {
       this.target(result.node).settle(result);
@@ -158,7 +158,7 @@ export class CalledRun {
       try: (node) => this.warnOfOutage(node, this.target(node).try()),
       reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
       run: (node) => this.target(node).run(),
-      hasFailed: this.order.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
+      hasFailed: this.spec.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
       pause: async () => void (await wait(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
       settle,
@@ -188,7 +188,7 @@ export class CalledRun {
   /** Passes on the answer to "try" or "reserve", which is the first that says how the target deploys. */
   private async warnOfOutage<T extends RunResult | undefined>(node: string, asked: Promise<T>): Promise<T> {
     const result = await asked;
-    const { deploy, targets } = this.order;
+    const { deploy, targets } = this.spec;
     const wouldRun = result === undefined || kindOfResult(result) === "would-run";
     if (!deploy || !targets.isOnlyOwner || !wouldRun || this.target(node).startsFirst || this.hasWarnedOfOutage)
       return result;
@@ -201,7 +201,7 @@ export class CalledRun {
   private async sign(nodes: readonly string[], key: string): Promise<void> {
     const { signRun } = await import("./signing.ts");
     const proofs = nodes.map((node) => this.target(node).proof);
-    this.request = await signRun(this.request, this.order.payload, proofs, key);
+    this.request = await signRun(this.request, this.spec.payload, proofs, key);
   }
 
   private drainSteps(gate: HealthGate): DrainSteps {
@@ -231,7 +231,7 @@ export class CalledRun {
   }
 
   private createGate(): HealthGate {
-    const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
+    const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.spec.options;
     const { side } = this;
     const poll = new MemberPoll();
     return new HealthGate({
@@ -240,15 +240,15 @@ export class CalledRun {
       minAvailable,
       service,
       targets: new Set(this.targets.keys()),
-      isDeploy: this.order.deploy !== undefined,
+      isDeploy: this.spec.deploy !== undefined,
       keepsServing: (node) => this.targets.get(node)?.startsFirst === true,
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use((link) => poll.read(link)),
       checks: async (Node) =>
         (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
-      lookAtPools: this.order.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
-      needsProof: this.order.deploy !== undefined && this.order.options.waitHealthy === true,
+      lookAtPools: this.spec.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
+      needsProof: this.spec.deploy !== undefined && this.spec.options.waitHealthy === true,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
@@ -267,7 +267,7 @@ export class CalledRun {
 
   /** A member that came to match during the run still has what the run was to replace. */
   private async addLatecomers(): Promise<void> {
-    const now = await this.side.use((link) => select(link, this.order.options));
+    const now = await this.side.use((link) => select(link, this.spec.options));
     const late = now?.nodes.filter((node) => !this.targets.has(node)) ?? [];
     this.latecomers = late.map((node) => emptyResult(node, "skipped", "it came to match during the run"));
     for (const result of this.latecomers) this.notify({ kind: "revised", result });
@@ -281,7 +281,7 @@ export class CalledRun {
 
   /** Names the members whose records cannot show that the run is incomplete. */
   private describeMissed(): string {
-    const { deploy, targets } = this.order;
+    const { deploy, targets } = this.spec;
     // After a deploy, a member without the service is not asked for its record.
     const isMissed = ({ status }: RunResult) => status === "skipped" || status === "unreachable";
     const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);
@@ -290,7 +290,7 @@ export class CalledRun {
   }
 
   private writeReport(): RunReport {
-    const { deploy, name, options, targets } = this.order;
+    const { deploy, name, options, targets } = this.spec;
     const { problem } = this;
     const byNode = new Map(this.results.map((result) => [result.node, result]));
     const results = sortNaturally([...byNode.keys()]).map((node) => byNode.get(node)!);
@@ -319,7 +319,7 @@ export class CalledRun {
 
   private notify(notice: RunNotice): void {
     try {
-      this.order.options.onNotice?.(notice);
+      this.spec.options.onNotice?.(notice);
     } catch (error) {
       this.giveUp(`onNotice failed: ${messageOf(error)}`);
     }
@@ -329,7 +329,7 @@ export class CalledRun {
   private async report(progress: RunProgress): Promise<void> {
     if (this.unread++ === 0) this.connection.pause();
     try {
-      await this.order.options.onProgress?.(progress);
+      await this.spec.options.onProgress?.(progress);
     } catch (error) {
       this.giveUp(`onProgress failed: ${messageOf(error)}`);
     }
@@ -343,7 +343,7 @@ export class CalledRun {
   }
 }
 
-function requestOf({ cutover, deploy, name, options, targets }: RunOrder): RunRequest {
+function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
   // Not a secret, and loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)

@@ -32,7 +32,7 @@ const connectMsMax = 2_000;
 /** A shorter wait is no news. */
 const quietMs = 3_000;
 
-export interface CutoverOrder {
+export interface CutoverOptions {
   /** The ID of the deploy. */
   readonly id: string;
   /** The script's SERF_RUN_TOKEN. The agent's owner needs none. */
@@ -61,7 +61,7 @@ class Failure extends Error {}
 /** The link must reconnect, because a cutover goes on after a restart of the agent. */
 export class CalledCutover {
   private readonly link: AgentLink;
-  private readonly order: CutoverOrder;
+  private readonly options: CutoverOptions;
   private readonly warnings: string[] = [];
   private readonly beganMs = performance.now();
   private noted = "";
@@ -70,9 +70,9 @@ export class CalledCutover {
   /** See `CutoverStatus`. */
   private down: readonly string[] = [];
 
-  constructor(link: AgentLink, order: CutoverOrder) {
+  constructor(link: AgentLink, options: CutoverOptions) {
     this.link = link;
-    this.order = order;
+    this.options = options;
   }
 
   /** Rejects if the agent does not run this deploy. */
@@ -97,7 +97,7 @@ export class CalledCutover {
   private awaitChecks(first: CutoverStatus): Promise<CutoverStatus> {
     return this.until(first, async ({ fresh, problem }) => {
       // The agent has just read the containers, so a named one that it lacks will not come.
-      if (this.order.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
+      if (this.options.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
       return problem === "" ? undefined : { reason: problem };
     });
   }
@@ -199,7 +199,7 @@ export class CalledCutover {
         throw new Failure(`not healthy after ${formatDuration(status.healthMs)}: ${describeObstacle(obstacle)}`);
       if (waitedMs >= quietMs && reason !== this.noted) {
         this.noted = reason;
-        this.order.say(`Waiting: ${reason}`);
+        this.options.say(`Waiting: ${reason}`);
       }
       await sleep(pollMs);
     }
@@ -218,7 +218,7 @@ export class CalledCutover {
   }
 
   private failIfAborted(): void {
-    if (this.order.signal?.aborted) throw new Failure(messageOf(this.order.signal.reason));
+    if (this.options.signal?.aborted) throw new Failure(messageOf(this.options.signal.reason));
   }
 
   private balancersOf({ fresh, service }: CutoverStatus, { minimumMs, requestsMs }: CutoverTimes): Balancers {
@@ -229,13 +229,13 @@ export class CalledCutover {
       plan: planDrain("start-first", { drainMs: minimumMs || undefined, drainTimeoutMs: requestsMs }),
       notify: (notice) => {
         if (notice.kind === "warning") this.warnings.push(notice.reason);
-        else if (notice.kind === "waiting") this.order.say(`Waiting: ${notice.reason}`);
+        else if (notice.kind === "waiting") this.options.say(`Waiting: ${notice.reason}`);
       },
     });
   }
 
   private async take(Step: CutoverStep): Promise<CutoverStatus> {
-    const { id: ID, newIds = [], services = [] } = this.order;
+    const { id: ID, newIds = [], services = [] } = this.options;
     const fronts = new Map<string, number>();
     for (const { member, servers } of this.pools) for (const { front } of servers) if (front) fronts.set(member, front);
     const Fronts = [...fronts].map(([Member, Port]) => ({ Member, Port }));
@@ -246,7 +246,7 @@ export class CalledCutover {
       Remark: this.warnings.join("; "),
       Services: [...services],
       Step,
-      Token: this.order.token,
+      Token: this.options.token,
     };
     const status: CutoverStatus = JSON.parse((await again(() => this.link.call("cutover", request))).Output);
     this.down = status.down ?? [];

@@ -1,17 +1,17 @@
-/** Renews the holds and drains of a run's targets, and frees the targets at the end. */
+/** Renews the reservations and drains of a run's targets, and frees the targets at the end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type RunRequest, runHoldMs } from "../../rpc/runs.ts";
+import { type RunRequest, runReservationMs } from "../../rpc/runs.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { Target } from "./target.ts";
 
-const renewMs = runHoldMs / 5;
+const renewMs = runReservationMs / 5;
 const renewDrainsMs = 500;
 /** For one target that drains. With packet loss, a new connection is often quicker than one that waits for a repeat. */
 const renewalsAtOnceMax = 8;
 /** A larger batch would need too many connections for several renewals at once. */
 const smallBatchMax = 16;
-/** A silent target must not delay the end of the command. Its hold lapses by itself. */
+/** A silent target must not delay the end of the command. Its reservation lapses by itself. */
 const silenceMs = 1_000;
 
 export class Reservations {
@@ -36,7 +36,7 @@ export class Reservations {
     let answers = 0;
     const all = forEachTarget(this.reserved, async (target) => {
       const verdict = verdictOf(target);
-      // A renewal that arrives later would make the hold anew.
+      // A renewal that arrives later would make the reservation anew.
       await Promise.all(this.renewing.get(target) ?? []);
       await target.release(verdict);
       answers += 1;

@@ -25,7 +25,7 @@ export interface RolloutSteps {
   whyStop(): string | undefined;
   /** Called once for each target. */
   settle(result: RunResult): void;
-  /** Signs the order for these targets. If it rejects, so does the rollout. */
+  /** Signs the request for these targets. If it rejects, so does the rollout. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
   /** Takes the place of `pause`, and chooses the batches. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
@@ -85,7 +85,7 @@ class Rollout {
   }
 
   private async tryAll(): Promise<void> {
-    // An order for no target starts nothing, but each target can tell whether it trusts the key.
+    // A request for no target starts nothing, but each target can tell whether it trusts the key.
     if (this.open.size > 0) await this.steps.sign?.([]);
     await this.askAll("try");
   }

@@ -64,9 +64,9 @@ export class Runs {
       const { asks, minimumMs, requestsMs } = planDrain("start-first", given);
       const cutover = deploy && { Asks: asks, MinimumMs: minimumMs, RequestsMs: requestsMs };
       const planned = { ...options, drainMs: drain.minimumMs, user };
-      const order = { name, payload: bytes, options: planned, targets, drain, deploy, cutover };
+      const spec = { name, payload: bytes, options: planned, targets, drain, deploy, cutover };
       try {
-        return await new CalledRun({ connection, side, toConsumers }, order).perform();
+        return await new CalledRun({ connection, side, toConsumers }, spec).perform();
       } finally {
         side.close();
         toConsumers.close();
@@ -92,9 +92,9 @@ export class Runs {
   ): Promise<RunReport> {
     expectLabel("id", id);
     checkRunOptions(options);
-    const order = runRequest(action, id, { User: options.user ?? (await userName()) });
+    const unsigned = runRequest(action, id, { User: options.user ?? (await userName()) });
     const { sign } = options;
-    const request = sign === undefined ? order : await (await import("./signing.ts")).signRequest(order, sign);
+    const request = sign === undefined ? unsigned : await (await import("./signing.ts")).signRequest(unsigned, sign);
     return this.withConnection(undefined, async (link) => cancel(link, request, await findTargets(link, options)));
   }
 

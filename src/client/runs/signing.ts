@@ -1,4 +1,4 @@
-/** Signs an order with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command. */
+/** Signs a request with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 import { concatBytes } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import { hashOf, orderText, signatureNamespace, signedTargetsMax, ticketOf } from "../../rpc/run-orders.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
+import { hashOf, signatureNamespace, signedTargetsMax, signedText, ticketOf } from "../../rpc/signed-requests.ts";
 import { type KeygenResult, sshKeygen } from "../../rpc/ssh-keygen.ts";
 
 /** Returns the request with its signature for these targets. Rejects with INVALID_OPTION. */
@@ -29,24 +29,24 @@ export async function signRequest(request: RunRequest, key: string): Promise<Run
   // A shell leaves the tilde in -sign=~/.ssh/id_ed25519.
   const path = key.replace(/^~(?=\/)/, () => homedir());
   const sign = isatty(0) ? signAtTerminal : sshKeygen;
-  const signed = await sign(["sign", "-f", path, "-n", signatureNamespace], orderText(request));
+  const signed = await sign(["sign", "-f", path, "-n", signatureNamespace], signedText(request));
   if ("problem" in signed) throw new SerfError("INVALID_OPTION", `cannot sign with ${key}: ${signed.problem}`);
   return { ...request, Signature: signed.output };
 }
 
-/** As git does, it passes a file. With the order on standard input, `ssh-keygen` asks in a window, or not at all. */
-async function signAtTerminal(args: readonly string[], order: string): Promise<KeygenResult> {
+/** As git does, it passes a file. With the request on standard input, `ssh-keygen` asks in a window, or not at all. */
+async function signAtTerminal(args: readonly string[], text: string): Promise<KeygenResult> {
   let folder: string | undefined;
   try {
     folder = await mkdtemp(join(tmpdir(), "serf-order-"));
     const file = join(folder, "order");
-    await writeFile(file, order);
+    await writeFile(file, text);
     const child = spawn("ssh-keygen", ["-q", "-Y", ...args, file], { stdio: ["inherit", "ignore", "inherit"] });
     const [code] = await once(child, "exit");
     return code === 0 ? { output: await readFile(`${file}.sig`, "utf8") } : { problem: "ssh-keygen failed" };
   } catch {
     // This needs no disk, and names a missing program.
-    return await sshKeygen(args, order);
+    return await sshKeygen(args, text);
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }

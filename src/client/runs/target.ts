@@ -42,7 +42,7 @@ export class Target {
   hasRecord = false;
   private readonly deps: TargetDeps;
   /** Undefined until the target has reserved its handler. Targets of 0.3.0 reserve nothing. */
-  private hold: { readonly nonce: string; readonly sinceMs: number } | undefined;
+  private reservation: { readonly nonce: string; readonly sinceMs: number } | undefined;
 
   constructor(node: string, deps: TargetDeps) {
     this.node = node;
@@ -55,12 +55,12 @@ export class Target {
   }
 
   get isReserved(): boolean {
-    return this.hold !== undefined;
+    return this.reservation !== undefined;
   }
 
-  /** The fields that show the target that a request is from the caller of its hold. */
+  /** The fields that show the target that a request is from the caller of its reservation. */
   get proof(): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
-    const { nonce = "", sinceMs = performance.now() } = this.hold ?? {};
+    const { nonce = "", sinceMs = performance.now() } = this.reservation ?? {};
     return { HeldMs: Math.floor(performance.now() - sinceMs), Node: this.node, Nonce: nonce };
   }
 
@@ -78,7 +78,7 @@ export class Target {
   /** Resolves to undefined if the target waits for its turn, and otherwise to its result. */
   async reserve(): Promise<RunResult | undefined> {
     const reply = await askMember(this.deps.connection, this.requestFor("reserve"));
-    if (reply.Nonce !== "") this.hold ??= { nonce: reply.Nonce, sinceMs: performance.now() };
+    if (reply.Nonce !== "") this.reservation ??= { nonce: reply.Nonce, sinceMs: performance.now() };
     const result = this.judgeReadiness("reserve", reply);
     this.hasRecord ||= result.status === "ok";
     return result.status === "skipped" ? undefined : result;

@@ -40,7 +40,7 @@ export interface RunOptions extends RunTargets {
   readonly waitRestart?: boolean | undefined;
   /** The longest wait for a target that restarts or is silent. Default: 10 minutes with `waitRestart`, otherwise one. */
   readonly restartTimeoutMs?: number | undefined;
-  /** The path of an SSH key that signs the order. A public key stands for its private one in ssh-agent. */
+  /** The path of an SSH key that signs the request. A public key stands for its private one in ssh-agent. */
   readonly sign?: string | undefined;
   /** Runs nothing. Targets that would run are "skipped", and the report is ok if all would. */
   readonly dryRun?: boolean | undefined;
@@ -162,7 +162,7 @@ export interface ListedRun extends Omit<RunReport, "notes" | "drains"> {
   readonly name: string;
   /** In milliseconds since 1970. */
   readonly startedMs: number;
-  /** The verified name. Empty if the order was not signed. */
+  /** The verified name. Empty if the request was not signed. */
   readonly signer: string;
   /** The caller's user and member, as it claims. */
   readonly user: string;

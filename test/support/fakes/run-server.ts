@@ -2,7 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { ScriptEnding } from "../../../src/agent/runs/adopted-script.ts";
-import type { Order } from "../../../src/agent/runs/answers.ts";
+import type { ReceivedRequest } from "../../../src/agent/runs/answers.ts";
 import { RunRecords } from "../../../src/agent/runs/run-records.ts";
 import { RunServer } from "../../../src/agent/runs/run-server.ts";
 import { RunTarget, type RunTargetDeps } from "../../../src/agent/runs/run-target.ts";
@@ -57,7 +57,7 @@ export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScr
 }
 
 /** A request of ann@ops for the run "1" of "job". */
-export function order(action: Order["Action"], fields: Partial<Order> = {}): Order {
+export function order(action: ReceivedRequest["Action"], fields: Partial<ReceivedRequest> = {}): ReceivedRequest {
   return { ...runRequest(action, "1", { Name: "job", Targets: 1, User: "ann" }), from: "ops", ...fields };
 }
 
@@ -117,16 +117,16 @@ export class TargetBench {
   readonly served: RunTarget;
   /** The steps of `served`, with the answers as a caller gets them. */
   readonly target = {
-    admit: async (order: Order) => {
+    admit: async (order: ReceivedRequest) => {
       const answer = await this.served.admit(order);
       return answer.kind === "admitted" ? answer.signer : answerRecord(answer);
     },
-    dryRun: (order: Order) => this.served[order.Hold ? "reserve" : "try"](order).then(answerRecord),
-    renew: (order: Order) => answerRecord(this.served.renew(order)),
-    drain: (order: Order) => this.served.drain(order).then(answerRecord),
-    undrain: (order: Order) => answerRecord(this.served.undrain(order)),
-    release: (order: Order) => answerRecord(this.served.release(order)),
-    cancel: (order: Order) => this.served.cancel(order).then(answerRecord),
+    dryRun: (order: ReceivedRequest) => this.served[order.Hold ? "reserve" : "try"](order).then(answerRecord),
+    renew: (order: ReceivedRequest) => answerRecord(this.served.renew(order)),
+    drain: (order: ReceivedRequest) => this.served.drain(order).then(answerRecord),
+    undrain: (order: ReceivedRequest) => answerRecord(this.served.undrain(order)),
+    release: (order: ReceivedRequest) => answerRecord(this.served.release(order)),
+    cancel: (order: ReceivedRequest) => this.served.cancel(order).then(answerRecord),
     result: (id: string) => answerRecord(this.served.result(id)),
     list: () => this.served.list().map(answerRecord),
     stop: () => {
@@ -200,12 +200,12 @@ export class TargetBench {
   }
 
   /** Reserves the handler, as a rolling or signed run does first. */
-  async hold(fields: Partial<Order> = {}): Promise<{ Nonce: string }> {
+  async reserve(fields: Partial<ReceivedRequest> = {}): Promise<{ Nonce: string }> {
     return { Nonce: (await this.target.dryRun(order("dry-run", { Hold: true, ...fields }))).Nonce };
   }
 
   /** The step after `admit`. Returns "started" or the refusal. */
-  start(fields: Partial<Order> = {}, signer = "", payload = emptyBytes): string {
+  start(fields: Partial<ReceivedRequest> = {}, signer = "", payload = emptyBytes): string {
     const started = this.served.start(order("run", fields), signer, payload, ({ kind }) => this.trace.push(kind) > 0);
     return started.kind === "started" ? "started" : verdictOf(answerRecord(started));
   }

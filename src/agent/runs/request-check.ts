@@ -1,17 +1,17 @@
-/** Decides whether a target takes an order now: its handler, its caller, the node's means and the signature. */
+/** Decides whether a target takes a request now: its handler, its caller, the node's means and the signature. */
 
 import { messageOf } from "../../base/errors.ts";
-import { hashOf, hasTicket, orderText } from "../../rpc/run-orders.ts";
+import { hashOf, hasTicket, signedText } from "../../rpc/signed-requests.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, signersOf, whyTaken } from "./admission.ts";
-import type { Order, Refusal, Rejection } from "./answers.ts";
-import type { Hold, Holds } from "./holds.ts";
+import type { ReceivedRequest, Refusal, Rejection } from "./answers.ts";
 import type { LocalRunDeps } from "./local-run.ts";
+import type { Reservation, Reservations } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
-import { verifyOrder } from "./signers.ts";
+import { verifySignature } from "./signers.ts";
 import { stepOf } from "./wire-answers.ts";
 
-export interface OrderCheckDeps extends Pick<LocalRunDeps, "health" | "host" | "records" | "serf" | "versions"> {
+export interface RequestCheckDeps extends Pick<LocalRunDeps, "health" | "host" | "records" | "serf" | "versions"> {
   scripts(): readonly EventScript[];
 }
 
@@ -26,82 +26,86 @@ interface Usable {
   readonly handler: EventScript;
 }
 
-export class OrderCheck {
-  private readonly deps: OrderCheckDeps;
-  private readonly holds: Holds;
+export class RequestCheck {
+  private readonly deps: RequestCheckDeps;
+  private readonly reservations: Reservations;
 
-  constructor(deps: OrderCheckDeps, holds: Holds) {
+  constructor(deps: RequestCheckDeps, reservations: Reservations) {
     this.deps = deps;
-    this.holds = holds;
+    this.reservations = reservations;
   }
 
   /** Makes the checks that take time. Another run or a reload can come meanwhile, so call `handlerFor` afterwards. */
-  async admit(order: Order): Promise<Admitted | Rejection> {
-    const found = this.handlerFor(order);
+  async admit(request: ReceivedRequest): Promise<Admitted | Rejection> {
+    const found = this.handlerFor(request);
     if (found.kind !== "usable") return found;
-    const lack = await this.findLack(order).catch(messageOf);
+    const lack = await this.findLack(request).catch(messageOf);
     if (lack !== undefined) return refused({ kind: "lacks-means", detail: lack });
-    const step = stepOf(order);
+    const step = stepOf(request);
     const { signers } = found.handler;
     // The caller needs the nonces of all targets before it can sign.
-    const willBeSigned = (step === "try" || step === "reserve") && order.Signs && order.Signature === "";
+    const willBeSigned = (step === "try" || step === "reserve") && request.Signs && request.Signature === "";
     if (signers === undefined || willBeSigned) return { kind: "admitted", signer: "" };
-    const verified = await verifyOrder(signers, orderText(order), order.Signature);
+    const verified = await verifySignature(signers, signedText(request), request.Signature);
     if ("problem" in verified) return refused({ kind: "bad-signature", detail: verified.problem });
-    // An order without tickets can start nothing.
-    const onlyTriesKey = step === "try" && order.Tickets.length === 0;
-    if (!onlyTriesKey && !this.hasUnusedTicket(order)) return refused({ kind: "no-ticket" });
+    // A request without tickets can start nothing.
+    const onlyTriesKey = step === "try" && request.Tickets.length === 0;
+    if (!onlyTriesKey && !this.hasUnusedTicket(request)) return refused({ kind: "no-ticket" });
     return { kind: "admitted", signer: verified.signer };
   }
 
-  /** Returns the handler that the order can use at this moment. */
-  handlerFor(order: Order): Usable | Rejection {
+  /** Returns the handler that the request can use at this moment. */
+  handlerFor(request: ReceivedRequest): Usable | Rejection {
     const { host, records, scripts, serf } = this.deps;
-    const { ID: id, Name: name } = order;
-    const isRenewal = stepOf(order) === "renew";
+    const { ID: id, Name: name } = request;
+    const isRenewal = stepOf(request) === "renew";
     const record = records.get(id);
     if (record?.cancelledBy) return { kind: "cancelled", by: record.cancelledBy };
-    if ((record !== undefined && !isRenewal) || !this.isOfCaller(order))
+    if ((record !== undefined && !isRenewal) || !this.isOfCaller(request))
       return refused({ kind: "already-started", id });
     const handler = chooseHandler(scripts(), name, serf.localMember);
     if (typeof handler === "string") return refused({ kind: "no-handler", detail: handler });
     const nowMs = host.clock.wallMs();
-    const claim = { id, name, concurrency: handler.limits?.concurrency ?? 1, sinceMs: nowMs - order.HeldMs, nowMs };
-    const taken = whyTaken({ ...claim, service: order.Deploy?.Service }, records.all(), this.holds.live());
+    const claim = { id, name, concurrency: handler.limits?.concurrency ?? 1, sinceMs: nowMs - request.HeldMs, nowMs };
+    const taken = whyTaken({ ...claim, service: request.Deploy?.Service }, records.all(), this.reservations.live());
     if (taken === undefined) return { kind: "usable", handler };
-    return refused({ kind: isRenewal ? "hold-lost" : "handler-taken", detail: taken });
+    return refused({ kind: isRenewal ? "reservation-lost" : "handler-taken", detail: taken });
   }
 
   /** The last check before a script starts. `signer` is the result of `admit`. */
-  handlerToStart(order: Order, signer: string, payload: Uint8Array): Usable | Rejection {
-    const found = this.handlerFor(order);
+  handlerToStart(request: ReceivedRequest, signer: string, payload: Uint8Array): Usable | Rejection {
+    const found = this.handlerFor(request);
     if (found.kind !== "usable" || found.handler.signers === undefined) return found;
-    const isAsSigned = signer !== "" && this.hasUnusedTicket(order) && hashOf(payload) === order.PayloadHash;
+    const isAsSigned = signer !== "" && this.hasUnusedTicket(request) && hashOf(payload) === request.PayloadHash;
     return isAsSigned ? found : refused({ kind: "not-as-signed" });
   }
 
   /** Cancelling needs a signature if the run has one, or if its handler has signers. */
-  async admitCancel(order: Order, run: Hold | StoredRun): Promise<Admitted | Refusal> {
+  async admitCancel(request: ReceivedRequest, run: Reservation | StoredRun): Promise<Admitted | Refusal> {
     const signers = signersOf(this.deps.scripts(), run.name);
     const verified =
-      signers === undefined ? { signer: "" } : await verifyOrder(signers, orderText(order), order.Signature);
+      signers === undefined ? { signer: "" } : await verifySignature(signers, signedText(request), request.Signature);
     if ("problem" in verified) return { kind: "bad-signature", detail: verified.problem };
     if (run.signer !== "" && verified.signer === "") return { kind: "signers-removed" };
     return { kind: "admitted", signer: verified.signer };
   }
 
   /** Only the caller of a run knows its nonce. A run that this node does not know is anybody's. */
-  isOfCaller({ ID, Name, Nonce }: Order): boolean {
-    const known = this.deps.records.get(ID) ?? this.holds.get(ID);
+  isOfCaller({ ID, Name, Nonce }: ReceivedRequest): boolean {
+    const known = this.deps.records.get(ID) ?? this.reservations.get(ID);
     return known === undefined || (known.nonce === Nonce && known.name === Name);
   }
 
-  private hasUnusedTicket(order: Order): boolean {
-    const hold = this.holds.get(order.ID);
-    return hold?.takesOrder === true && hold.nonce === order.Nonce && hasTicket(order, this.deps.serf.localMember.name);
+  private hasUnusedTicket(request: ReceivedRequest): boolean {
+    const reservation = this.reservations.get(request.ID);
+    return (
+      reservation?.takesSignedRequest === true &&
+      reservation.nonce === request.Nonce &&
+      hasTicket(request, this.deps.serf.localMember.name)
+    );
   }
 
-  private async findLack({ Deploy, HealthTimeoutMs, RestartTimeoutMs }: Order): Promise<string | undefined> {
+  private async findLack({ Deploy, HealthTimeoutMs, RestartTimeoutMs }: ReceivedRequest): Promise<string | undefined> {
     const { health, records, versions } = this.deps;
     if (RestartTimeoutMs > 0 && !records.hasFolder) return "-wait-restart needs an agent with -data-dir";
     if (Deploy !== undefined) return versions.findLack(Deploy.Service, HealthTimeoutMs > 0);

@@ -1,7 +1,7 @@
 /**
  * What an operator signs. Caller and target each build the text from the request, so nobody parses it.
  *
- * Each target gives the caller a random nonce, and accepts it for one run. The order has a ticket for each target: the
+ * Each target gives the caller a random nonce, and accepts it for one run. The request has a ticket for each target: the
  * hash of its name and nonce. So it cannot be used again or elsewhere, and no clock is needed.
  */
 
@@ -33,7 +33,7 @@ export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean
 }
 
 /** Has every field that decides what a target runs, and how. `HeldMs` grows after the signing, so it is not here. */
-export function orderText(request: RunRequest): string {
+export function signedText(request: RunRequest): string {
   const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;
   const { Action, Deploy } = request;
   if (Action === "cancel" || Action === "stop") return JSON.stringify({ Order: Action, ID });

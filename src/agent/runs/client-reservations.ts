@@ -3,13 +3,13 @@
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
 
-/** Further holds lapse by themselves. */
-const holdsMax = 65_536;
+/** Further reservations lapse by themselves. */
+const reservationsMax = 65_536;
 const releasesAtOnce = 64;
 
-export class ClientHolds {
+export class ClientReservations {
   private readonly send: (request: RunRequest) => Promise<void>;
-  private readonly holds = new Map<string, { readonly client: object; readonly release: RunRequest }>();
+  private readonly reservations = new Map<string, { readonly client: object; readonly release: RunRequest }>();
 
   constructor(send: (request: RunRequest) => Promise<void>) {
     this.send = send;
@@ -19,14 +19,14 @@ export class ClientHolds {
   record(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
     const { Nonce } = result;
     const key = JSON.stringify([ID, Node]);
-    if (kindOfReply(result) === "released") this.holds.delete(key);
-    else if (Nonce !== "" && this.holds.size < holdsMax)
-      this.holds.set(key, { client, release: runRequest("release", ID, { Name, Node, Nonce }) });
+    if (kindOfReply(result) === "released") this.reservations.delete(key);
+    else if (Nonce !== "" && this.reservations.size < reservationsMax)
+      this.reservations.set(key, { client, release: runRequest("release", ID, { Name, Node, Nonce }) });
   }
 
   release(client: object): void {
-    const own = [...this.holds].filter(([, hold]) => hold.client === client);
-    for (const [key] of own) this.holds.delete(key);
+    const own = [...this.reservations].filter(([, reservation]) => reservation.client === client);
+    for (const [key] of own) this.reservations.delete(key);
     const queue = own.values();
     const work = async (): Promise<void> => {
       for (const [, { release }] of queue) await this.send(release);

@@ -1,0 +1,69 @@
+/**
+ * The handlers that rolling runs have reserved on this node. It is no lock of the cluster: each target decides for
+ * itself. A reservation lapses unless its caller renews it.
+ */
+
+import { runReservationMs } from "../../rpc/runs.ts";
+import type { StoredRun } from "./run-records.ts";
+
+/** Lapsed reservations stay for a caller that comes back, until there are this many reservations. */
+const reservationsMax = 256;
+
+export interface Reservation {
+  readonly id: string;
+  readonly name: string;
+  readonly user: string;
+  readonly from: string;
+  readonly targets: number;
+  readonly deploy?: StoredRun["deploy"];
+  /** The secret that proves the caller of the run. */
+  readonly nonce: string;
+  /** In milliseconds since 1970. */
+  readonly sinceMs: number;
+  signer: string;
+  /** Whether it keeps other runs out. For a handler with signers that needs a signature, or any member could block it. */
+  blocks: boolean;
+  /** This process has made the nonce, and no signed request has used it. */
+  takesSignedRequest: boolean;
+}
+
+export class Reservations {
+  private readonly nowMs: () => number;
+  /** By the ID of the run, least recently renewed first. */
+  private readonly reservations = new Map<string, { readonly reservation: Reservation; readonly untilMs: number }>();
+
+  /** The clock is monotonic. */
+  constructor(nowMs: () => number) {
+    this.nowMs = nowMs;
+  }
+
+  /** Also returns a reservation that has lapsed. */
+  get(id: string): Reservation | undefined {
+    return this.reservations.get(id)?.reservation;
+  }
+
+  /** Returns the reservations that keep other runs out now. */
+  live(): Reservation[] {
+    return [...this.reservations.values()].flatMap(({ reservation, untilMs }) =>
+      reservation.blocks && this.nowMs() < untilMs ? reservation : [],
+    );
+  }
+
+  isLive(id: string): boolean {
+    return this.live().some((reservation) => reservation.id === id);
+  }
+
+  /** Adds or renews a reservation. */
+  keep(reservation: Reservation): void {
+    this.reservations.delete(reservation.id);
+    this.reservations.set(reservation.id, { reservation, untilMs: this.nowMs() + runReservationMs });
+    if (this.reservations.size <= reservationsMax) return;
+    const live = new Set(this.live());
+    const all = [...this.reservations.values()].map((entry) => entry.reservation);
+    this.reservations.delete((all.find((one) => !live.has(one)) ?? all[0]!).id);
+  }
+
+  release(id: string): void {
+    this.reservations.delete(id);
+  }
+}

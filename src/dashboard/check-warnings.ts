@@ -3,7 +3,7 @@ import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
 /** Warnings change slowly, and each member costs a connection. */
-const keptMs = 60_000;
+const cacheMs = 60_000;
 const callsAtOnce = 4;
 const callMsMax = 6_000;
 /** A scrape does not wait longer for new results. */
@@ -53,6 +53,6 @@ export class CheckWarnings {
       }
     };
     await Promise.all(Array.from({ length: callsAtOnce }, readSome));
-    this.staleAtMs = performance.now() + keptMs;
+    this.staleAtMs = performance.now() + cacheMs;
   }
 }

@@ -9,7 +9,7 @@ afterEach(() => void vi.useRealTimers());
 test.each([
   ["30 seconds", 1, 30_000],
   ["longer if reading them takes long", 1_000, 100_000],
-])("the dashboard's coordinate cache lasts %s", async (_, callMs, keptMs) => {
+])("the dashboard's coordinate cache lasts %s", async (_, callMs, cacheMs) => {
   const members = new MemberMap();
   members.replace(["a", "b"].map((name) => ({ name, status: "alive", tags: {} }) as AgentMember));
   const coordinate = vi.fn(async () => {
@@ -18,7 +18,7 @@ test.each([
   });
   const coordinates = new Coordinates({ coordinate }, members);
   expect((await coordinates.list()).map(({ name }) => name).sort()).toEqual(["a", "b"]);
-  vi.advanceTimersByTime(keptMs);
+  vi.advanceTimersByTime(cacheMs);
   await coordinates.list();
   expect(coordinate).toHaveBeenCalledTimes(2);
   vi.advanceTimersByTime(1);

@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.ts";
 import type { MemberMap } from "./member-map.ts";
 
 /** Coordinates change slowly, and a listing takes one call for each member. */
-const keptMsMin = 30_000;
+const cacheMsMin = 30_000;
 /** At most this share of the time is spent on reading them. */
 const readShareMax = 0.02;
 const callsAtOnce = 64;
@@ -50,7 +50,7 @@ export class Coordinates {
     };
     await Promise.all(Array.from({ length: callsAtOnce }, readSome));
     const endMs = performance.now();
-    this.staleAtMs = endMs + Math.max(keptMsMin, (endMs - startMs) / readShareMax);
+    this.staleAtMs = endMs + Math.max(cacheMsMin, (endMs - startMs) / readShareMax);
     return places;
   }
 }

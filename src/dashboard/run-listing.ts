@@ -11,12 +11,12 @@ import { pingQueryName } from "../serf/queries/internal-queries.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** The shortest time for which a list is cached. */
-const keptMsMin = 2_000;
+const cacheMsMin = 2_000;
 /**
  * How long a list is cached, for each member of the cluster. A list that seems unchanged expires too, because some
  * agents do not announce their runs by a ping.
  */
-const keptMsPerMember = { changed: 50, unchanged: 1_000 };
+const cacheMsPerMember = { changed: 50, unchanged: 1_000 };
 
 /** The caller's agent pings the cluster after each step of a run. So a new count of pings indicates a change. */
 export async function countPings(cluster: Pick<Cluster, "telemetry">): Promise<number | undefined> {
@@ -57,7 +57,7 @@ export class RunListing {
     if (last !== undefined) {
       const isRunning = last.list.runs.some(({ state }) => state === "running");
       const hasChanged = isRunning || pings !== last.pings || members !== last.members;
-      const limitMs = Math.max(keptMsMin, members * keptMsPerMember[hasChanged ? "changed" : "unchanged"]);
+      const limitMs = Math.max(cacheMsMin, members * cacheMsPerMember[hasChanged ? "changed" : "unchanged"]);
       if (performance.now() - last.atMs < limitMs) return last.list;
     }
     this.last = { list: await cluster.listRuns(this.targets), pings, members, atMs: performance.now() };

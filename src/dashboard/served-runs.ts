@@ -23,7 +23,7 @@ import { RunListing } from "./run-listing.ts";
 /** Runs and look-ups at the same time. Each can hold 32 MiB of output. */
 export const runsAtOnceMax = 4;
 /** Older runs are read from the members. */
-const keptMax = 16;
+const retainedMax = 16;
 /** Of one run. Each member has an equal share. */
 export const outputCharactersMax = 1_000_000;
 
@@ -34,7 +34,7 @@ export class ServedRuns {
   private readonly cluster: RunCluster;
   private readonly watch: ClusterWatch;
   private readonly closed: AbortSignal;
-  private readonly kept = new Map<string, RunTracker>();
+  private readonly retained = new Map<string, RunTracker>();
   private busy = 0;
   private readonly listings: Record<"runs" | "deploys", RunListing>;
 
@@ -89,7 +89,7 @@ export class ServedRuns {
   }
 
   async find(id: string): Promise<Run> {
-    const known = this.kept.get(id);
+    const known = this.retained.get(id);
     // A missing result may have come since.
     if (known !== undefined && known.view.state !== "unknown") return known.view;
     const tracker = new RunTracker("", false);
@@ -110,7 +110,7 @@ export class ServedRuns {
 
   /** Whether this server has started the run. It then adds it to the history itself. */
   isOwn(id: string): boolean {
-    return this.kept.has(id);
+    return this.retained.has(id);
   }
 
   /** The runs that members remember, wherever they began. */
@@ -121,7 +121,7 @@ export class ServedRuns {
 
   /** Starts no more scripts. Rejects with a Problem. */
   async stop(id: string): Promise<void> {
-    const tracker = this.kept.get(id);
+    const tracker = this.retained.get(id);
     if (tracker !== undefined) return tracker.stopping.abort();
     const { state, stoppable } = await this.find(id).catch((): Partial<Run> => ({}));
     if (state !== "running") throw new Problem(404, `No run "${id}" is under way.`);
@@ -137,10 +137,10 @@ export class ServedRuns {
   private record(tracker: RunTracker): Run {
     const { view } = tracker;
     const { dryRun, id } = view;
-    this.kept.delete(id);
-    this.kept.set(id, tracker);
-    for (const [oldId, old] of this.kept)
-      if (this.kept.size > keptMax && old.view.state !== "running") this.kept.delete(oldId);
+    this.retained.delete(id);
+    this.retained.set(id, tracker);
+    for (const [oldId, old] of this.retained)
+      if (this.retained.size > retainedMax && old.view.state !== "running") this.retained.delete(oldId);
     if (!dryRun) this.watch.history.add("runs", runEvent(view, Date.now()));
     return view;
   }

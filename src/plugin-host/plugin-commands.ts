@@ -35,7 +35,7 @@ const inputs: { readonly [A in PluginActionName]: v.GenericSchema<unknown, Plugi
   logs: name,
 };
 
-const notKept =
+const notSaved =
   "This agent forgets its plugins when it restarts. To keep them, start it with -plugin-dir or -config-dir";
 
 export class PluginCommands {
@@ -117,7 +117,7 @@ export class PluginCommands {
   }
 
   private get notice(): string {
-    return this.host.options.files === undefined ? notKept : "";
+    return this.host.options.files === undefined ? notSaved : "";
   }
 
   private changed(instance: PluginInstance | undefined): PluginChange {

@@ -43,7 +43,8 @@ export class PluginHost {
   constructor(options: PluginHostOptions) {
     this.options = options;
     const { agent } = options;
-    agent.catalog.isKept = (endpoint) => [...this.instances.values()].some((one) => one.keptEndpoints.has(endpoint));
+    agent.catalog.isKept = (endpoint) =>
+      [...this.instances.values()].some((one) => one.failOpenEndpoints.has(endpoint));
     agent.catalog.onChange((name) => this.eachSession((session) => session.memberChanged(name)));
     this.ends.push(this.followJoining());
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));

@@ -43,7 +43,7 @@ export class PluginInstance {
   status = "";
   /** The failed members that it keeps in its pools. */
   kept: readonly string[] = [];
-  keptEndpoints: ReadonlySet<string> = new Set();
+  failOpenEndpoints: ReadonlySet<string> = new Set();
   /** False while a load balancer does not serve the pools of `config`. */
   isServing = true;
   /** The last configuration that a load balancer has served, also in an earlier run of the agent. */
@@ -200,7 +200,7 @@ export class PluginInstance {
   private receiveNotice(notice: Exclude<PluginNotice, { kind: "failed" }>): void {
     if (notice.kind === "log") this.log(notice.level, notice.line);
     if (notice.kind === "kept") this.kept = notice.names.map(String);
-    if (notice.kind === "kept") this.keptEndpoints = new Set(notice.endpoints);
+    if (notice.kind === "kept") this.failOpenEndpoints = new Set(notice.endpoints);
     if (notice.kind === "serving") this.isServing = notice.serving !== "none";
     if (notice.kind === "serving" && notice.serving === "current" && this.wanted) this.setServed(this.config);
     if (notice.kind === "balancer") this.announceBalancer(notice.balancer);
@@ -218,7 +218,7 @@ export class PluginInstance {
     this.runningSinceMs = undefined;
     this.status = "";
     this.kept = [];
-    this.keptEndpoints = new Set();
+    this.failOpenEndpoints = new Set();
     if (!this.wanted) {
       this.enter("disabled");
       return;

@@ -2,7 +2,7 @@
 
 import { ValiError } from "valibot";
 import { decodeAnswer, decodeRequest } from "../../src/agent/doctor/messages.ts";
-import { KeptChannels } from "../../src/agent/runs/kept-channels.ts";
+import { CachedChannels } from "../../src/agent/runs/cached-channels.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
@@ -179,7 +179,7 @@ function call(input: Uint8Array): string {
   };
   const records: RunRecord[] = [];
   const serf = { member: () => peer, memberlist: { channels: { open } } } as never;
-  callRun(new KeptChannels(serf), runRequest("run", "1", request), emptyBytes, (record) => records.push(record));
+  callRun(new CachedChannels(serf), runRequest("run", "1", request), emptyBytes, (record) => records.push(record));
   for (let at = 0; at < input.length; at += 1 + input[at]!) handler!.received(input.slice(at + 1, at + 1 + input[at]!));
   handler!.ended!();
   assert(sent <= 2, "the payload, which starts the script, is sent at most once");

@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KeptChannels } from "../../src/agent/runs/kept-channels.ts";
+import { CachedChannels } from "../../src/agent/runs/cached-channels.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { runService } from "../../src/agent/runs/run-messages.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
@@ -45,7 +45,7 @@ function setUp(seed: number) {
   const ask = (Node: string, Action: "run" | "dry-run") =>
     new Promise<RunResult>((resolve) =>
       callRun(
-        new KeptChannels(nodes[0]!.serf),
+        new CachedChannels(nodes[0]!.serf),
         runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
         emptyBytes,
         ({ Type, Status, Reason }) => {

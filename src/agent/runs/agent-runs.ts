@@ -17,9 +17,9 @@ import { startScript } from "../scripts/script-process.ts";
 import { readContainers } from "../services/containers.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { signersOf } from "./admission.ts";
+import { CachedChannels } from "./cached-channels.ts";
 import { ClientReservations } from "./client-reservations.ts";
 import { scopeOfCutover } from "./cutover.ts";
-import { KeptChannels } from "./kept-channels.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
@@ -64,7 +64,7 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
   const target = new RunTarget(targetDeps(agent, records, host, config), isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
-  const channels = new KeptChannels(serf);
+  const channels = new CachedChannels(serf);
   const handleChange = pingAfterChanges(serf);
   const reservations = new ClientReservations(async (request) => {
     if (serf.state === "alive") await new Promise((resolve) => callRun(channels, request, emptyBytes, resolve));

@@ -6,7 +6,7 @@ import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, resultRecord, runVersions, whyTooOld } from "../../rpc/runs.ts";
-import type { KeptChannels } from "./kept-channels.ts";
+import type { CachedChannels } from "./cached-channels.ts";
 import { decodeRunMessage } from "./run-messages.ts";
 
 /** Controls the flow of records. After `abort`, the script continues. */
@@ -38,7 +38,7 @@ export interface AgentRuns {
  * is not alive, the result comes at once and there is no call.
  */
 export function callRun(
-  channels: KeptChannels,
+  channels: CachedChannels,
   request: RunRequest,
   payload: Uint8Array,
   receive: (record: RunRecord) => void,

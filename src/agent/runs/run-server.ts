@@ -30,20 +30,20 @@ export class RunServer implements ChannelService {
     let run: LocalRun | undefined;
     let isOpen = true;
     /** The caller may send its next renewal on this channel. */
-    let isKept = false;
+    let staysOpen = false;
     // Without a caller, the output is discarded and the script continues.
     const send = (record: RunRecord): boolean => !isOpen || channel.send(encodeFrame(record));
     const finish = (result: Answer): void => {
-      if (send(answerRecord(result)) && isKept) receive = receiveRequest;
+      if (send(answerRecord(result)) && staysOpen) receive = receiveRequest;
       else channel.end();
     };
     const unexpected = (): void => undefined;
     const receiveRequest = (message: Uint8Array): void => {
       const decoded = decodeRunMessage(commands.run.request, message);
-      if (decoded === undefined || (isKept && stepOf(decoded) !== "renew"))
+      if (decoded === undefined || (staysOpen && stepOf(decoded) !== "renew"))
         return void channel.abort("invalid request");
       const request = { ...decoded, from: channel.peer.name };
-      isKept = stepOf(request) === "renew" || stepOf(request) === "reserve";
+      staysOpen = stepOf(request) === "renew" || stepOf(request) === "reserve";
       const proceed = (answer: Answer | Admitted): void => {
         if (answer.kind !== "admitted") return void finish(answer);
         receive = (payload) => {
@@ -64,7 +64,7 @@ export class RunServer implements ChannelService {
         receive = unexpected;
         step(message);
       },
-      ended: () => isKept && channel.end(),
+      ended: () => staysOpen && channel.end(),
       drained: () => run?.resume(),
       closed: () => {
         isOpen = false;

@@ -31,7 +31,7 @@ const runtimeSentMs = 1_000;
  * The interval of runtime metrics that stay in memory. Only the last value of each interval is kept, and each
  * measurement wakes the agent and reads a file.
  */
-const runtimeKeptMs = 10_000;
+const runtimeCacheMs = 10_000;
 
 /** Also starts to measure this process. */
 export function startTelemetry({ statsdAddress, statsiteAddress }: TelemetryOptions, logger: Logger): Telemetry {
@@ -43,7 +43,7 @@ export function startTelemetry({ statsdAddress, statsiteAddress }: TelemetryOpti
   const memory = createMemoryMetrics(keys);
   const lines = senders.map((sender) => new StatsLines(sender));
   const metrics = lines.length > 0 ? new SentMetrics(memory, keys, lines) : memory;
-  const stopMeasuring = measureRuntime(metrics, senders.length > 0 ? runtimeSentMs : runtimeKeptMs);
+  const stopMeasuring = measureRuntime(metrics, senders.length > 0 ? runtimeSentMs : runtimeCacheMs);
   return {
     metrics,
     render: () => memory.render(),

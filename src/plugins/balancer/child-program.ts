@@ -9,7 +9,7 @@ import type { BalancerProcess } from "./program.ts";
 const startMsMax = 15_000;
 /** A plugin has ten seconds to stop. Afterwards its programs are killed. */
 const stopMsMax = 7_000;
-const linesKeptMax = 50;
+const retainedLinesMax = 50;
 
 /** The name of a program, and the functions that receive its output and its end. */
 export interface ChildOptions {
@@ -67,7 +67,7 @@ export class ChildProgram implements BalancerProcess {
     this.forget();
     const child = await this.processes.start(command, {
       onLine: (line) => {
-        this.lines = [...this.lines.slice(1 - linesKeptMax), line];
+        this.lines = [...this.lines.slice(1 - retainedLinesMax), line];
         log(line);
       },
     });
@@ -129,12 +129,12 @@ export async function childFolder(
   title: string,
   dataDirectory: PluginContext["dataDirectory"],
 ): Promise<{ readonly folder: string; remove(): Promise<void> }> {
-  const kept = await dataDirectory().catch(() => undefined);
-  const folder = kept ?? (await mkdtemp(join(tmpdir(), `serf-${title.toLowerCase()}-`)));
+  const dataFolder = await dataDirectory().catch(() => undefined);
+  const folder = dataFolder ?? (await mkdtemp(join(tmpdir(), `serf-${title.toLowerCase()}-`)));
   if (!/^[\w./-]+$/.test(folder))
     throw new Error(`${title} needs a plugin directory with a plain path, and not ${folder}`);
   return {
     folder,
-    remove: async () => (kept === undefined ? rm(folder, { recursive: true, force: true }) : undefined),
+    remove: async () => (dataFolder === undefined ? rm(folder, { recursive: true, force: true }) : undefined),
   };
 }

@@ -154,7 +154,7 @@ export interface FurtherServers {
   /** They count only if no member has their name. */
   readonly former?: ReadonlyMap<string, readonly PoolServer[]>;
   /** Failed members, as they were alive. */
-  readonly kept?: (pool: string) => readonly PluginMember[] | undefined;
+  readonly failOpen?: (pool: string) => readonly PluginMember[] | undefined;
   /** Its servers fill the pools that would be empty. */
   readonly lastResort?: PluginMember | undefined;
 }
@@ -166,11 +166,11 @@ export function modelOf<P extends PoolChoice>(
   members: readonly PluginMember[],
   pools: readonly P[],
   settingsOf: (server: PoolServer, pool: P) => string,
-  { former = new Map(), kept, lastResort }: FurtherServers = {},
+  { former = new Map(), failOpen, lastResort }: FurtherServers = {},
 ): PoolsModel<P> {
   const met = new Map(former.size === 0 ? [] : members.map((member) => [serverName(member.name), member]));
   const found = pools.map((pool) => {
-    const { servers, problems } = serversOf([...members, ...(kept?.(pool.name) ?? [])], pool);
+    const { servers, problems } = serversOf([...members, ...(failOpen?.(pool.name) ?? [])], pool);
     const further = (former.get(pool.name) ?? []).filter(({ name }) => ownerOf(name, met) === undefined);
     if (lastResort && servers.length + further.length === 0) further.push(...serversOf([lastResort], pool).servers);
     return { pool, servers: [...servers, ...further].sort(byName), problems };

@@ -99,7 +99,7 @@ export class Renderer<O extends CommonOptions> {
     if (written && known.isWaiting) return kind.model(known.live(), options, { former: written, lastResort });
     const mark = options === this.applied ? appliedMark : "";
     return kind.model(known.list(), options, {
-      kept: (pool) => this.silent.keptIn(mark + pool),
+      failOpen: (pool) => this.silent.failOpenIn(mark + pool),
       lastResort,
     });
   }

@@ -208,18 +208,18 @@ class LiveZone {
     const { known } = this;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
     this.isJoining = known.self().isJoining === true;
-    const members = [...known.list(), ...this.silent.keptForServices().map(withOthersDown)];
+    const members = [...known.list(), ...this.silent.failOpenForServices().map(withOthersDown)];
     return new Zone(members, known.self(), serial, this.zoneOptions, this.placing);
   }
 }
 
-/** Tags are names and TXT records too. Those of a kept member must not show a service as up that is not kept. */
-function withOthersDown(kept: PluginMember): PluginMember {
-  const others = instancesInTags(kept.tags).filter(
-    (one) => !kept.instances?.some(({ service }) => service === one.service),
+/** Tags are names and TXT records too. Those of a fail-open member must not show a service as up that is not kept. */
+function withOthersDown(failOpen: PluginMember): PluginMember {
+  const others = instancesInTags(failOpen.tags).filter(
+    (one) => !failOpen.instances?.some(({ service }) => service === one.service),
   );
   const down = others.map(({ service, port }) => serviceTag(service, port, "down"));
-  return { ...kept, tags: { ...kept.tags, ...Object.fromEntries(down) } };
+  return { ...failOpen, tags: { ...failOpen.tags, ...Object.fromEntries(down) } };
 }
 
 function createForwarder({ options, scheduler, logger }: PluginContext<Options>, own: readonly Endpoint[]) {

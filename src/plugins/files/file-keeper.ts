@@ -22,7 +22,7 @@ import { OwedReloads } from "./owed-reloads.ts";
 import { isSwitchedOff } from "./switched-off.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
-export interface KeptFile {
+export interface ManagedFile {
   /** The absolute path of the file. */
   readonly destination: string;
   /**
@@ -75,7 +75,7 @@ const contentBytesMax = 16 * 1024 * 1024;
 
 export class FileKeeper {
   private readonly context: Surroundings;
-  private readonly files = new Map<string, KeptFile>();
+  private readonly files = new Map<string, ManagedFile>();
   private readonly problems = new Map<string, string>();
   private readonly owed: OwedReloads;
   /** For each file whose reload is owed: the content that its program still has. */
@@ -112,7 +112,7 @@ export class FileKeeper {
   }
 
   /** Writes the file now and after each change. Replaces an earlier file with the same destination. */
-  async add(file: KeptFile): Promise<FileReport> {
+  async add(file: ManagedFile): Promise<FileReport> {
     this.files.set(file.destination, file);
     const report = await this.update(file);
     await this.known.save();
@@ -130,7 +130,7 @@ export class FileKeeper {
   }
 
   /** Writes the file once, with the members that are known now. */
-  write(file: KeptFile): Promise<FileReport> {
+  write(file: ManagedFile): Promise<FileReport> {
     return this.inTurn(file.destination, () => this.writeNow(file));
   }
 
@@ -155,7 +155,7 @@ export class FileKeeper {
 
   /** Does not wait for a write or a reload that is under way. `guess` stands in for a rendering that fails. */
   readContents(guess: () => string): Promise<FileContents[]> {
-    const read = async ({ destination: path, render }: KeptFile): Promise<FileContents> => {
+    const read = async ({ destination: path, render }: ManagedFile): Promise<FileContents> => {
       const wanted = await Promise.resolve().then(render).catch(guess);
       const written = await readOrEmpty(path);
       return { path, loaded: this.loaded.get(path) || written, written, wanted: Buffer.from(wanted).toString("utf8") };
@@ -170,7 +170,7 @@ export class FileKeeper {
     this.showStatus();
   }
 
-  private async update(file: KeptFile): Promise<FileReport> {
+  private async update(file: ManagedFile): Promise<FileReport> {
     const { destination } = file;
     const report = await this.inTurn<FileReport>(destination, async () =>
       (await this.mustStay(file)) ? { kind: "waiting" } : this.writeNow(file),
@@ -191,7 +191,7 @@ export class FileKeeper {
   }
 
   /** Whether new content could drop servers that only the existing file knows. */
-  private async mustStay(file: KeptFile): Promise<boolean> {
+  private async mustStay(file: ManagedFile): Promise<boolean> {
     if (!this.known.isWaiting) return false;
     try {
       const before = ownPartOf(file, await readFile(file.destination));
@@ -203,7 +203,7 @@ export class FileKeeper {
     }
   }
 
-  private async writeNow(file: KeptFile): Promise<FileReport> {
+  private async writeNow(file: ManagedFile): Promise<FileReport> {
     const { destination } = file;
     const failed = (problem: string, isWritten = false): FileReport => ({
       kind: "failed",
@@ -224,7 +224,7 @@ export class FileKeeper {
     }
   }
 
-  private async replace(file: KeptFile, content: string | Uint8Array): Promise<FileOutcome> {
+  private async replace(file: ManagedFile, content: string | Uint8Array): Promise<FileOutcome> {
     if (Buffer.byteLength(content) > contentBytesMax)
       throw new Error(`the content is larger than ${contentBytesMax / 2 ** 20} MiB`);
     const { destination, check = "", owner = "", mode = "" } = file;
@@ -252,7 +252,7 @@ export class FileKeeper {
     }
   }
 
-  private async oweReload({ destination, reload, signal }: KeptFile): Promise<undefined> {
+  private async oweReload({ destination, reload, signal }: ManagedFile): Promise<undefined> {
     const isOwed = Boolean(reload || signal);
     // If the file is new, its program can only start with the content that is written now.
     if (isOwed && !this.loaded.get(destination)) this.loaded.set(destination, await readOrEmpty(destination));
@@ -260,8 +260,8 @@ export class FileKeeper {
   }
 
   /** Returns the problem, or undefined. A program that is switched off will start with the written content. */
-  private async reload(file: KeptFile, content: string | Uint8Array): Promise<string | undefined> {
-    const problem = await this.notifyReader(file);
+  private async reload(file: ManagedFile, content: string | Uint8Array): Promise<string | undefined> {
+    const problem = await this.notifyProgram(file);
     const { destination } = file;
     const instances = () => new Set(listServices(this.known.list()).map(formatEndpoint));
     const isOff =
@@ -274,7 +274,7 @@ export class FileKeeper {
   }
 
   /** Runs the reload command and sends the signal. Returns the problem, or undefined. */
-  private async notifyReader(file: KeptFile): Promise<string | undefined> {
+  private async notifyProgram(file: ManagedFile): Promise<string | undefined> {
     const { destination, reload = "", signal = "", pidFile = "" } = file;
     if (reload !== "") {
       const problem = await runOn(destination, reload, this.context.processes);
@@ -319,7 +319,7 @@ export function fileProblem({
   pidFile,
   owner,
   mode,
-}: Pick<KeptFile, "destination" | "signal" | "pidFile" | "owner" | "mode">): string | undefined {
+}: Pick<ManagedFile, "destination" | "signal" | "pidFile" | "owner" | "mode">): string | undefined {
   if (!isAbsolute(destination)) return `destination must be an absolute path, is ${JSON.stringify(destination)}`;
   if (!system.isUnix && (signal || owner || mode))
     return `${destination}: Windows has no signal, owner or mode. Remove these options`;
@@ -335,7 +335,7 @@ function isIrreplaceable(error: unknown): boolean {
   return ["EBUSY", "EROFS", "EACCES", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "");
 }
 
-function ownPartOf(file: KeptFile, content: string | Uint8Array): Buffer {
+function ownPartOf(file: ManagedFile, content: string | Uint8Array): Buffer {
   return file.ownPart?.(Buffer.from(content)) ?? Buffer.from(content);
 }
 

@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { boolean, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
-import { FileKeeper, fileProblem, type KeptFile } from "../files/file-keeper.ts";
+import { FileKeeper, fileProblem, type ManagedFile } from "../files/file-keeper.ts";
 import { paceOptions } from "../files/file-options.ts";
 import { previewAction } from "../files/file-preview.ts";
 import { OmissionWarnings } from "../files/omission-warnings.ts";
@@ -53,15 +53,19 @@ export const plugin = definePlugin({
     const keeper = new FileKeeper(context, known, context.options);
     const { file, keepOnRemoval } = context.options;
     const block = new Block(context, known);
-    const kept = { destination: file, maySitOnMount: true, confirm: () => block.confirm() } satisfies Partial<KeptFile>;
+    const managed = {
+      destination: file,
+      maySitOnMount: true,
+      confirm: () => block.confirm(),
+    } satisfies Partial<ManagedFile>;
     const ownPart = (content: Buffer) => Buffer.from(blockOf(content.toString("latin1"), context.instance), "latin1");
-    await keeper.add({ ...kept, ownPart, render: () => block.render() });
+    await keeper.add({ ...managed, ownPart, render: () => block.render() });
     return {
       actions: { render: () => keeper.preview() },
       stop: async (ending) => {
         await known.stop(ending);
         if (ending === "stopped" || keepOnRemoval) return;
-        const report = await keeper.write({ ...kept, render: () => block.renderWithout() });
+        const report = await keeper.write({ ...managed, render: () => block.renderWithout() });
         if (report.kind === "failed") throw new Error(`the block stays in the file: ${report.problem}`);
       },
     };

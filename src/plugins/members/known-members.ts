@@ -57,7 +57,7 @@ type Saved = v.InferOutput<typeof savedSchema>;
 
 export class KnownMembers {
   /** The failed members that are still in a pool: see `SilentMembers`. */
-  keptNames: ReadonlySet<string> = new Set();
+  failOpenNames: ReadonlySet<string> = new Set();
   private readonly context: Surroundings;
   /** Undefined if the agent has no folder for plugins. */
   private path: string | undefined;
@@ -139,8 +139,8 @@ export class KnownMembers {
   /** The saved members after the wait, while the agent has met none or a pool keeps them. Only gossip may be blocked. */
   unmet(): readonly PluginMember[] {
     const isAlone = !this.isWaiting && !this.isCutShort && this.context.members.list().length === 1;
-    if (!isAlone && this.keptNames.size === 0) return [];
-    const isUnmet = ({ name }: PluginMember) => isAlone || (this.keptNames.has(name) && this.unfetched.has(name));
+    if (!isAlone && this.failOpenNames.size === 0) return [];
+    const isUnmet = ({ name }: PluginMember) => isAlone || (this.failOpenNames.has(name) && this.unfetched.has(name));
     return this.savedBesides(this.list()).filter(isUnmet);
   }
 
@@ -246,7 +246,7 @@ export class KnownMembers {
     if (this.isWaiting) return { ...this.saved, restart, files: { ...this.saved.files, ...files } };
     // As failed members, they are in no file at the next start. Their services may still answer then.
     const unmet = this.unmet().flatMap((one) =>
-      this.keptNames.has(one.name) ? { ...one, status: "failed" as const } : [],
+      this.failOpenNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );
     const members = [...this.list().filter((one) => one.name !== self.name), ...unmet];
     return { members, restart, files };

@@ -6,7 +6,7 @@
 import { instancesOf, isAvailable, type ServiceProvider } from "../../services/instances.ts";
 import { memberTest } from "../members/member-choice.ts";
 import { plainWord } from "../text/plain-text.ts";
-import { keptOfList, originOf, seenInstance } from "./variables.ts";
+import { failOpenOfList, originOf, seenInstance } from "./variables.ts";
 
 /** Named arguments such as `status="alive"`. */
 export type Named = Readonly<Record<string, unknown>>;
@@ -38,11 +38,11 @@ export const helpers: Readonly<Record<string, Helper>> = {
     const choice = { status: optionalText(status), name: optionalText(name), tag: optionalText(tag) };
     const fits = memberTest(choice);
     const members = listOf("where", list) as readonly ServiceProvider[];
-    const kept = keptOf(members) as readonly ServiceProvider[];
-    if (!Object.hasOwn(named, "service")) return derive(members, members.filter(fits), kept.filter(fits));
+    const failOpen = failOpenOf(members) as readonly ServiceProvider[];
+    if (!Object.hasOwn(named, "service")) return derive(members, members.filter(fits), failOpen.filter(fits));
     const wanted = textOf(service).toLowerCase();
-    keptOfList.get(members)?.use(wanted);
-    const [live, silent] = [instancesIn(members, wanted).filter(fits), instancesIn(kept, wanted).filter(fits)];
+    failOpenOfList.get(members)?.use(wanted);
+    const [live, silent] = [instancesIn(members, wanted).filter(fits), instancesIn(failOpen, wanted).filter(fits)];
     return silent.length === 0
       ? live
       : [...live, ...silent].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
@@ -52,15 +52,18 @@ export const helpers: Readonly<Record<string, Helper>> = {
       .map((entry) => [textOf(valueAt(entry, textOf(key))), entry] as const)
       .sort(([a], [b]) => compare(a, b))
       .map(([, entry]) => entry);
-    return derive(list, reverse === true ? sorted.reverse() : sorted, keptOf(list));
+    return derive(list, reverse === true ? sorted.reverse() : sorted, failOpenOf(list));
   },
   groupBy: ([list, key]) => {
     const entries = listOf("groupBy", list);
-    const [live, kept] = [groupsOf(entries, textOf(key)), groupsOf(keptOf(list), textOf(key))];
-    const groups = [...live].map(([key, members]) => ({ key, members: derive(list, members, kept.get(key) ?? []) }));
+    const [live, failOpen] = [groupsOf(entries, textOf(key)), groupsOf(failOpenOf(list), textOf(key))];
+    const groups = [...live].map(([key, members]) => ({
+      key,
+      members: derive(list, members, failOpen.get(key) ?? []),
+    }));
     // A group of only silent members lists them, because programs refuse an empty pool.
-    const listed = new Set(kept.size === 0 ? [] : entries.map(nameOf));
-    for (const [key, silent] of kept) {
+    const listed = new Set(failOpen.size === 0 ? [] : entries.map(nameOf));
+    for (const [key, silent] of failOpen) {
       const members = silent.filter((entry) => !listed.has(nameOf(entry)));
       if (!live.has(key) && members.length > 0) groups.push({ key, members: derive(list, members, []) });
     }
@@ -70,7 +73,7 @@ export const helpers: Readonly<Record<string, Helper>> = {
     const entries = listOf("first", list);
     if (countMax === undefined) return entries[0];
     const take = (from: readonly unknown[], taken: number) => from.slice(0, Math.max(0, Number(countMax) - taken));
-    return derive(list, take(entries, 0), take(keptOf(list), entries.length));
+    return derive(list, take(entries, 0), take(failOpenOf(list), entries.length));
   },
   count: ([list]) => listOf("count", list).length,
   join: ([list, separator = ", ", key = ""]) =>
@@ -113,14 +116,14 @@ function nameOf(entry: unknown): unknown {
   return valueAt(entry, "name");
 }
 
-function keptOf(list: unknown): readonly unknown[] {
-  return keptOfList.get(list as object)?.entries ?? [];
+function failOpenOf(list: unknown): readonly unknown[] {
+  return failOpenOfList.get(list as object)?.entries ?? [];
 }
 
 /** Every list that is made from another must pass on its share of the silent members. */
 function derive(from: unknown, list: readonly unknown[], entries: readonly unknown[]): readonly unknown[] {
-  const kept = keptOfList.get(from as object);
-  if (kept !== undefined) keptOfList.set(list, { ...kept, entries });
+  const failOpen = failOpenOfList.get(from as object);
+  if (failOpen !== undefined) failOpenOfList.set(list, { ...failOpen, entries });
   return list;
 }
 

@@ -10,7 +10,7 @@ import { isEndpoint, surveyWord } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { routesReport, withReachability } from "../balancer/routes.ts";
-import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../files/file-keeper.ts";
+import { FileKeeper, type FileReport, fileProblem, type ManagedFile } from "../files/file-keeper.ts";
 import { fileOptions, paceOptions } from "../files/file-options.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { readText } from "../files/read-text.ts";
@@ -129,8 +129,8 @@ class Templates {
       const hasPools = /\bservice\s*=/.test(template);
       if (hasPools || /\{\{[^{}]*\bservices\b/.test(template)) await this.known.readInstances();
       const render = () => {
-        const kept = { members: hasPools ? this.silent.keptForServices() : [], use };
-        return this.compile(template).render(templateVariables(chosen, this.context.options.env, data, kept));
+        const failOpen = { members: hasPools ? this.silent.failOpenForServices() : [], use };
+        return this.compile(template).render(templateVariables(chosen, this.context.options.env, data, failOpen));
       };
       const servicesBefore = this.services.size;
       // While all its members are silent, a group is missing, and no `where` in it names its service.
@@ -146,7 +146,7 @@ class Templates {
   }
 
   async write(file: TemplateFile): Promise<FileReport> {
-    return this.keeper.write(this.toKept(checked(file)));
+    return this.keeper.write(this.toManagedFile(checked(file)));
   }
 
   async add(file: TemplateFile, by: string): Promise<FileReport> {
@@ -156,7 +156,7 @@ class Templates {
       throw new SerfError("PLUGIN_IN_USE", `${given.destination} is written for ${owner} already`);
     this.owners.set(given.destination, by);
     this.files.set(given.destination, given);
-    return this.keeper.add(this.toKept(given));
+    return this.keeper.add(this.toManagedFile(given));
   }
 
   remove(destination: string): void {
@@ -202,7 +202,7 @@ class Templates {
     return routesReport({ state: "blind", problem, routes: [], files, ...(isStopped && { isStopped }) });
   }
 
-  private toKept(file: TemplateFile): KeptFile {
+  private toManagedFile(file: TemplateFile): ManagedFile {
     return { ...file, maySitOnMount: true, render: () => this.render(file) };
   }
 

@@ -48,9 +48,12 @@ const membersSeen = new WeakMap<PluginMember, PluginMember>();
 export const originOf = new WeakMap<object, { readonly member: ServiceProvider; readonly instance?: ListedInstance }>();
 
 /** For each list in a template: the entries of silent members that would be in it if they were alive. */
-export const keptOfList = new WeakMap<object, { readonly entries: readonly unknown[]; use(service: string): void }>();
+export const failOpenOfList = new WeakMap<
+  object,
+  { readonly entries: readonly unknown[]; use(service: string): void }
+>();
 
-export interface Kept {
+export interface FailOpenMembers {
   /** The failed members that stay in pools, as they were alive. */
   readonly members: readonly PluginMember[];
   /** A template chooses by this service, so it is a pool. */
@@ -92,23 +95,23 @@ export function templateVariables(
   members: Pick<PluginMembers, "list" | "self">,
   envNames: readonly string[],
   data: Readonly<Record<string, unknown>> = {},
-  kept: Kept = { members: [], use: () => undefined },
+  failOpen: FailOpenMembers = { members: [], use: () => undefined },
 ): Readonly<Record<string, unknown>> {
   const all = members.list().map(seen);
   const self = seen(members.self());
   // Only include the listed variables, because others may contain secrets of the agent.
   const env = Object.fromEntries(envNames.map((name) => [name, process.env[name] ?? ""]));
-  const withKept = (list: readonly unknown[], entries: readonly unknown[] = kept.members.map(seen)) => {
-    keptOfList.set(list, { entries, use: kept.use });
+  const withFailOpen = (list: readonly unknown[], entries: readonly unknown[] = failOpen.members.map(seen)) => {
+    failOpenOfList.set(list, { entries, use: failOpen.use });
     return list;
   };
   let services: readonly unknown[] | undefined;
   return withKnownNames(
     {
-      members: withKept(all),
-      alive: withKept(all.filter(({ status }) => status === "alive")),
+      members: withFailOpen(all),
+      alive: withFailOpen(all.filter(({ status }) => status === "alive")),
       get services() {
-        services ??= withKept(seenInstances(members.list()), seenInstances(kept.members));
+        services ??= withFailOpen(seenInstances(members.list()), seenInstances(failOpen.members));
         return services;
       },
       self,

@@ -34,7 +34,7 @@ interface MemberRecord {
 const leaveLimitMs = 30_000;
 /** The time limit for a member to refute or confirm that it leaves. */
 const leaveRefutationMs = 15_000;
-const flapsKept = 10;
+const retainedFlapsMax = 10;
 
 export interface MembershipTimes {
   /** A member that returns within this time after it failed counts as flapping. */
@@ -103,7 +103,7 @@ export class SerfMembership implements MemberDelegate {
     this.changeListeners.push(listener);
   }
 
-  /** How often the member failed and soon came back, within this time before now. At most `flapsKept`. */
+  /** How often the member failed and soon came back, within this time before now. At most `retainedFlapsMax`. */
   countFlaps(name: string, withinMs: number): number {
     const sinceMs = this.host.clock.monotonicMs() - withinMs;
     return this.records.get(name)?.flapsAtMs?.filter((atMs) => atMs >= sinceMs).length ?? 0;
@@ -323,7 +323,7 @@ export class SerfMembership implements MemberDelegate {
     if (record.view.status !== "failed" || record.goneAtMs === undefined || isRestarting(record.view)) return;
     if (this.host.clock.monotonicMs() - record.goneAtMs >= this.times.flapTimeoutMs) return;
     this.host.metrics.increment("serf.member.flap");
-    record.flapsAtMs = [...(record.flapsAtMs ?? []), this.host.clock.monotonicMs()].slice(-flapsKept);
+    record.flapsAtMs = [...(record.flapsAtMs ?? []), this.host.clock.monotonicMs()].slice(-retainedFlapsMax);
   }
 
   /** A failed member becomes "left". No node tries to reach it again. */

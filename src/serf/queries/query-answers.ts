@@ -18,7 +18,7 @@ import {
 } from "./query-messages.ts";
 
 /** The number of responses that are kept, in case the query is sent again. Bursts are what loses packets. */
-const keptMax = 2048;
+const retainedMax = 2048;
 
 /** Sends the acks and responses of this node. The application can respond to each query once. */
 export class QueryAnswers {
@@ -26,7 +26,7 @@ export class QueryAnswers {
   private readonly receiveOwn: (response: QueryResponse) => void;
   private readonly host: Host;
   /** Encoded responses, by Lamport time and id of the query. */
-  private readonly kept = new Map<string, Uint8Array>();
+  private readonly retained = new Map<string, Uint8Array>();
 
   /** `receiveOwn` takes the answers of this node to its own queries. */
   constructor(deps: SerfDeps, receiveOwn: (response: QueryResponse) => void, host: Host) {
@@ -43,7 +43,7 @@ export class QueryAnswers {
   /** Sends the ack and the response again, if there is one. The application does not see the query again. */
   answerAgain(query: QueryMessage): void {
     if ((query.flags & queryFlags.ack) !== 0) this.acknowledge(query);
-    const response = this.kept.get(keyOf(query));
+    const response = this.retained.get(keyOf(query));
     if (response !== undefined) this.attempt("response", () => this.sendToAsker(query, response));
   }
 
@@ -92,8 +92,8 @@ export class QueryAnswers {
   /** Keeps a response that goes in a packet, which can be lost. */
   private keep(query: QueryMessage, response: Uint8Array): void {
     if (!this.fitsPacket(response)) return;
-    this.kept.set(keyOf(query), bytesToKeep(response));
-    dropOldest(this.kept, keptMax);
+    this.retained.set(keyOf(query), bytesToKeep(response));
+    dropOldest(this.retained, retainedMax);
   }
 
   /** Throws as `sendToAsker`. */

@@ -5,7 +5,7 @@ import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { boolean, option } from "../../base/options/options.ts";
 import { plural } from "../../base/text/plural.ts";
 import { announcedBy, isAvailable, type ServiceProvider, servicesOf } from "../instances.ts";
-import { judgePool } from "./keep-rule.ts";
+import { judgePool } from "./fail-open-rule.ts";
 import type { Scheduler } from "./restarts.ts";
 
 export const keepSilentOption = option(
@@ -37,7 +37,7 @@ interface Surroundings {
 }
 
 interface KnownMembers {
-  keptNames: ReadonlySet<string>;
+  failOpenNames: ReadonlySet<string>;
   self(): Member;
   list(): readonly Member[];
   unmet(): readonly Member[];
@@ -80,7 +80,7 @@ export class SilentMembers {
   private readonly failures = new Map<string, Failure>();
   private readonly listeners: (() => void)[] = [];
   private alive: ReadonlySet<string> = new Set();
-  private kept: ReadonlyMap<string, ReadonlySet<Failure>> = new Map();
+  private failOpen: ReadonlyMap<string, ReadonlySet<Failure>> = new Map();
   private reported = "";
   private doubted: ReadonlySet<PoolMembership> = new Set();
   private readonly testing = new Map<PoolMembership, Promise<void>>();
@@ -94,25 +94,25 @@ export class SilentMembers {
   }
 
   /** Returns the failed members that stay in a pool, as they were alive, with the instances that answer. */
-  keptIn(pool: string): readonly Member[] {
-    return [...(this.kept.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
+  failOpenIn(pool: string): readonly Member[] {
+    return [...(this.failOpen.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
   }
 
   /** The same for all pools, if they are named after services. Sorted by name, as the member list is. */
-  keptForServices(): readonly Member[] {
-    const failures = new Set([...this.kept.values()].flatMap((kept) => [...kept]));
+  failOpenForServices(): readonly Member[] {
+    const failures = new Set([...this.failOpen.values()].flatMap((failOpen) => [...failOpen]));
     return [...failures]
       .sort((a, b) => (a.member.name < b.member.name ? -1 : 1))
-      .map((one) => withAnswering(one, ({ service }) => this.kept.get(service)?.has(one) === true));
+      .map((one) => withAnswering(one, ({ service }) => this.failOpen.get(service)?.has(one) === true));
   }
 
   /** For the status of the plugin. Empty if no member is kept. */
   get note(): string {
-    const { size } = this.known.keptNames;
+    const { size } = this.known.failOpenNames;
     return size === 0 ? "" : `keeps ${plural(size, "failed member")} whose service answers`;
   }
 
-  /** Calls `listener` when a test has changed the kept members. */
+  /** Calls `listener` when a test has changed the fail-open members. */
   onChange(listener: () => void): void {
     this.listeners.push(listener);
   }
@@ -151,7 +151,9 @@ export class SilentMembers {
     // A result is only good while it is renewed.
     for (const membership of [...this.failures.values()].flatMap(({ memberships }) => [...memberships.values()]))
       if (!this.doubted.has(membership)) Object.assign(membership, { answers: false, misses: undefined });
-    this.kept = new Map(verdicts.map(({ pool, kept }) => [pool, new Set(kept.map(({ failure }) => failure))]));
+    this.failOpen = new Map(
+      verdicts.map(({ pool, failOpen }) => [pool, new Set(failOpen.map(({ failure }) => failure))]),
+    );
     this.report();
     this.test([...this.doubted].filter(({ misses }) => misses === undefined));
     this.testLater();
@@ -206,12 +208,12 @@ export class SilentMembers {
     // A member that is kept only until its first test is no news.
     const tested = [...this.doubted].filter(({ answers, misses }) => answers && misses !== undefined);
     const names = [...new Set(tested.map(({ failure }) => failure.member.name))].sort();
-    const before = this.known.keptNames;
+    const before = this.known.failOpenNames;
     const endpoints = tested.map(formatEndpoint).sort();
     const summary = [...names, ...endpoints].join();
     if (summary === this.reported) return;
     this.reported = summary;
-    this.known.keptNames = new Set(names);
+    this.known.failOpenNames = new Set(names);
     const { logger, pools } = this.context;
     pools!.reportKept(names, endpoints);
     if (names.length === 0) logger.info("keeps no failed members any more");

@@ -15,12 +15,12 @@ export interface KeepVerdict<A> {
   /** Their services must be tested. */
   readonly doubted: readonly A[];
   /** They stay in the pool. */
-  readonly kept: readonly A[];
+  readonly failOpen: readonly A[];
 }
 
 /** `servingCount`: the members of the pool that are alive. */
 export function judgePool<A extends Absentee>(servingCount: number, absentees: readonly A[]): KeepVerdict<A> {
   const silent = absentees.filter(({ isGone }) => !isGone);
   const doubted = silent.length > servingCount ? silent : [];
-  return { doubted, kept: doubted.filter(({ answers }) => answers) };
+  return { doubted, failOpen: doubted.filter(({ answers }) => answers) };
 }

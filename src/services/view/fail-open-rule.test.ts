@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { judgePool } from "./keep-rule.ts";
+import { judgePool } from "./fail-open-rule.ts";
 
 const kinds = {
   answers: { isGone: false, answers: true },
@@ -14,10 +14,10 @@ test.each<[string, number, (keyof typeof kinds)[], number, number]>([
   ["the only member stays", 0, ["answers"], 1, 1],
   ["a member whose service does not answer goes, but counts", 1, ["answers", "dead"], 2, 1],
   ["killed members go, and do not count", 1, ["killed", "killed", "answers"], 0, 0],
-])("when members of a pool fail, %s", (_, serving, absent, doubted, kept) => {
+])("when members of a pool fail, %s", (_, serving, absent, doubted, failOpen) => {
   const verdict = judgePool(
     serving,
     absent.map((kind) => kinds[kind]),
   );
-  expect([verdict.doubted.length, verdict.kept.length]).toEqual([doubted, kept]);
+  expect([verdict.doubted.length, verdict.failOpen.length]).toEqual([doubted, failOpen]);
 });

@@ -10,7 +10,7 @@ interface Line {
   handler: ChannelHandler;
 }
 
-export class KeptChannels {
+export class CachedChannels {
   readonly serf: Serf;
   /** By member: a function that takes its idle channel. */
   private readonly idle = new Map<string, () => Line>();
@@ -19,10 +19,10 @@ export class KeptChannels {
     this.serf = serf;
   }
 
-  /** A kept channel can be dead without a sign, so only a request that is repeated anyway may use it. */
+  /** A cached channel can be dead without a sign, so only a request that is repeated anyway may use it. */
   open(peer: ChannelPeer, mayReuse: boolean, handler: ChannelHandler): Line {
-    const kept = mayReuse ? this.idle.get(peer.name)?.() : undefined;
-    if (kept !== undefined) return Object.assign(kept, { handler });
+    const cached = mayReuse ? this.idle.get(peer.name)?.() : undefined;
+    if (cached !== undefined) return Object.assign(cached, { handler });
     const channel = this.serf.memberlist.channels.open(peer, runService, {
       messageBytesMax: runMessageBytesMax,
       received: (message) => line.handler.received(message),

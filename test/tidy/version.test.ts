@@ -12,7 +12,7 @@ test.each(["Dockerfile", "test/engines/programs.ts", "deploy/kubernetes/serf.yam
   },
 );
 
-test("pages leave versions of serf-ts to the changelog and docs/UPGRADING.md", () => {
+test("pages leave versions of serf-ts to the changelog and the pages on upgrading", () => {
   const known: { version: string }[] = [
     JSON.parse(read("package.json")),
     ...JSON.parse(read("test/releases/releases.json")),
@@ -21,7 +21,7 @@ test("pages leave versions of serf-ts to the changelog and docs/UPGRADING.md", (
     line.match(/\d+(?:\.\d+)+/g)?.some((number) => known.some(({ version }) => version === number));
   const pages = ["docs", "docs/dev", "docs/guides", "docs/plugins", "docs/reference"]
     .flatMap((folder) => readdirSync(folder).map((name) => `${folder}/${name}`))
-    .filter((path) => path.endsWith(".md") && path !== "docs/UPGRADING.md");
+    .filter((path) => path.endsWith(".md") && !path.startsWith("docs/UPGRADING"));
   const lines = pages.flatMap((page) =>
     read(page)
       .split("\n")

@@ -1,7 +1,7 @@
 import type { Endpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
-import { AllowedNetworks } from "./allowed-networks.ts";
+import { Networks } from "../base/networks.ts";
 import { Channels } from "./channels/channels.ts";
 import { CrashBackoff } from "./crash/crash-backoff.ts";
 import type { Delegates } from "./delegates.ts";
@@ -37,7 +37,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly broadcasts: BroadcastQueue;
   readonly awareness: Awareness;
   readonly overload: OverloadDetector;
-  readonly allowed: AllowedNetworks;
+  readonly allowed: Networks;
   readonly acks: AckWaiters;
   readonly arrivals: Arrivals;
   readonly crashBackoff: CrashBackoff;
@@ -85,7 +85,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     broadcasts: new BroadcastQueue({ nodeCount: () => table.length, retransmitMult, lengthMax }),
     awareness,
     overload,
-    allowed: new AllowedNetworks(options.allowedNetworks),
+    allowed: new Networks(options.allowedNetworks),
     acks: new AckWaiters(timers, (from) => overload.recordLateAck(from)),
     arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),

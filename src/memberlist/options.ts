@@ -1,6 +1,7 @@
 import { canonicalIp, type Endpoint } from "../base/address.ts";
 import { copyBytes, isBytes } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
+import { Networks } from "../base/networks.ts";
 import {
   boolean,
   choice,
@@ -14,7 +15,6 @@ import {
 } from "../base/options/options.ts";
 import { type AddressForm, addressFormOf } from "../wire/messages.ts";
 import { protocolVersionDefault, protocolVersionMax, protocolVersionMin } from "../wire/versions.ts";
-import { AllowedNetworks } from "./allowed-networks.ts";
 import { fastFailureOptions } from "./crash/fast-failure-options.ts";
 import { validateKey } from "./keyring.ts";
 
@@ -302,7 +302,7 @@ function networkList(): OptionType<readonly string[]> {
       if (!Array.isArray(value) || !value.every((network) => typeof network === "string")) {
         return { problem: "must be a list of networks such as 10.0.0.0/8" };
       }
-      return problemOf(() => new AllowedNetworks(value)) ?? { value: [...value] };
+      return problemOf(() => new Networks(value)) ?? { value: [...value] };
     },
   };
 }

@@ -4,9 +4,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { BlockList, isIP } from "node:net";
+import { isIP } from "node:net";
 import { type Answer, type DecodedPacket, decode, encode, type Question } from "dns-packet";
 import { canonicalIp, type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { Networks } from "../../base/networks.ts";
 import { type Rejected, rejected } from "../../base/rejected.ts";
 import { isLoopback } from "../../host/network/advertised-address.ts";
 
@@ -202,17 +203,11 @@ function nameInstance(nodeName: string, serviceName: string): string | undefined
 }
 
 function isJoinable(address: string, isThisMachine: boolean): boolean {
-  const family = isIP(address) === 6 ? "ipv6" : "ipv4";
-  return !unjoinable.check(address, family) && (isThisMachine || !isLoopback(address));
+  return !unjoinable.contains(address) && (isThisMachine || !isLoopback(address));
 }
 
 /**
  * Unspecified, multicast and broadcast addresses, and IPv6 link-local ones, because the protocol cannot send the
  * interface they need.
  */
-const unjoinable = new BlockList();
-unjoinable.addSubnet("0.0.0.0", 8, "ipv4");
-unjoinable.addSubnet("224.0.0.0", 3, "ipv4");
-unjoinable.addAddress("::", "ipv6");
-unjoinable.addSubnet("fe80::", 10, "ipv6");
-unjoinable.addSubnet("ff00::", 8, "ipv6");
+const unjoinable = new Networks(["0.0.0.0/8", "224.0.0.0/3", "::/128", "fe80::/10", "ff00::/8"]);

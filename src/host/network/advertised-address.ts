@@ -1,7 +1,7 @@
 /** The rules for the address that a node advertises. They are pure: `machine-addresses.ts` reads the machine. */
 
-import { BlockList } from "node:net";
 import type { NetworkInterfaceInfo } from "node:os";
+import { Networks } from "../../base/networks.ts";
 
 type Entry = Pick<NetworkInterfaceInfo, "address" | "family" | "internal"> & { readonly cidr?: string | null };
 
@@ -192,7 +192,7 @@ export function listCandidates(interfaces: Interfaces): Candidate[] {
 
 /** Whether `address` is in the network of an entry. */
 function includes({ address: own, cidr }: Entry, address: string): boolean {
-  return own === address || (typeof cidr === "string" && isIn(blockList(cidr), address));
+  return own === address || (typeof cidr === "string" && isIn(new Networks([cidr]), address));
 }
 
 /** 0 to 3: private and public IPv4, private and public IPv6. */
@@ -218,21 +218,13 @@ export function isLinkLocal(address: string): boolean {
 }
 
 /** RFC 1918, the shared address space of RFC 6598, and IPv6 unique local addresses. */
-const privateNetworks = blockList("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7");
+const privateNetworks = new Networks(["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]);
 
-const linkLocalNetworks = blockList("169.254.0.0/16", "fe80::/10");
+const linkLocalNetworks = new Networks(["169.254.0.0/16", "fe80::/10"]);
 
-function blockList(...subnets: readonly string[]): BlockList {
-  const list = new BlockList();
-  for (const subnet of subnets) {
-    const [base = "", prefix = ""] = subnet.split("/");
-    list.addSubnet(base, Number(prefix), familyOf(base));
-  }
-  return list;
-}
-
-function isIn(list: BlockList, address: string): boolean {
-  return list.check(address, familyOf(address));
+/** The address can have a zone, as in "fe80::1%eth0". */
+function isIn(networks: Networks, address: string): boolean {
+  return networks.contains(address.split("%")[0]!);
 }
 
 function familyOf(address: string): "ipv4" | "ipv6" {

@@ -1,32 +1,25 @@
 /** The networks of this machine's containers. Other machines have the same addresses, for other containers. */
 
-import { BlockList, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import { Networks } from "../../base/networks.ts";
 
 /** The names that Docker and Podman give to their bridges. */
 const bridgeName = /^(docker\d+|docker_gwbridge|br-[\da-f]{12}|(cni-)?podman\d+)$/;
 
 export class ContainerNetworks {
   /** A bridge without containers is not listed, so a network stays once it was seen. */
-  private readonly networks = new Map<string, BlockList>();
+  private readonly networks = new Map<string, Networks>();
 
   /** Returns whether a network has been added. */
   refresh(): boolean {
     const { size } = this.networks;
-    for (const { cidr } of listBridgeAddresses()) {
-      if (cidr === null || this.networks.has(cidr)) continue;
-      const [address = "", bits] = cidr.split("/");
-      const list = new BlockList();
-      list.addSubnet(address, Number(bits), familyOf(address));
-      this.networks.set(cidr, list);
-    }
+    for (const { cidr } of listBridgeAddresses()) if (cidr !== null) this.networks.set(cidr, new Networks([cidr]));
     return this.networks.size > size;
   }
 
   /** Whether the address is in one of these networks, and `owner` is not. */
   hides(address: string, owner: string): boolean {
-    const isIn = (list: BlockList, one: string) => list.check(one, familyOf(one));
-    return [...this.networks.values()].some((list) => isIn(list, address) && !isIn(list, owner));
+    return [...this.networks.values()].some((network) => network.contains(address) && !network.contains(owner));
   }
 }
 
@@ -37,8 +30,4 @@ function listBridgeAddresses() {
     // A sandbox can forbid the question.
     return [];
   }
-}
-
-function familyOf(address: string): "ipv4" | "ipv6" {
-  return isIPv6(address) ? "ipv6" : "ipv4";
 }

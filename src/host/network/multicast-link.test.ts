@@ -32,7 +32,7 @@ describe("multicast links", () => {
 
   test("a multicast link accepts neighbours from every subnet of its interface", () => {
     const [link] = listLinks({ eth0 }, "ipv4", "");
-    const isNeighbour = (address: string) => link!.neighbours.check(address, "ipv4");
+    const isNeighbour = (address: string) => link!.neighbours.contains(address);
     expect(["10.0.0.77", "10.9.0.77", "10.1.0.77"].map(isNeighbour)).toEqual([true, true, false]);
   });
 

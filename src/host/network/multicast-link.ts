@@ -1,7 +1,8 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
-import { BlockList, isIP } from "node:net";
+import { isIP } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { SerfError } from "../../base/errors.ts";
+import { Networks } from "../../base/networks.ts";
 import { listenError } from "./bind-sockets.ts";
 
 export type IpFamily = "ipv4" | "ipv6";
@@ -27,7 +28,7 @@ interface Link {
   readonly name: string;
   /** The name of the interface in Node's multicast functions. */
   readonly handle: string;
-  readonly neighbours: BlockList;
+  readonly neighbours: Networks;
 }
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
@@ -159,11 +160,7 @@ export function listLinks(interfaces: Interfaces, family: IpFamily, interfaceNam
     const addresses = entries.filter((entry) => entry.family.toLowerCase() === family);
     const [first] = addresses;
     if (first === undefined || (interfaceName !== "" && name !== interfaceName)) continue;
-    const neighbours = new BlockList();
-    for (const { cidr } of addresses) {
-      const [base = "", prefix = ""] = cidr?.split("/") ?? [];
-      if (prefix !== "") neighbours.addSubnet(base, Number(prefix), family);
-    }
+    const neighbours = new Networks(addresses.flatMap(({ cidr }) => cidr ?? []));
     const handle = family === "ipv4" ? first.address : `::%${name}`;
     links.push({ name, handle, neighbours, isInternal: first.internal });
   }
@@ -172,9 +169,9 @@ export function listLinks(interfaces: Interfaces, family: IpFamily, interfaceNam
 }
 
 /** True if an address, which can have a zone ("fe80::1%eth0"), is on the link of the interface `name`. */
-function isNeighbour(address: string, name: string, neighbours: BlockList): boolean {
+function isNeighbour(address: string, name: string, neighbours: Networks): boolean {
   const [bare = "", zone] = address.split("%");
-  return (zone === undefined || zone === name) && neighbours.check(bare, isIP(bare) === 6 ? "ipv6" : "ipv4");
+  return (zone === undefined || zone === name) && neighbours.contains(bare);
 }
 
 function bind(family: IpFamily, port: number): Promise<Socket> {

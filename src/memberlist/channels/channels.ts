@@ -1,9 +1,9 @@
 import { concatBytes } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Stream, StreamHandler } from "../../base/host.ts";
+import type { Networks } from "../../base/networks.ts";
 import { channelAckMark, FrameCodec, saltBytes } from "../../wire/channel-frames.ts";
 import type { Ping } from "../../wire/messages.ts";
-import type { AllowedNetworks } from "../allowed-networks.ts";
 import type { Channel, ChannelHandler, ChannelPeer, ChannelService } from "./channel.ts";
 import { ChannelEnd, type Refusal } from "./channel-end.ts";
 import { Handshake, type HandshakeDeps } from "./handshake.ts";
@@ -16,7 +16,7 @@ const acceptedStreamsMax = 1_024;
 const shutDown = "this node was shut down";
 
 interface ChannelsDeps extends HandshakeDeps {
-  readonly allowed: AllowedNetworks;
+  readonly allowed: Networks;
 }
 
 /** Whether the opener's address is in the allowed networks, and whether it has named this node. */

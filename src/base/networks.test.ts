@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { SerfError } from "../base/errors.ts";
-import { AllowedNetworks } from "./allowed-networks.ts";
+import { SerfError } from "./errors.ts";
+import { Networks } from "./networks.ts";
 
 describe("allowed networks", () => {
   test.each([
@@ -28,11 +28,11 @@ describe("allowed networks", () => {
     ["10.0.0.0/8", "web-1", false],
     ["10.0.0.0/8", "", false],
   ])("the allowed network '%s' contains the address '%s': %s", (cidr, address, allowed) => {
-    expect(new AllowedNetworks([cidr]).allows(address)).toBe(allowed);
+    expect(new Networks([cidr]).allows(address)).toBe(allowed);
   });
 
   test("an address is allowed if any of the allowed networks contains it", () => {
-    const networks = new AllowedNetworks(["10.0.0.0/8", "fd00::/8"]);
+    const networks = new Networks(["10.0.0.0/8", "fd00::/8"]);
     expect(["10.0.0.1", "fd00::1", "192.168.0.1"].map((address) => networks.allows(address))).toEqual([
       true,
       true,
@@ -41,7 +41,7 @@ describe("allowed networks", () => {
   });
 
   test("an empty list of allowed networks does not restrict addresses", () => {
-    expect(new AllowedNetworks([]).allows("1.2.3.4")).toBe(true);
+    expect(new Networks([]).allows("1.2.3.4")).toBe(true);
   });
 
   test.each([
@@ -58,6 +58,6 @@ describe("allowed networks", () => {
     "10.0.0.0/8x",
   ])("%j is rejected as an allowed network", (cidr) => {
     const expected = new SerfError("INVALID_OPTION", `"${cidr}" is not a network such as 10.0.0.0/8 or fd00::/8`);
-    expect(() => new AllowedNetworks([cidr])).toThrow(expected);
+    expect(() => new Networks([cidr])).toThrow(expected);
   });
 });

@@ -1,5 +1,5 @@
-import { ipToBytes } from "../base/address.ts";
-import { SerfError } from "../base/errors.ts";
+import { ipToBytes } from "./address.ts";
+import { SerfError } from "./errors.ts";
 
 interface Network {
   /** 4 or 16 bytes; those bits beyond the prefix are ignored. */
@@ -7,11 +7,8 @@ interface Network {
   readonly prefixBits: number;
 }
 
-/**
- * The networks that members may have their addresses in. An empty list allows every address. IPv4 addresses written as
- * IPv6 ("::ffff:10.0.0.1") are IPv4 addresses.
- */
-export class AllowedNetworks {
+/** A list of IP networks. IPv4 addresses written as IPv6 ("::ffff:10.0.0.1") are IPv4 addresses. */
+export class Networks {
   private readonly networks: readonly Network[];
 
   /** `cidrs` are "10.0.0.0/8", "fd00::/8" and the like. Throws INVALID_OPTION for anything else. */
@@ -19,9 +16,13 @@ export class AllowedNetworks {
     this.networks = cidrs.map(parseNetwork);
   }
 
-  /** `address` is an IP literal. Other strings are only allowed by an empty list. */
+  /** For a list of allowed networks: an empty one allows every address. */
   allows(address: string): boolean {
-    if (this.networks.length === 0) return true;
+    return this.networks.length === 0 || this.contains(address);
+  }
+
+  /** Returns false for a string that is not an IP literal, or that has a zone. */
+  contains(address: string): boolean {
     const bytes = ipToBytes(address);
     return bytes !== undefined && this.networks.some((network) => contains(network, bytes));
   }

@@ -38,7 +38,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   /** A node's own instances, and its view of the cluster's. Of `host`, the programs of checks. */
   services: ["base", "memberlist", "serf", "checks", "host"],
   rpc: ["base", "coordinate"],
-  client: ["base", "services", "coordinate", "rpc", "api"],
+  /** Of `host`, the probe of a port. */
+  client: ["base", "host", "services", "coordinate", "rpc", "api"],
   /** Of `embed`, the events and queries that an agent in a program has in common with a node. */
   agent: ["base", "services", "api", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "checks"],
   /** Many agents in one process. */

@@ -1,11 +1,10 @@
 /** The script's part of a start-first deploy: waits for the new instances and the balancers, and asks for each step. */
 
-import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Endpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import { probePort } from "../../host/network/probe-port.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { describePool, type Pool, whyNotTaken } from "../../services/consumers/pools.ts";
@@ -257,23 +256,12 @@ export class CalledCutover {
 /** A balancer has no tag in 0.6.0, without room, or if its plugin is disabled. Only the last cutover then knows of it. */
 async function refuseUnannounced({ formerFronts }: CutoverStatus, { consumers }: Balancers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));
-  const runs = await Promise.all(unheard.map(accepts));
-  const { member, port } = unheard.find((_, index) => runs[index]) ?? {};
+  const states = await Promise.all(unheard.map((frontend) => probePort(frontend, connectMsMax)));
+  const { member, port } = unheard.find((_, index) => states[index] === "accepted") ?? {};
   if (member === undefined) return;
   throw new Failure(
     `the balancer at port ${port} of ${member} runs, but its plugin does not, so it cannot learn of the new instances. Start the agent and the plugin there. If it does not serve this service, deploy once with -drain 0`,
   );
-}
-
-function accepts({ address, port }: Endpoint): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: address, port, timeout: connectMsMax });
-    const end = (isAccepted: boolean) => () => {
-      socket.destroy();
-      resolve(isAccepted);
-    };
-    socket.once("connect", end(true)).once("timeout", end(false)).on("error", end(false));
-  });
 }
 
 function doneWith({ old, service }: CutoverStatus): CutoverResult {

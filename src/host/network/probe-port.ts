@@ -4,10 +4,10 @@ import { setTimeLimit } from "../time-limit.ts";
 
 export type PortState = "accepted" | "refused" | "silent";
 
-/** Opens a TCP connection, and closes it. Never rejects. */
-export function probePort({ address, port }: Endpoint, timeoutMs: number): Promise<PortState> {
+/** Opens a TCP connection, and closes it. `from` is the local address to use. Never rejects. */
+export function probePort({ address, port }: Endpoint, timeoutMs: number, from?: string): Promise<PortState> {
   return new Promise((resolve) => {
-    const socket = connect({ host: address, port }).unref();
+    const socket = connect({ host: address, port, localAddress: from }).unref();
     const timer = setTimeLimit(() => end("silent"), timeoutMs).unref();
     const end = (state: PortState): void => {
       clearTimeout(timer);

@@ -1,6 +1,6 @@
-import { connect } from "node:net";
 import type { Endpoint } from "../../base/address.ts";
 import type { Clock } from "../../base/host.ts";
+import { probePort } from "./probe-port.ts";
 
 const limitMs = 2_500;
 const pauseMs = 10_000;
@@ -10,17 +10,7 @@ export type PathTest = (from: string, to: Endpoint, done: (isAnswered: boolean) 
 
 /** A refusal is an answer too, and the kernel accepts connections for a process that is slow or stopped. */
 export const testByConnection: PathTest = (from, to, done) => {
-  const socket = connect({ host: to.address, port: to.port, localAddress: from, timeout: limitMs }).unref();
-  let isAnswered = false;
-  socket.once("connect", () => {
-    isAnswered = true;
-    socket.destroy();
-  });
-  socket.on("error", ({ code }: NodeJS.ErrnoException) => {
-    isAnswered = code === "ECONNREFUSED";
-  });
-  socket.once("timeout", () => socket.destroy());
-  socket.once("close", () => done(isAnswered));
+  void probePort(to, limitMs, from).then((state) => done(state !== "silent"));
 };
 
 /** Finds out whether answers of members get back to one address of this machine. Missing acks have other causes too. */

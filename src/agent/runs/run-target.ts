@@ -9,6 +9,7 @@
 import { randomBytes } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
@@ -22,10 +23,11 @@ import { LocalRun, type LocalRunDeps } from "./local-run.ts";
 import { type Admitted, RequestCheck, type RequestCheckDeps, refused } from "./request-check.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
 import { RunLog } from "./run-log.ts";
-import { newRecord, type StoredRun } from "./run-records.ts";
+import { newRecord, type RunRecords, type StoredRun } from "./run-records.ts";
 import { issueToken } from "./run-token.ts";
-import { watchSurvivors } from "./survivors.ts";
 import { stepOf } from "./wire-answers.ts";
+
+const survivorsPollMs = 500;
 
 export interface RunTargetDeps extends LocalRunDeps, RequestCheckDeps {
   /** Whether the operator has put the node into maintenance. */
@@ -349,4 +351,17 @@ function planOf(request: ReceivedRequest, handler: EventScript): Omit<StoredRun[
 
 function cut(text: string): string {
   return text.slice(0, textLengthMax);
+}
+
+/**
+ * Keeps `record.survivors` up to date: the processes that a stopped script has left, such as those behind `sudo`. They keep
+ * its handler busy. The number of a session is used again once it is empty, so this cannot wait for a caller.
+ */
+function watchSurvivors(record: StoredRun, records: RunRecords, stopped: AbortSignal): void {
+  const { boot, survivors } = record;
+  if (survivors === undefined || stopped.aborted) return;
+  survivors.names = boot === "" || boot === bootIdentity() ? describeSession(survivors.session) : "";
+  if (survivors.names !== "") return void setTimeout(watchSurvivors, survivorsPollMs, record, records, stopped).unref();
+  record.survivors = undefined;
+  void records.save(record);
 }

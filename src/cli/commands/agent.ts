@@ -1,4 +1,6 @@
+import { spawn } from "node:child_process";
 import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { resolveNetwork } from "../../agent/addresses.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { type AgentConfig, loadConfig, needsRestart } from "../../agent/config/config.ts";
@@ -10,6 +12,7 @@ import { agentOptions, agentOptionThemes } from "../../agent/options/agent-optio
 import { startAgent } from "../../agent/start-agent.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
+import type { Logger } from "../../base/host.ts";
 import type { Option, OptionSource } from "../../base/options/options.ts";
 import { setOrigin } from "../../host/processes/process-origin.ts";
 import type { PluginServices } from "../../plugin-host/plugin-services.ts";
@@ -18,11 +21,12 @@ import { rpcPortAdvice } from "../advice.ts";
 import { restorePluginServices, startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
-import { takeReadinessSocket } from "../agent/readiness.ts";
-import { prepareRestart } from "../agent/restart.ts";
 import { superviseAgent } from "../agent/supervisor.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { writeRpcAddress } from "../rpc-address-file.ts";
+
+/** The agent's own plugins get the tag within this time, and save it with their members. */
+const pluginsMs = 100;
 
 export const agentCommand = defineCommand({
   name: "agent",
@@ -221,4 +225,32 @@ function explain(error: unknown): string {
 /** Prints the next step, if the error has one. It goes to stderr, because scripts match the text on stdout. */
 function printHint(error: unknown): void {
   if (error instanceof SerfError && error.hint !== undefined) process.stderr.write(`${error.hint}\n`);
+}
+
+/**
+ * Returns a function that reports to systemd that the agent has started, if its unit has `Type=notify`. Node cannot
+ * open that kind of socket, so the program `systemd-notify` does it.
+ */
+function takeReadinessSocket(): (logger: Logger) => void {
+  const { NOTIFY_SOCKET = "" } = process.env;
+  // Scripts and plugins inherit the environment, and their programs must not report in the agent's name.
+  delete process.env["NOTIFY_SOCKET"];
+  return (logger) => {
+    if (NOTIFY_SOCKET === "") return;
+    const warn = (cause: string) => logger.log("WARN", `agent: Failed to report the start to systemd: ${cause}`);
+    spawn("systemd-notify", ["--ready"], { env: { ...process.env, NOTIFY_SOCKET }, stdio: "ignore" })
+      .once("error", (error) => warn(error.message))
+      .once("exit", (code, signal) => code === 0 || warn(`systemd-notify ended with ${code ?? signal}`));
+  };
+}
+
+/**
+ * Tells the members that this node is back in a moment. It leaves instead if its services end with it.
+ *
+ * The unit restarts by SIGTERM with an option, not by another signal. During an upgrade, the new unit signals the old
+ * agent, which must still stop its plugins in order.
+ */
+async function prepareRestart(agent: Agent, endsServices: boolean): Promise<void> {
+  if (endsServices) await agent.leaveCluster();
+  else await Promise.all([agent.ownTags.instances.announceRestart(), sleep(pluginsMs)]);
 }

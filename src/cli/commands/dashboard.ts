@@ -1,12 +1,17 @@
+import { spawn } from "node:child_process";
 import { messageOf } from "../../base/errors.ts";
 import { boolean, type ResolvedOptions, text } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { DashboardServer } from "../../dashboard/index.ts";
 import { reconnect } from "../../dashboard/limits.ts";
 import { defineCommand, type Terminal } from "../command.ts";
-import { openBrowser } from "../open-browser.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { agentKey, failed, withAgent } from "../with-agent.ts";
+
+const openers: Readonly<Record<string, readonly [program: string, ...args: string[]]>> = {
+  darwin: ["open"],
+  win32: ["explorer"],
+};
 
 const options = {
   httpAddress: {
@@ -118,4 +123,12 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
     readOnly,
     tls: readTls(tlsCert, tlsKey),
   });
+}
+
+/** Opens a page in the browser of this desktop. Calls `failed` if there is none. */
+function openBrowser(url: string, failed: () => void): void {
+  const [program, ...args] = openers[process.platform] ?? ["xdg-open"];
+  const opener = spawn(program, [...args, url], { stdio: "ignore", detached: true });
+  opener.once("error", failed);
+  opener.unref();
 }

@@ -1,12 +1,14 @@
+import { expectCount } from "../../api/arguments.ts";
 import { completed } from "../../api/completed.ts";
 import type { Payload } from "../../api/payload.ts";
+import { warnOfWrongTypes } from "../../api/wrong-types.ts";
+import { SerfError } from "../../base/errors.ts";
 import type { Host, Logger } from "../../base/host.ts";
 import type { Gate } from "../../serf/calls/dispatcher.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { createHandlerLog } from "../handler-errors.ts";
 import { NodeEmitter } from "../node-emitter.ts";
 import { Calls } from "./calls.ts";
-import { createGate } from "./serve-options.ts";
 import type { CallHandler, CallOptions, MemberStream, ServeOptions, StreamHandler } from "./types.ts";
 
 /** The methods with which an embedded node or an agent talks to one member, over TCP on the gossip port. */
@@ -106,4 +108,16 @@ export abstract class CallingNode extends NodeEmitter {
     });
     return this.usedCalls;
   }
+}
+
+/** Throws INVALID_OPTION. */
+function createGate(options: ServeOptions = {}): Gate | undefined {
+  if (typeof options !== "object" || options === null)
+    throw new SerfError("INVALID_OPTION", "the options of serve must be an object, as in { concurrency: 32 }");
+  warnOfWrongTypes("serve", options);
+  const { concurrency = Number.POSITIVE_INFINITY, ...others } = options;
+  for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use concurrency`);
+  if (concurrency === Number.POSITIVE_INFINITY) return undefined;
+  expectCount("concurrency", concurrency);
+  return { free: concurrency, lanes: new Set() };
 }

@@ -1,13 +1,13 @@
+import type { Endpoint } from "../../base/address.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { Stream, StreamHandler } from "../../base/host.ts";
+import type { Stream, StreamHandler, Timers } from "../../base/host.ts";
 import type { Networks } from "../../base/networks.ts";
 import { channelAckMark, FrameCodec, saltBytes } from "../../wire/channel-frames.ts";
 import type { Ping } from "../../wire/messages.ts";
 import type { Channel, ChannelHandler, ChannelPeer, ChannelService } from "./channel.ts";
 import { ChannelEnd, type Refusal } from "./channel-end.ts";
 import { Handshake, type HandshakeDeps } from "./handshake.ts";
-import { loopbackTo } from "./loopback.ts";
 
 /** Accepted channels get at most 448 of 1,024 incoming streams. The others are for probes, joins and watchers. */
 const acceptedShare = 7 / 16;
@@ -134,4 +134,11 @@ export class Channels {
     this.ends.add(end);
     return end;
   }
+}
+
+/** A stream to another end in the same node, which may be unable to reach its own advertised address. */
+function loopbackTo(other: ChannelEnd, remote: Endpoint, timers: Timers): Stream {
+  const end = () => void timers.after(0, () => other.ended());
+  const write = (bytes: Uint8Array) => void timers.after(0, () => other.received(bytes));
+  return { remote, pendingBytes: 0, write, end, destroy: end, stayIdle: () => undefined };
 }

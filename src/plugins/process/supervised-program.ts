@@ -4,9 +4,9 @@ import { closeSync, constants, openSync } from "node:fs";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
-import type { Probe } from "../../checks/probes.ts";
+import { failingOnError, type Probe, probeCommand, probeHttp, probeTcp } from "../../checks/probes.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../plugin.ts";
-import { checkOf } from "./checks.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 import type { ProgramOptions } from "./options.ts";
 
 /**
@@ -222,4 +222,16 @@ function endsIn({ ended }: StartedProcess, timeoutMs: number): Promise<boolean> 
       resolve(true);
     });
   });
+}
+
+/** Returns the health check of a program, or undefined if it has none. */
+function checkOf(
+  { check, checkTcp, checkHttp: url, checkTimeoutMs: timeoutMs, cwd, env }: ProgramOptions,
+  processes: Pick<PluginProcesses, "shell">,
+): Probe | undefined {
+  if (check !== "")
+    return failingOnError(() => probeCommand(processes, check, { env, timeoutMs, ...(cwd !== "" && { cwd }) }));
+  const endpoint = checkTcp === "" ? undefined : readEndpoint(checkTcp);
+  if (endpoint !== undefined && "port" in endpoint) return failingOnError(() => probeTcp(endpoint, timeoutMs));
+  return url === "" ? undefined : failingOnError(() => probeHttp({ url, timeoutMs }, "100-399"));
 }

@@ -5,11 +5,13 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import type {
   Plugin,
+  PluginApi,
   PluginContext,
   PluginEnding,
   PluginLogger,
   PluginMember,
   PluginQuery,
+  RemoteApi,
   RunningPlugin,
   StartCause,
 } from "../plugin.ts";
@@ -17,7 +19,6 @@ import { ChildProcesses } from "./child-processes.ts";
 import { cut, type PluginLink, type PluginLogLevel, type PluginUpdate, textLengthMax } from "./link.ts";
 import { Listeners } from "./listeners.ts";
 import { MemberMirror } from "./member-mirror.ts";
-import { remoteApi } from "./remote-api.ts";
 import { Scheduler, type TimerSource } from "./scheduler.ts";
 
 export interface RuntimeOptions<D extends OptionDeclarations = OptionDeclarations> {
@@ -198,4 +199,17 @@ export class PluginRuntime {
   private log(level: PluginLogLevel, message: string): void {
     this.link.notify({ kind: "log", level, line: cut(String(message), textLengthMax.log) });
   }
+}
+
+/** Calls the functions of another plugin. Each call passes through the agent to that plugin's thread. */
+function remoteApi<A extends PluginApi>(link: PluginLink, plugin: string): RemoteApi<A> {
+  const target: Record<string, unknown> = {};
+  return new Proxy(target, {
+    get(_, method) {
+      // Without a `then`, `await` does not mistake the proxy for a promise.
+      if (typeof method !== "string" || method === "then") return undefined;
+      target[method] ??= (...args: unknown[]) => link.request("use", { plugin, method, args });
+      return target[method];
+    },
+  }) as RemoteApi<A>;
 }

@@ -6,9 +6,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/errors.ts";
 import { realTimers } from "../runtime/scheduler.ts";
+import { LineReader } from "../system.ts";
 import type { FromThread, ThreadSetup, ToThread } from "./messages.ts";
 import { PluginThread } from "./plugin-thread.ts";
-import { redirectOutput } from "./redirect-output.ts";
 
 assert(parentPort !== null, "this file runs as a thread of an agent");
 const port = parentPort;
@@ -23,3 +23,16 @@ process.on("uncaughtException", (error) => thread.fail(error));
 process.on("unhandledRejection", (error) => thread.fail(error));
 port.on("message", (message: ToThread) => thread.receive(message));
 void thread.load();
+
+/** Turns everything that a plugin prints into log lines. The agent's own output must contain nothing else. */
+function redirectOutput(log: (line: string) => void): void {
+  for (const stream of [process.stdout, process.stderr]) {
+    const reader = new LineReader();
+    stream.write = (chunk: Uint8Array | string, ...rest: unknown[]): boolean => {
+      for (const line of reader.push(Buffer.from(chunk as Uint8Array))) log(line);
+      const done = rest.at(-1);
+      if (typeof done === "function") queueMicrotask(() => done());
+      return true;
+    };
+  }
+}

@@ -223,7 +223,7 @@ async function bundle(entry, name, options = {}) {
 }
 
 async function writeManPages() {
-  const { renderManPages } = await loadSource("src/cli/pages/man-page.ts");
+  const { renderManPages } = await loadSource("scripts/pages/man-page.ts");
   rmSync(join(dist, "man"), { recursive: true, force: true }); // removes pages of deleted commands
   mkdirSync(join(dist, "man"));
   for (const { fileName, text } of await renderManPages()) writeFileSync(join(dist, "man", fileName), text);

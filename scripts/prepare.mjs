@@ -60,7 +60,12 @@ function install() {
 }
 
 function isBuildStale() {
-  const sources = ["src", "package.json", "scripts/build.mjs", ...(onlyCommand ? [] : ["scripts/build-library.mjs"])];
+  const sources = [
+    "src",
+    "package.json",
+    "scripts/build.mjs",
+    ...(onlyCommand ? [] : ["scripts/build-library.mjs", "scripts/pages"]),
+  ];
   const products = onlyCommand ? ["serf.cjs"] : ["serf.cjs", "index.js"];
   return products.some((product) => {
     return isStale(

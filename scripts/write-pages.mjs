@@ -22,16 +22,16 @@ ${rows.join("\n")}
 `,
 );
 
-const { renderConfigPage } = await loadSource("src/cli/pages/config-page.ts");
+const { renderConfigPage } = await loadSource("scripts/pages/config-page.ts");
 writeFileSync(new URL("docs/reference/CONFIG.md", root), renderConfigPage());
 
-const { renderCommandsPage } = await loadSource("src/cli/pages/commands-page.ts");
+const { renderCommandsPage } = await loadSource("scripts/pages/commands-page.ts");
 writeFileSync(new URL("docs/reference/COMMANDS.md", root), await renderCommandsPage());
 
-const { renderHttpPage } = await loadSource("src/dashboard/http-page.ts");
+const { renderHttpPage } = await loadSource("scripts/pages/http-page.ts");
 writeFileSync(new URL("docs/reference/HTTP.md", root), renderHttpPage());
 
-const { renderPluginPage } = await loadSource("src/plugins/runtime/plugin-page.ts");
+const { renderPluginPage } = await loadSource("scripts/pages/plugin-page.ts");
 const { builtInPlugins } = await loadSource("src/plugins/built-in.ts");
 mkdirSync(new URL("docs/plugins/", root), { recursive: true });
 for (const [name, { load: loadPlugin }] of Object.entries(builtInPlugins)) {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { renderCommandsPage } from "../../scripts/pages/commands-page.ts";
 import { commandLoaders } from "../../src/cli/commands/index.ts";
-import { renderCommandsPage } from "../../src/cli/pages/commands-page.ts";
 import { rpcOptions } from "../../src/cli/rpc-options.ts";
 
 const page = readFileSync(new URL("../../docs/reference/COMMANDS.md", import.meta.url), "utf8");

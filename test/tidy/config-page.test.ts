@@ -2,9 +2,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { exampleConfig, renderConfigPage } from "../../scripts/pages/config-page.ts";
 import { loadConfig } from "../../src/agent/config/config.ts";
 import { agentOptions, agentOptionThemes } from "../../src/agent/options/agent-options.ts";
-import { exampleConfig, renderConfigPage } from "../../src/cli/pages/config-page.ts";
 
 test("docs/reference/CONFIG.md matches the page generated from the option declarations", () => {
   const page = readFileSync(new URL("../../docs/reference/CONFIG.md", import.meta.url), "utf8");

@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { renderPluginPage } from "../../scripts/pages/plugin-page.ts";
 import { integer, text } from "../../src/base/options/options.ts";
 import { builtInPlugins } from "../../src/plugins/built-in.ts";
 import { definePlugin } from "../../src/plugins/plugin.ts";
 import { checkDeclaration } from "../../src/plugins/runtime/declaration.ts";
-import { renderPluginPage } from "../../src/plugins/runtime/plugin-page.ts";
 
 const pages = new URL("../../docs/plugins/", import.meta.url);
 

@@ -1,8 +1,8 @@
 /** Renders docs/reference/CONFIG.md from the declarations of the agent's options. */
 
-import { agentOptionThemes } from "../../agent/options/agent-options.ts";
-import { formatDuration } from "../../base/go/duration.ts";
-import type { Option } from "../../base/options/options.ts";
+import { agentOptionThemes } from "../../src/agent/options/agent-options.ts";
+import { formatDuration } from "../../src/base/go/duration.ts";
+import type { Option } from "../../src/base/options/options.ts";
 
 /** The configuration file of the page. A test loads it as an agent does. */
 export const exampleConfig = `{

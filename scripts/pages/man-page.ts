@@ -3,12 +3,12 @@
  * `serf.json.5` for the files.
  */
 
-import { agentOptionThemes } from "../../agent/options/agent-options.ts";
-import { type Option, variableOf } from "../../base/options/options.ts";
-import { version } from "../../base/version.ts";
-import type { Command } from "../command.ts";
-import { commandLoaders } from "../commands/index.ts";
-import { describeDefault, flagText, groupOptions, valueName } from "../help.ts";
+import { agentOptionThemes } from "../../src/agent/options/agent-options.ts";
+import { type Option, variableOf } from "../../src/base/options/options.ts";
+import { version } from "../../src/base/version.ts";
+import type { Command } from "../../src/cli/command.ts";
+import { commandLoaders } from "../../src/cli/commands/index.ts";
+import { describeDefault, flagText, groupOptions, valueName } from "../../src/cli/help.ts";
 import { configIntroduction } from "./config-page.ts";
 
 export interface ManPage {

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { agentOptions } from "../../agent/options/agent-options.ts";
-import type { Option } from "../../base/options/options.ts";
-import { commandLoaders } from "../commands/index.ts";
-import { renderManPages } from "./man-page.ts";
+import { renderManPages } from "../../scripts/pages/man-page.ts";
+import { agentOptions } from "../../src/agent/options/agent-options.ts";
+import type { Option } from "../../src/base/options/options.ts";
+import { commandLoaders } from "../../src/cli/commands/index.ts";
 
 const pages = new Map((await renderManPages()).map(({ fileName, text }) => [fileName, text]));
 
@@ -14,7 +14,7 @@ describe("manual pages", () => {
   });
 
   test("package.json lists every manual page, so that npm installs them", () => {
-    const { man } = JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8"));
+    const { man } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
     expect(man).toEqual([...pages.keys()].map((fileName) => `./dist/man/${fileName}`));
   });
 

@@ -1,13 +1,13 @@
 /** Renders docs/plugins/NAME.md from the declaration of a plugin. */
 
-import { formatDuration } from "../../base/go/duration.ts";
-import { keyOf } from "../../base/options/keyed-options.ts";
-import type { Option, OptionDeclarations } from "../../base/options/options.ts";
-import { keepSilentOption } from "../../services/view/silent-members.ts";
-import { poolOptions } from "../balancer/pools.ts";
-import { paceOptions } from "../files/file-options.ts";
-import { tagOption } from "../members/member-choice.ts";
-import type { Plugin } from "../plugin.ts";
+import { formatDuration } from "../../src/base/go/duration.ts";
+import { keyOf } from "../../src/base/options/keyed-options.ts";
+import type { Option, OptionDeclarations } from "../../src/base/options/options.ts";
+import { poolOptions } from "../../src/plugins/balancer/pools.ts";
+import { paceOptions } from "../../src/plugins/files/file-options.ts";
+import { tagOption } from "../../src/plugins/members/member-choice.ts";
+import type { Plugin } from "../../src/plugins/plugin.ts";
+import { keepSilentOption } from "../../src/services/view/silent-members.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
 const sharedOptions: Readonly<Record<string, OptionDeclarations>> = {

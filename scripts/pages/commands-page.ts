@@ -1,10 +1,10 @@
 /** Renders docs/reference/COMMANDS.md from the declarations of the commands. */
 
-import type { Option } from "../../base/options/options.ts";
-import type { Command } from "../command.ts";
-import { commandLoaders } from "../commands/index.ts";
-import { describeDefault, flagForms, flagText, groupOptions, wrap } from "../help.ts";
-import { rpcOptions } from "../rpc-options.ts";
+import type { Option } from "../../src/base/options/options.ts";
+import type { Command } from "../../src/cli/command.ts";
+import { commandLoaders } from "../../src/cli/commands/index.ts";
+import { describeDefault, flagForms, flagText, groupOptions, wrap } from "../../src/cli/help.ts";
+import { rpcOptions } from "../../src/cli/rpc-options.ts";
 
 const width = 120;
 

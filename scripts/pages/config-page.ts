@@ -1,8 +1,8 @@
 /** Renders docs/reference/CONFIG.md from the declarations of the agent's options. */
 
 import { agentOptionThemes } from "../../src/agent/options/agent-options.ts";
-import { formatDuration } from "../../src/base/go/duration.ts";
 import type { Option } from "../../src/base/options/options.ts";
+import { defaultCell, table } from "./markdown.ts";
 
 /** The configuration file of the page. A test loads it as an agent does. */
 export const exampleConfig = `{
@@ -60,31 +60,22 @@ ${tables.join("\n")}`;
 }
 
 function renderTheme(title: string, options: readonly Option<unknown>[]): string {
-  const head = "| Key | Flag | Value | Default | Description |\n|---|---|---|---|---|";
-  return `## ${title}\n\n${head}\n${options.map(renderRow).join("\n")}\n`;
+  return `## ${title}\n\n${table(["Key", "Flag", "Value", "Default", "Description"], options.map(optionCells))}\n`;
 }
 
-function renderRow(option: Option<unknown>): string {
+function optionCells(option: Option<unknown>): string[] {
   const { key, flag, flagAlias, type, doc, reloads } = option;
   const flags = [flag, flagAlias].flatMap((name) => (name === undefined ? [] : [`-${name}`]));
   const value = type.range === undefined ? type.name : `${type.name}, ${type.range}`;
-  const cells = [
+  return [
     code(key === undefined ? [] : [key]),
     code(flags),
-
     value,
-    describeDefault(option),
+    defaultCell(option),
     reloads ? `${doc} Reloads.` : doc,
   ];
-  return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
 }
 
 function code(names: readonly string[]): string {
   return names.map((name) => `\`${name}\``).join(" ");
-}
-
-function describeDefault({ type, default: value }: Option<unknown>): string {
-  if (value === undefined) return "";
-  if (type.name === "duration") return code([formatDuration(value as number)]);
-  return value === "" || typeof value === "object" ? "" : code([String(value)]);
 }

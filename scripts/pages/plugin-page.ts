@@ -1,6 +1,5 @@
 /** Renders docs/plugins/NAME.md from the declaration of a plugin. */
 
-import { formatDuration } from "../../src/base/go/duration.ts";
 import { keyOf } from "../../src/base/options/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../src/base/options/options.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
@@ -8,6 +7,7 @@ import { paceOptions } from "../../src/plugins/files/file-options.ts";
 import { tagOption } from "../../src/plugins/members/member-choice.ts";
 import type { Plugin } from "../../src/plugins/plugin.ts";
 import { keepSilentOption } from "../../src/services/view/silent-members.ts";
+import { defaultCell } from "./markdown.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
 const sharedOptions: Readonly<Record<string, OptionDeclarations>> = {
@@ -46,7 +46,7 @@ export function renderPluginPage(
 function renderOwnAndShared(plugin: string, options: OptionDeclarations): readonly string[] {
   const isSame = ([name, shared]: readonly [string, Option<unknown>]) => {
     const own = options[name];
-    return own !== undefined && own.doc === shared.doc && describeDefault(own) === describeDefault(shared);
+    return own !== undefined && own.doc === shared.doc && defaultCell(own) === defaultCell(shared);
   };
   const groups = Object.entries(sharedOptions)
     .map(([home, shared]) => [home, Object.entries(shared).filter(isSame)] as const)
@@ -73,17 +73,10 @@ function renderOptions(options: OptionDeclarations, linked: readonly string[]): 
 function optionRows(name: string, option: Option<unknown>, prefix: string, listed: OptionDeclarations = {}): string[] {
   const key = `${prefix}${keyOf(name, option)}`;
   const { type, doc } = option;
-  const row = `| \`${key}\` | ${cell(doc)} | ${cell(type.name)} | ${cell(describeDefault(option))} |`;
+  const row = `| \`${key}\` | ${cell(doc)} | ${cell(type.name)} | ${cell(defaultCell(option))} |`;
   const fields = "fields" in type ? Object.entries(type.fields as OptionDeclarations) : [];
   const further = fields.filter(([field, declared]) => listed[field] !== declared);
   return [row, ...further.flatMap(([field, declared]) => optionRows(field, declared, `${key}[].`))];
-}
-
-function describeDefault({ type, default: value }: Option<unknown>): string {
-  if (value === undefined) return "";
-  if (type.name === "duration") return `\`${formatDuration(value as number)}\``;
-  if (value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0)) return "";
-  return `\`${typeof value === "string" ? value : JSON.stringify(value)}\``;
 }
 
 function cell(text: string): string {

@@ -1,7 +1,6 @@
 /** Renders help texts from the declarations of commands and options. */
 
-import { formatDuration } from "../base/go/duration.ts";
-import type { Option } from "../base/options/options.ts";
+import { formatDefault, type Option } from "../base/options/options.ts";
 import type { Command, OptionGroup } from "./command.ts";
 import { rpcOptions } from "./rpc-options.ts";
 
@@ -76,11 +75,9 @@ export function flagForms(option: Option<unknown>): readonly string[] {
 }
 
 /** Returns the sentence about the default value, or an empty string if it needs none. */
-export function describeDefault({ type, default: value, flagNegates }: Option<unknown>): string {
-  if (value === undefined) return "";
-  if (type.name === "duration") return ` Default: ${formatDuration(value as number)}.`;
-  if (flagNegates || value === false || value === "" || typeof value === "object") return "";
-  return ` Default: ${value}.`;
+export function describeDefault(option: Option<unknown>): string {
+  const value = formatDefault(option);
+  return value === "" || option.default === false || option.flagNegates ? "" : ` Default: ${value}.`;
 }
 
 /** Starts each line of the paragraph on its own line, with a hanging indent. */

@@ -1,7 +1,6 @@
 /** Converts a plugin's options between their declaration and the keys in files, commands and lists. */
 
 import { SerfError } from "../errors.ts";
-import { formatDuration } from "../go/duration.ts";
 import { parseJson } from "../text/json-problem.ts";
 import { nearestWord } from "../text/nearest-word.ts";
 import {
@@ -13,6 +12,7 @@ import {
   type OptionSource,
   type OptionType,
   resolveOptions,
+  shownDefault,
 } from "./options.ts";
 
 /** Options by key, as a file holds them. The values are plain JSON. */
@@ -136,11 +136,6 @@ export function readJsonList(text: string): Checked<readonly unknown[]> {
   return "problem" in json
     ? { problem: `must be a JSON list of objects, and is ${json.problem}` }
     : { value: [json.value].flat() };
-}
-
-function shownDefault({ type, default: given, shownDefault: value = given }: Option<unknown>): unknown {
-  if (value === undefined) return "";
-  return type.name === "duration" ? formatDuration(value as number) : value;
 }
 
 function shownValue(type: OptionType<unknown>, value: unknown): unknown {

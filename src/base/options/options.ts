@@ -323,3 +323,16 @@ export function pairs(): OptionType<Readonly<Record<string, string>>> {
     merge: (weaker, stronger) => ({ ...weaker, ...stronger }),
   };
 }
+
+/** Returns the default of an option as JSON shows it to users, or "" if it has none. */
+export function shownDefault({ type, default: given, shownDefault: value = given }: Option<unknown>): unknown {
+  if (value === undefined) return "";
+  return type.name === "duration" ? formatDuration(value as number) : value;
+}
+
+/** Returns the default of an option for help texts and pages, or "" if it has none or an empty one. */
+export function formatDefault(option: Option<unknown>): string {
+  const value = shownDefault(option);
+  if (typeof value !== "object") return String(value);
+  return value === null || Object.keys(value).length === 0 ? "" : JSON.stringify(value);
+}

@@ -1,16 +1,28 @@
 /** Renders docs/reference/COMMANDS.md from the declarations of the commands. */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Option } from "../../src/base/options/options.ts";
 import type { Command } from "../../src/cli/command.ts";
-import { commandLoaders } from "../../src/cli/commands/index.ts";
-import { describeDefault, flagForms, flagText, groupOptions, wrap } from "../../src/cli/help.ts";
+import { commandLoaders, commandsByTask } from "../../src/cli/commands/index.ts";
+import { flagForms, flagText, groupOptions, wrap } from "../../src/cli/help.ts";
 import { rpcOptions } from "../../src/cli/rpc-options.ts";
+import { defaultCell, table } from "./markdown.ts";
 
 const width = 120;
+
+/** The flags of these commands are the agent's options, which have a page of their own. */
+const withAgentOptions = ["agent", "validate"];
 
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
+  "compose-deploy": "../guides/DEPLOY.md",
+  cutover: "RUNS.md#start-first",
+  event: "../guides/HANDLERS.md",
+  query: "../guides/HANDLERS.md",
+  join: "../guides/DISCOVERY.md",
+  keygen: "../guides/ENCRYPTION.md",
   dashboard: "../plugins/dashboard.md",
   doctor: "../guides/TROUBLESHOOTING.md",
   keys: "../guides/ENCRYPTION.md",
@@ -26,66 +38,67 @@ const guides: Readonly<Record<string, string>> = {
 
 export async function renderCommandsPage(): Promise<string> {
   const commands = await Promise.all(Object.values(commandLoaders).map((load) => load()));
-  const isLocal = ({ options }: Command) => !Object.values(options).includes(rpcOptions.rpcAddress);
-  const local = commands.filter(isLocal).map(({ name }) => `\`${name}\``);
-  const formatted = commands.filter(({ options }) => Object.values(options).some(isPlainFormat));
-  const formatRow = [formatted.map(({ name }) => name).join(", "), "`-format=json`", "Print JSON instead of text."];
+  const taskRows = Object.entries(commandsByTask).map(([task, names]) => [
+    task,
+    names.map((name) => `[${name}](#serf-${name})`).join(", "),
+  ]);
   return `<!-- \`npm run docs\` writes this page from src/cli/commands. -->
 # Commands
 
-\`serf help COMMAND\` explains a command. The exit code is 0 for success, 127 for an unknown command and 1 for other errors.
+${table(["Task", "Commands"], taskRows)}
 
-${table(["Command", "Purpose", "Example"], commands.map(commandRow))}
+Write flags before other arguments. \`serf help COMMAND\` prints a command's section. The exit code is 0 for success, 127 for an
+unknown command, and 1 for other errors. \`serf cutover\` can also exit with 2.
 
-## Options
+## Connection to the agent
 
-Write options before other arguments. [Configuration](CONFIG.md) lists those of \`serf agent\` and
-\`serf validate\`.
+${flagTable(Object.values(rpcOptions))}
 
-${wrap(`All commands except ${local.slice(0, -1).join(", ")} and ${local.at(-1)} have these options, to connect to an agent:`, 0, width)}
-
-${table(["Option", "Description"], Object.values(rpcOptions).map(optionCells))}
-
-Some commands have more:
-
-${table(["Command", "Option", "Description"], [formatRow, ...mergeRows(commands.flatMap(optionRows))])}
+${commands.map(renderCommand).join("\n\n")}
 `;
 }
 
-function commandRow({ name, synopsis, example }: Command): readonly string[] {
+function renderCommand(command: Command): string {
+  const { description, example, name, usage } = command;
   const guide = guides[name];
-  return [guide === undefined ? name : `[${name}](${guide})`, synopsis, `\`serf ${example}\``];
+  return [
+    `## serf ${name}`,
+    `\`${`serf ${name} ${usage}`.trim()}\``,
+    ...description.map(renderParagraph),
+    `\`\`\`sh\nserf ${example}\n\`\`\``,
+    ...renderFlags(command),
+    ...(guide === undefined ? [] : [`See also [${titleOf(guide)}](${guide}).`]),
+  ].join("\n\n");
 }
 
-/** Commands with the same option share its row. */
-function mergeRows(rows: readonly (readonly string[])[]): readonly (readonly string[])[] {
-  const merged = new Map<string, readonly string[]>();
-  for (const [command = "", ...cells] of rows) {
-    const [others] = merged.get(cells.join()) ?? [];
-    merged.set(cells.join(), [others === undefined ? command : `${others}, ${command}`, ...cells]);
-  }
-  return [...merged.values()];
+/** In the description of a command, a paragraph with line feeds is a list. */
+function renderParagraph(paragraph: string): string {
+  const lines = paragraph.replaceAll("<", "&lt;").split("\n");
+  return lines.length === 1 ? wrap(lines[0]!, 0, width) : lines.map((line) => `- ${line}`).join("\n");
 }
 
-/** Returns the options that only this command has. Those of the agent have their own page. */
-function optionRows(command: Command): readonly (readonly string[])[] {
-  if (["agent", "validate"].includes(command.name)) return [];
-  const groups = groupOptions(command).filter(({ options }) => options !== rpcOptions);
-  const options = groups.flatMap((group) => Object.values(group.options));
-  return options.filter((option) => !isPlainFormat(option)).map((option) => [command.name, ...optionCells(option)]);
+function renderFlags(command: Command): string[] {
+  if (withAgentOptions.includes(command.name)) return ["[Configuration](CONFIG.md) lists its flags."];
+  return groupOptions(command).map(({ options }) =>
+    options === rpcOptions
+      ? "It takes the flags for the [connection to the agent](#connection-to-the-agent)."
+      : flagTable(Object.values(options)),
+  );
 }
 
-/** The option `-format`, unless a command has more to say about it. */
-function isPlainFormat({ doc }: Option<unknown>): boolean {
-  return doc === "Output format: text or json.";
+function flagTable(options: readonly Option<unknown>[]): string {
+  const rows = options.map((option) => [
+    flagForms(option)
+      .map((flag) => `\`${flag}\``)
+      .join(" "),
+    option.flagNegates ? "`false`" : defaultCell(option),
+    flagText(option),
+  ]);
+  return table(["Flag", "Default", "Description"], rows);
 }
 
-function optionCells(option: Option<unknown>): readonly string[] {
-  const flags = flagForms(option).map((flag) => `\`${flag}\``);
-  return [flags.join(" "), flagText(option) + describeDefault(option)];
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
-  return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
+/** `link` is relative to the generated page. */
+function titleOf(link: string): string {
+  const page = readFileSync(join("docs/reference", link.split("#")[0]!), "utf8");
+  return /^# (.+)/m.exec(page)![1]!;
 }

@@ -45,7 +45,9 @@ function overviewPage(commands: readonly Command[]): ManPage {
       ),
       tagged(bold("SERF_*"), prose("Options of the agent, see `serf.json`(5).")),
     ]),
-    section("EXIT STATUS", [prose("0 for success, 127 for an unknown command, 1 for other errors.")]),
+    section("EXIT STATUS", [
+      prose("0 for success, 127 for an unknown command, 1 for other errors. `serf cutover` can also exit with 2."),
+    ]),
     seeAlso(commands.map(({ name }) => [`serf-${name}`, 1] as const)),
   ]);
 }

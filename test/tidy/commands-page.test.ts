@@ -10,14 +10,18 @@ test("docs/reference/COMMANDS.md is up to date", async () => {
   expect(page, "run: npm run docs").toBe(await renderCommandsPage());
 });
 
-test("docs/reference/COMMANDS.md lists every command, and all flags except those of the agent", async () => {
+test("each command has a section in docs/reference/COMMANDS.md, with its example, its flags and their defaults", async () => {
+  const sections = page.split(/^## /m);
   for (const load of Object.values(commandLoaders)) {
     const { name, example, options } = await load();
-    expect(page).toContain(`serf ${example}`);
+    const section = sections.find((one) => one.startsWith(`serf ${name}\n`));
+    expect(section).toContain(`serf ${example}`);
     if (name === "agent" || name === "validate") continue;
     for (const option of Object.values(options)) {
-      const command = Object.values<unknown>(rpcOptions).includes(option) ? "" : `\\| (\\S+, )*${name}(, \\S+)* `;
-      if (option.flag !== undefined) expect(page).toMatch(new RegExp(`\n${command}\\| \`-${option.flag}`));
+      if (option.flag === undefined || Object.values<unknown>(rpcOptions).includes(option)) continue;
+      const row = new RegExp(`^\\| \`-${option.flag}[=\`].*`, "m").exec(section!)?.[0];
+      expect(row, `${name} -${option.flag}`).toBeDefined();
+      if (typeof option.default === "number") expect(row).toMatch(/ \| `[^`]+` \| /);
     }
   }
 });

@@ -83,7 +83,7 @@ export const operationOptions = {
   dataDir: {
     type: text(),
     default: "",
-    doc: "Directory where the agent saves installed plugins, maintenance, and the keys that replace the one of -encrypt. Each agent needs its own: a second one waits 20 seconds for the first to end, and then exits.",
+    doc: "Directory where the agent saves installed plugins, registered instances, maintenance, deployed versions, the records of runs, and the keys that replace the one of -encrypt. Each agent needs its own: a second one waits 20 seconds for the first to end, and then exits.",
     flag: "data-dir",
     key: "data_dir",
     suggests: "folders",

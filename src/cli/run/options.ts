@@ -78,7 +78,7 @@ export const runOptions = {
   minAvailable: {
     type: integer(0, 2 ** 31 - 1),
     default: 1,
-    doc: "With -drain, or -batch and -wait-healthy: the number of available instances that each pool keeps. Without this flag, a pool with one instance keeps none.",
+    doc: "With -drain, or -batch and -wait-healthy: the number of available instances that each pool keeps. The default is 0 for a pool with one member.",
     flag: "min-available",
     valueName: "number",
     refusesEmpty: true,
@@ -86,7 +86,7 @@ export const runOptions = {
   drainMs: {
     type: durationMs(0, runWaitMsMax),
     default: 0,
-    doc: "Take each member out of its pools before the script, and until its checks pass. The script starts after this time at the earliest, and when the load balancers have let go. The batch is then 1 by default.",
+    doc: "Take each member out of its pools before the script, and until its checks pass. The script starts after this time at the earliest, and when the load balancers send the member no more requests. The batch is then 1 by default.",
     flag: "drain",
     refusesEmpty: true,
   },
@@ -160,12 +160,12 @@ export const deployOptions = {
   healthTimeoutMs: { ...runOptions.healthTimeoutMs, doc: "The longest wait for checks, and for enough instances." },
   minAvailable: {
     ...runOptions.minAvailable,
-    doc: "The number of instances that stay available. Without this flag, a service on one member keeps none.",
+    doc: "The number of instances that stay available. The default is 0 if only one member has the service.",
   },
   drainMs: {
     ...runOptions.drainMs,
     default: deployDrainMsDefault,
-    doc: "The least time out of the pools before each script. With 0, no load balancer is asked. Without this flag, a service on one member is not drained.",
+    doc: "The minimum time of each drain. With 0, no load balancer is asked. The default does not apply to a service on one member, or to a start-first deploy whose balancers confirm the drain.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
   handler: {

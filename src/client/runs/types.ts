@@ -31,7 +31,7 @@ export interface RunOptions extends RunTargets {
   readonly minAvailable?: number | undefined;
   /**
    * Takes a target out of its pools before its script, and until its checks pass. The script starts after this time at
-   * the earliest, and when the load balancers have let go.
+   * the earliest, and when the load balancers send it no more requests.
    */
   readonly drainMs?: number | undefined;
   /** The longest wait of a drain for requests under way. Default: `drainMs` if you give that, otherwise 30 seconds. */

@@ -19,7 +19,7 @@ const portMax = 65_535;
 
 /** The options of a pool, for every load balancer. */
 export const poolOptions = {
-  name: option(configName(), "", "Name of the pool. Default: that of the instance."),
+  name: option(configName(), "", "Name of the pool. Default: that of the plugin instance."),
   bind: option(
     lines(),
     [],

@@ -14,7 +14,10 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 export function warnOfWrongTypes(method: string, options: unknown): void {
-  if (!isRecord(options)) return void warnUnlessRecord(`the options of ${method}`, options);
+  if (!isRecord(options)) {
+    warnUnlessRecord(`the options of ${method}`, options);
+    return;
+  }
   for (const name in options) {
     if (records.has(name)) warnUnlessRecord(name, options[name]);
     else if (switches.has(name) && typeof options[name] !== "boolean") warn(name, "true or false", options[name]);

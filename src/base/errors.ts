@@ -111,3 +111,6 @@ export function assert(condition: boolean, what: string): asserts condition {
 export function unreachable(value: never): never {
   throw new Error(`serf-ts bug: unexpected ${JSON.stringify(value)}`);
 }
+
+/** The value of a field `problem` if all is well. Reports, RPC bodies and saved records have a string there. */
+export const noProblem = "";

@@ -66,7 +66,10 @@ async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial>
 /** A user who may not open the socket still finds it in the list of Linux. */
 function isPackagedAgentRunning(timeoutMs: number): Promise<boolean> {
   return dial(packagedAddress, timeoutMs).then(
-    (socket) => Boolean(socket.destroy()),
+    (socket) => {
+      socket.destroy();
+      return true;
+    },
     ({ cause }) => cause?.code === "EACCES" && readOfProcess("self", "net/unix").includes(` ${packagedPath}\n`),
   );
 }

@@ -65,7 +65,10 @@ export class EventReader {
     if (isWanted === (this.shared !== undefined)) return;
     const { shared } = this;
     this.shared = undefined;
-    if (shared !== undefined) return void shared.stop().catch(() => undefined);
+    if (shared !== undefined) {
+      void shared.stop().catch(() => undefined);
+      return;
+    }
     const events = this.read({});
     this.shared = events;
     void this.dispatch(events);

@@ -19,7 +19,8 @@ export class LatencyFilter {
   filter(node: string, seconds: number): number {
     const kept = this.samples.get(node) ?? [];
     if (kept.length === 0) this.samples.set(node, kept);
-    if (kept.push(seconds) > this.window) kept.shift();
+    kept.push(seconds);
+    if (kept.length > this.window) kept.shift();
     return kept.toSorted((a, b) => a - b)[Math.floor(kept.length / 2)]!;
   }
 

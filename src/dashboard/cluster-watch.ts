@@ -222,7 +222,10 @@ export class ClusterWatch {
   /** While a member has no list, the changes of its tags tell everything. */
   private recordInstances(name: string, hadList = false): void {
     const listed = this.members.get(name);
-    if (listed === undefined) return void this.instanceChanges.forget(name);
+    if (listed === undefined) {
+      this.instanceChanges.forget(name);
+      return;
+    }
     const member = this.lists.complete(listed);
     const hasList = Object.hasOwn(member.tags, listTag);
     const isCurrent = !hasList || (member.instances !== undefined && member.outdated === undefined);

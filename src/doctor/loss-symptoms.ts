@@ -30,7 +30,8 @@ export function lossSymptoms(paths: readonly Path[], place: (name: string) => st
   const named = new Set<string>();
   return worstFirst.flatMap(({ name, links: all }): Symptom[] => {
     const links = all.filter(({ other }) => !named.has(other));
-    const [lost, sent] = [sum(links, "lost"), sum(links, "sent")];
+    const lost = sum(links, "lost");
+    const sent = sum(links, "sent");
     if (lost < lostMin || lost < lostShareMin * sent) return [];
     named.add(name);
     const others = [...new Set(links.flatMap((link) => (link.lost > 0 ? link.other : [])))];

@@ -172,7 +172,8 @@ export class SerfNode extends ClusterNode {
    * their coordinates, without a measurement. Undefined if a coordinate is unknown.
    */
   roundTripMs(to: string, from = this.localMember.name): number | undefined {
-    const [a, b] = [this.coordinate(from), this.coordinate(to)];
+    const a = this.coordinate(from);
+    const b = this.coordinate(to);
     return a && b && distanceSeconds(a, b) * 1000;
   }
 

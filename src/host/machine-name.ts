@@ -47,9 +47,13 @@ export async function holdNameForAgent(isInCluster: (seed: string) => boolean): 
 /** Whether a program on this machine has taken the host name. */
 export function isNameOfProgram(): Promise<boolean> {
   const socket = connectTo(system.lockAddress(hostname()));
-  return new Promise((resolve) =>
-    socket.once("connect", () => resolve(Boolean(socket.destroy()))).on("error", () => resolve(false)),
-  );
+  return new Promise((resolve) => {
+    socket.on("error", () => resolve(false));
+    socket.once("connect", () => {
+      socket.destroy();
+      resolve(true);
+    });
+  });
 }
 
 function connectTo({ host, path, port }: ListenOptions): Socket {

@@ -27,7 +27,8 @@ export function choosePluginFolders(places: Places, isVolume = isLastingVolume):
   const { pluginDir } = places;
   if (pluginDir !== "") return { all: [resolve(pluginDir)], home: resolve(pluginDir) };
   const all = defaultFolders(places);
-  const [first, last] = [all[0], all.at(-1)];
+  const first = all[0];
+  const last = all.at(-1);
   if (first === undefined || last === undefined) return undefined;
   // A container may keep only its configuration over a replacement.
   const lasts = (folder: string) => [folder, dirname(folder)].some((path) => isVolume(path) && mayWrite(path));

@@ -39,7 +39,8 @@ export function compareReports(before: readonly ForecastReport[], after: readonl
     const valuesAfter = valuesOf(after);
     if (valuesBefore.length < before.length || valuesAfter.length < after.length || valuesBefore.length === 0)
       return [];
-    const [a, b] = [spreadOf(valuesBefore), spreadOf(valuesAfter)];
+    const a = spreadOf(valuesBefore);
+    const b = spreadOf(valuesAfter);
     const standardError = Math.sqrt((a.deviation ** 2 + b.deviation ** 2) / valuesBefore.length);
     const isClear = valuesBefore.length > 1 && Math.abs(b.mean - a.mean) > 2 * standardError;
     return [{ name: name as MeasurementName, before: a, after: b, isClear }];

@@ -25,7 +25,8 @@ export class EchoCalls {
     const { host, serf } = node;
     const { clock, metrics, timers } = host;
     const deps = { serf, clock, metrics, timers, soon: (flush: () => void) => void timers.after(0, flush) };
-    const [client, { dispatcher }] = [new CallClient(deps), new CallServer(deps)];
+    const client = new CallClient(deps);
+    const { dispatcher } = new CallServer(deps);
     const handlers = new Set<Timer>();
     this.clients.set(node, client);
     dispatcher.add(name, (job) => {

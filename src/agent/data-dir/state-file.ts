@@ -40,7 +40,10 @@ export function readStateFile<T>(path: string, { what, schema, hint }: StateFile
 export function writeStateFile(path: string, content: object | undefined, mode = privateMode): string | undefined {
   try {
     makePrivateDirectory(dirname(path));
-    if (content === undefined) return void removeFile(path);
+    if (content === undefined) {
+      removeFile(path);
+      return;
+    }
     const problem = writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, mode);
     // The umask can have narrowed it.
     if (problem === undefined && mode !== privateMode) chmodSync(path, mode);

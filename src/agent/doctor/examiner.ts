@@ -246,7 +246,8 @@ function digestOf(names: readonly string[]): string {
 }
 
 function compareLists(ours: readonly string[], theirs: readonly string[]) {
-  const [lacking, extra] = [new Set(ours), new Set(theirs)];
+  const lacking = new Set(ours);
+  const extra = new Set(theirs);
   for (const name of theirs) if (lacking.delete(name)) extra.delete(name);
   return { lacking, extra };
 }

@@ -4,6 +4,7 @@
  */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { noProblem } from "../../base/errors.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
@@ -119,7 +120,7 @@ export class Cutover {
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
     const problem = this.whyNotReady();
     const [from, to] = moves[step] ?? [];
-    if (state.phase === from && problem === "" && record.cutover !== undefined) state.phase = to!;
+    if (state.phase === from && problem === noProblem && record.cutover !== undefined) state.phase = to!;
     if (step === "finish")
       Object.assign(state, { fronts: readFrontends(request), remark: request.Remark.slice(0, remarkLengthMax) });
     instances.announceChanges();

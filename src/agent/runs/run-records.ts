@@ -10,6 +10,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import * as v from "valibot";
 import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
+import { noProblem } from "../../base/errors.ts";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { makePrivateDirectory, replaceFile } from "../../host/files/replace-file.ts";
 import type { ProcessFacts } from "../../host/processes/processes.ts";
@@ -119,7 +120,7 @@ export function newRecord(
     wasHandedOver: false,
     isLate: false,
     cancelledBy: "",
-    problem: "",
+    problem: noProblem,
     phase: "done",
     status: "unknown",
     reason: "",

@@ -40,12 +40,17 @@ export class RunServer implements ChannelService {
     const unexpected = (): void => undefined;
     const receiveRequest = (message: Uint8Array): void => {
       const decoded = decodeRunMessage(commands.run.request, message);
-      if (decoded === undefined || (staysOpen && stepOf(decoded) !== "renew"))
-        return void channel.abort("invalid request");
+      if (decoded === undefined || (staysOpen && stepOf(decoded) !== "renew")) {
+        channel.abort("invalid request");
+        return;
+      }
       const request = { ...decoded, from: channel.peer.name };
       staysOpen = stepOf(request) === "renew" || stepOf(request) === "reserve";
       const proceed = (answer: Answer | Admitted): void => {
-        if (answer.kind !== "admitted") return void finish(answer);
+        if (answer.kind !== "admitted") {
+          void finish(answer);
+          return;
+        }
         receive = (payload) => {
           const started = this.target.start(request, answer.signer, payload, (step) => send(progressRecord(step)));
           if (started.kind !== "started") return finish(started);

@@ -7,7 +7,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, noProblem } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
@@ -188,7 +188,7 @@ export class RunTarget {
   release(request: ReceivedRequest): Answer {
     const { drains, records, versions } = this.deps;
     if (!this.check.isOfCaller(request) || request.Nonce === "") return refused({ kind: "other-caller" });
-    const { Problem = "", Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
+    const { Problem = noProblem, Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
     const reservation = this.reservations.get(request.ID);
     const hasMissedItsTurn = records.get(request.ID) === undefined && reservation?.blocks === true && Status !== "";
     const record = hasMissedItsTurn
@@ -204,7 +204,7 @@ export class RunTarget {
     }
     record.problem ||= cut(Problem);
     if (Succeeded && record.status === "ok") record.hasRunSucceeded = true;
-    if (hasFallen || Problem !== "" || record.hasRunSucceeded) void records.save(record);
+    if (hasFallen || Problem !== noProblem || record.hasRunSucceeded) void records.save(record);
     if (hasFallen) versions.doubt(record);
     return { kind: "released" };
   }
@@ -361,7 +361,10 @@ function watchSurvivors(record: StoredRun, records: RunRecords, stopped: AbortSi
   const { boot, survivors } = record;
   if (survivors === undefined || stopped.aborted) return;
   survivors.names = boot === "" || boot === bootIdentity() ? describeSession(survivors.session) : "";
-  if (survivors.names !== "") return void setTimeout(watchSurvivors, survivorsPollMs, record, records, stopped).unref();
+  if (survivors.names !== "") {
+    setTimeout(watchSurvivors, survivorsPollMs, record, records, stopped).unref();
+    return;
+  }
   record.survivors = undefined;
   void records.save(record);
 }

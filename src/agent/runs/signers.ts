@@ -8,6 +8,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noProblem } from "../../base/errors.ts";
 import { describeFileFailure, explainFileFailure } from "../../host/files/file-failure.ts";
 import { readTextFile } from "../../host/files/read-file.ts";
 import { signatureNamespace } from "../../rpc/signed-requests.ts";
@@ -61,7 +62,7 @@ export async function whyNoSigner(path: string): Promise<string | undefined> {
     for (const key of keys) {
       const isIntact = (await problemWith(`name ${key}`)).search(noMatch) === 0;
       if (isIntact) problem = await problemWith(text.replaceAll(key, sampleKey));
-      if (problem === "") return undefined;
+      if (problem === noProblem) return undefined;
     }
     const lines = problem.replace(noMatch, "").match(/(?<=signers:)\d+: .*?(?=\. |$)/g);
     const reason = lines ? `line ${lines.join(", line ")}` : "no line has a name and a key that is valid now";
@@ -80,7 +81,8 @@ async function verifyWith(text: string, signedText: string, signature: string): 
   try {
     // In memory if possible, so that a full disk does not lock the operator out.
     folder = await mkdtemp("/dev/shm/serf-ts-").catch(() => mkdtemp(join(tmpdir(), "serf-ts-")));
-    const [signers, signatureFile] = [join(folder, "signers"), join(folder, "signature")];
+    const signers = join(folder, "signers");
+    const signatureFile = join(folder, "signature");
     await Promise.all([writeFile(signers, text.replace(/\r\n?/g, "\n")), writeFile(signatureFile, signature)]);
     const files = ["-f", signers, "-s", signatureFile];
     const found = await sshKeygen(["find-principals", ...files], "", keygenMs);

@@ -1,7 +1,7 @@
 /** Fetches the checks of another member. The answer is JSON. */
 
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
-import { SerfError } from "../../base/errors.ts";
+import { noProblem, SerfError } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
 import { type CheckView, readChecks } from "../../rpc/checks.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -24,7 +24,7 @@ export async function askForChecks(serf: Serf, timers: Timers, node: string): Pr
   const reply = await new Promise<Reply>((resolve) => askQuestion({ serf, timers }, member, checksQuestion, resolve));
   const checks = "answer" in reply ? readChecks(utf8Decode(reply.answer)) : undefined;
   if (checks !== undefined) return checks;
-  const { problem, isUnknown } = "problem" in reply ? reply : { problem: "", isUnknown: false };
+  const { problem, isUnknown } = "problem" in reply ? reply : { problem: noProblem, isUnknown: false };
   if (isUnknown) throw new SerfError("NOT_SUPPORTED", `${node} does not report its checks to other members`);
   throw new SerfError("SEND_FAILED", `cannot get the checks of ${node}: ${problem || "the answer is invalid"}`);
 }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
 import { isCutOff, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, noProblem } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts";
@@ -102,8 +102,8 @@ export class AgentHealth {
         absences.join("; ") ||
         (service === undefined ? this.tagProblem(allowsMaintenance) : this.instances.whyNotServing(service));
       const count = checks.length + (service === undefined ? 0 : this.instances.countCheckedByPlugins(service));
-      if (problem === "" || signal.aborted || serf.state !== "alive")
-        return { passed: problem === "", checks: count, problem };
+      if (problem === noProblem || signal.aborted || serf.state !== "alive")
+        return { passed: problem === noProblem, checks: count, problem };
       await sleep(service === undefined ? pollMs : pollServiceMs);
     }
   }

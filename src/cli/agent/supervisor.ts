@@ -49,11 +49,15 @@ export function superviseAgent(supervision: Supervision): Promise<number> {
     const unsubscribe = onSignal((signal) => {
       if (leaving) return exit(1);
       say(`Caught signal: ${goSignalNames[signal]}`);
-      if (signal === "SIGHUP") return void reload();
+      if (signal === "SIGHUP") {
+        void reload();
+        return;
+      }
       if (signal === "SIGTERM" && prepareRestart !== undefined) {
         leaving = true;
         say("Stopping for a restart...");
-        return void finishInTime(prepareRestart(), gracefulTimeoutMs, say).then(() => exit(restartCode));
+        void finishInTime(prepareRestart(), gracefulTimeoutMs, say).then(() => exit(restartCode));
+        return;
       }
       if (!agent.leavesOn(signal)) return exit(1);
       leaving = true;

@@ -103,7 +103,8 @@ async function runDev(options: DevOptions, terminal: Terminal): Promise<number> 
   const view = createView(options.format, terminal);
   let session: DevSession | undefined;
   try {
-    const [bind, rpc] = [readEndpoint("bind", options.bind), readEndpoint("rpc-addr", options.rpcAddress)];
+    const bind = readEndpoint("bind", options.bind);
+    const rpc = readEndpoint("rpc-addr", options.rpcAddress);
     session = new DevSession(new LocalCluster({ ...options, bind, rpc }), view);
     const { promise: interrupted, interrupt } = interruption(terminal);
     const restore = playByKeys(session, terminal, interrupt);

@@ -29,7 +29,8 @@ export const validateCommand = defineCommand({
   async run({ given }, terminal) {
     const banner = new Banner(terminal);
     if ((given["logFormat"] ?? terminal.environment["SERF_LOG_FORMAT"]) === "json") banner.useFormat("json");
-    let [isValid, isComplete] = [true, true];
+    let isValid = true;
+    let isComplete = true;
     const report: Report = {
       warn: (text) => banner.announce(`Warning: ${text}`, "WARN"),
       skip(text) {

@@ -114,7 +114,8 @@ async function cutOver(project: Project): Promise<CutoverResult> {
   const added = await listNew(project);
   reportInherited(project, added);
   const newIds = added.map(({ name }) => name);
-  const [exit, over] = [new AbortController(), new AbortController()];
+  const exit = new AbortController();
+  const over = new AbortController();
   for (const name of newIds)
     docker.read(["wait", name], over.signal).then(
       () => exit.abort(`${name} has exited`),

@@ -58,7 +58,8 @@ async function refuseOtherFiles({ config, docker, envFile, folder, isSet, plan }
       Object.keys(config.volumes).some((name) => differs(config.volumes[name], former.volumes[name]))
     );
   };
-  const [files, envFiles] = [present(old.files), present(old.envFiles)];
+  const files = present(old.files);
+  const envFiles = present(old.envFiles);
   // An override that is newer than the container is an edit.
   const wasLeftOut = (name: string) =>
     !files.includes(name) &&

@@ -47,7 +47,8 @@ export async function renewDependents(project: Project, parts: readonly string[]
   const { config, docker, script } = project;
   if (parts.length === 0) return [];
   const dependents = findDependents(project, await docker.list(config.name), parts);
-  const [recreated, restarted] = [new Set<string>(), new Set<string>()];
+  const recreated = new Set<string>();
+  const restarted = new Set<string>();
   const failures: unknown[] = [];
   for (const { container, needs } of dependents) {
     try {

@@ -28,7 +28,8 @@ export function split(): OptionType<Split | undefined> {
     readText: (text) => {
       const [, time = "", a, b] = /^([^|]+)(?:\|(\d+)\/(\d+))?$/.exec(text) ?? [];
       const parsed = parseDuration(time);
-      const [one, other] = [Number(a ?? 1), Number(b ?? 1)];
+      const one = Number(a ?? 1);
+      const other = Number(b ?? 1);
       if ("problem" in parsed || parsed.value <= 0 || one === 0 || other === 0) return wrong;
       return { value: { forMs: parsed.value, share: one / (one + other) } };
     },

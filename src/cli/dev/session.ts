@@ -144,7 +144,8 @@ export class DevSession {
     const nowMs = performance.now();
     const { user, system } = process.cpuUsage(this.cpu);
     const cpuMsPerNodeSecond = round((user + system) / (nowMs - this.cpuAtMs) / census.nodes, 3);
-    [this.cpu, this.cpuAtMs] = [process.cpuUsage(), nowMs];
+    this.cpu = process.cpuUsage();
+    this.cpuAtMs = nowMs;
     const memoryMiB = Math.round((readResidentBytes() ?? 0) / 2 ** 20);
     const seconds = round((nowMs - this.startedMs) / 1000, 1);
     this.view.show({ ...census, seen: round(census.seen, 5), cpuMsPerNodeSecond, memoryMiB, seconds });

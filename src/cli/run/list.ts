@@ -1,5 +1,6 @@
 /** The output of `serf run -list`. */
 
+import { noProblem } from "../../base/errors.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
@@ -30,7 +31,7 @@ function fieldsOf({ deploy, from, id, name, problem, results, signer, startedMs,
   const what = deploy ? `${deploy.service} ${deploy.version}: ` : "";
   const summary = what + [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
   const caller = describeCaller({ From: from, Signer: signer, User: user });
-  return [id, name, timeOf(startedMs), caller, state, problem === "" ? summary : `${summary}. ${problem}`];
+  return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : `${summary}. ${problem}`];
 }
 
 function runJson(run: ListedRun) {

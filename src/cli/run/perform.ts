@@ -51,7 +51,8 @@ export async function follow(
   // The client checks the size.
   const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
   const view = new LiveView(title, terminal, options.sign !== "");
-  const [stop, leave] = [new AbortController(), new AbortController()];
+  const stop = new AbortController();
+  const leave = new AbortController();
   terminal.onInterrupt(() => {
     if (stop.signal.aborted) return leave.abort();
     view.note("Starting no more scripts, and waiting for the running ones. Press Ctrl-C again to exit.");

@@ -3,7 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, noProblem } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
@@ -121,7 +121,7 @@ export class CalledRun {
       const { hasBegun, results } = this;
       const hasSucceeded =
         this.spec.deploy !== undefined &&
-        problem === "" &&
+        problem === noProblem &&
         results.length === this.targets.size &&
         results.every(({ status }) => status === "ok");
       await reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
@@ -296,7 +296,7 @@ export class CalledRun {
     const results = sortNaturally([...byNode.keys()]).map((node) => byNode.get(node)!);
     const isGood = ({ status }: RunResult) =>
       options.dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
-    const ok = problem === "" && results.every(isGood);
+    const ok = problem === noProblem && results.every(isGood);
     const former = new Map(
       [...this.targets].flatMap(([node, one]) => (one.former ? [[node, one.former] as const] : [])),
     );

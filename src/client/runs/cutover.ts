@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { messageOf, SerfError } from "../../base/errors.ts";
+import { messageOf, noProblem, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { probePort } from "../../host/network/probe-port.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
@@ -97,7 +97,7 @@ export class CalledCutover {
     return this.until(first, async ({ fresh, problem }) => {
       // The agent has just read the containers, so a named one that it lacks will not come.
       if (this.options.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
-      return problem === "" ? undefined : { reason: problem };
+      return problem === noProblem ? undefined : { reason: problem };
     });
   }
 
@@ -211,7 +211,7 @@ export class CalledCutover {
       const status = await this.take(step);
       const { hasFailed, healthMs, plan, problem } = status;
       if (plan!.phase === phase) return status;
-      if (problem === "") throw new Failure("another cutover of this deploy has come between");
+      if (problem === noProblem) throw new Failure("another cutover of this deploy has come between");
       if (hasFailed || performance.now() - beganMs >= healthMs) throw new Failure(problem);
     }
   }

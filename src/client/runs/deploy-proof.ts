@@ -1,6 +1,7 @@
 /** Decides whether the balancers take what a deploy has started. A member's own checks do not show that. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { noProblem } from "../../base/errors.ts";
 import {
   type ConsumerNote,
   describePool,
@@ -69,7 +70,7 @@ export class DeployProof {
       if (!open.formerPools.has(describePool(pool)) || pool.isStopped || servers.some(takes)) return undefined;
       if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
       // The new version may belong in another pool. With an own template, only a problem of the plugin shows a lack.
-      const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== "");
+      const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== noProblem);
       return mayLack ? { member, reader, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
     const serving = instances.filter((one) => one.serving);
@@ -105,7 +106,7 @@ export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obst
   const balancers = view.pools.filter(({ kind }) => kind === "balancer");
   const taken = new Set(balancers.flatMap(({ servers }) => servers.filter(takes).flatMap(targetsOf)));
   const whyNotServed = (pool: Pool): ConsumerNote | undefined => {
-    const isStuck = pool.problem !== "" && isEmpty(pool) && pool.servers.some(isPending);
+    const isStuck = pool.problem !== noProblem && isEmpty(pool) && pool.servers.some(isPending);
     if (isStuck) return whyNotTaken(pool, pool.servers);
     // Without a problem of the plugin, a server is missing only because the operator holds it back.
     const tested = pool.servers.filter((server) => server.use !== "missing" && targetsOf(server).length > 0);

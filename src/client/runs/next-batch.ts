@@ -37,7 +37,7 @@ interface Pool {
   readonly name: string;
   readonly minimum: number;
   available: number;
-  /** Says why members of the pool are not available, in brackets. Can be empty. */
+  /** Returns the reasons why members of the pool are not available, in brackets, or an empty string. */
   explain(): string;
 }
 
@@ -65,7 +65,7 @@ export function chooseBatch(
   const { service } = plan;
   const pools = countPools(all, plan, size);
   const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
-  // The fix for the selected service must get through, whatever else its members have.
+  // If no member serves the selected service, the run repairs it. The minimum of another pool must not stop that.
   const isFix = service !== undefined && all.every(({ memberships }) => !memberships.get(service)?.mayServe);
   const alive = new Map(all.flatMap((one) => (one.member.status === "alive" ? [[one.member.name, one]] : [])));
   const batch: string[] = [];
@@ -85,7 +85,8 @@ export function chooseBatch(
       if (left === 0 && pool.available > 0) emptied.push(pool.name);
       pool.available = left;
     }
-    if (batch.push(name) === size) break;
+    batch.push(name);
+    if (batch.length === size) break;
   }
   if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
   const isTaken = new Set(batch);
@@ -121,8 +122,12 @@ function needsNoMinimum(one: Tracked, { isDeploy, minAvailable }: Plan, view: Po
 function countPools(all: readonly Tracked[], plan: Plan, size: number): ReadonlyMap<string, MemberPool> {
   const { minAvailable, service, targets } = plan;
   const byPool = new Map<string, Tracked[]>();
-  for (const one of all)
-    for (const name of one.memberships.keys()) if (!byPool.get(name)?.push(one)) byPool.set(name, [one]);
+  for (const one of all) {
+    for (const name of one.memberships.keys()) {
+      if (!byPool.has(name)) byPool.set(name, []);
+      byPool.get(name)!.push(one);
+    }
+  }
   const pools = [...byPool].map(([name, members]) => {
     const isOneBatch = size >= targets.size && members.every(({ member }) => targets.has(member.name));
     const usual = members.length === 1 || (isOneBatch && !plan.isDeploy) ? 0 : 1;

@@ -1,6 +1,6 @@
 /** Looks at runs from outside: their results, their list, and cancelling. The targets' records are the only source. */
 
-import { SerfError } from "../../base/errors.ts";
+import { noProblem, SerfError } from "../../base/errors.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
@@ -92,14 +92,14 @@ function reportOf(
     count === undefined
       ? noTarget || `No member that answered remembers the run ${id}.`
       : `The run had ${count} targets. Only ${known.length} reported it.`;
-  const ofCaller = facts.find(({ Problem }) => Problem !== "")?.Problem ?? "";
+  const ofCaller = facts.find(({ Problem }) => Problem !== noProblem)?.Problem ?? noProblem;
   // A member that cannot be asked now may still have run the script.
   const results = (isComplete ? known : answers).map(([node, record]) =>
     new MemberOutput(answers.length).conclude(node, record.Targets > 0 ? record : { ...record, Status: "unknown" }),
   );
   const isRunning = facts.some(({ Held }) => Held) || results.some(({ phase }) => phase !== undefined);
   const problem = [ofCaller, isComplete ? "" : lack].filter(Boolean).join(" ");
-  const ok = !isRunning && problem === "" && results.every(({ status }) => status === "ok");
+  const ok = !isRunning && problem === noProblem && results.every(({ status }) => status === "ok");
   const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
   const { Deploy, Name: name = "" } = facts[0] ?? {};
   const former = new Map(known.flatMap(([node, { Run }]) => (Run?.Former ? [[node, { Version: Run.Former }]] : [])));

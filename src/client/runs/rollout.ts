@@ -1,5 +1,6 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
+import { noProblem } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
 import type { RunStatus } from "../../rpc/runs.ts";
 import { type DrainSteps, drainBatch } from "./drain.ts";
@@ -81,7 +82,7 @@ class Rollout {
       this.open.size > 0 || this.whyFailed() !== undefined || Boolean(stopSignal?.aborted || signal?.aborted);
     const problem = await this.steps.gate?.conclude(skipsLastLook);
     for (const node of this.open) this.settle(emptyResult(node, "skipped", this.whyStop() ?? ""));
-    return problem ?? "";
+    return problem ?? noProblem;
   }
 
   private async tryAll(): Promise<void> {

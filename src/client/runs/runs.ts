@@ -57,7 +57,8 @@ export class Runs {
         findTargets(connection, options, deploy !== undefined),
         options.user ?? userName(),
       ]);
-      const [side, toConsumers] = [new SideLink(this.connect), new SideLink(this.connect)];
+      const side = new SideLink(this.connect);
+      const toConsumers = new SideLink(this.connect);
       // If no other member can take the requests, a drain only makes the outage longer.
       const isAlone = deploy !== undefined && targets.isAlone && given.minAvailable === undefined;
       const drain = isAlone ? planDrain("alone", given) : usualDrain;

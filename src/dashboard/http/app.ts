@@ -80,7 +80,8 @@ function createSite(dashboard: Dashboard, access: Access, limits: Limits): Hono<
  * the token have a separate one. They get the answer of `refuse`, or are let in if there is none.
  */
 function admit(access: Access, limits: Limits, refuse?: (context: Context) => Response): MiddlewareHandler {
-  const [countClient, countStranger] = [limitRate(limits), limitRate(limits)];
+  const countClient = limitRate(limits);
+  const countStranger = limitRate(limits);
   return async (context, next) => {
     const isLetIn = access.isLetIn(context);
     if (isLetIn) countClient();

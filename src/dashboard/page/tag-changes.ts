@@ -90,7 +90,8 @@ function explainNode(
   oldTags: Tags,
   tags: Tags,
 ): readonly { readonly text: string; readonly tags: readonly string[] }[] {
-  const [old, now] = [{ tags: oldTags }, { tags }];
+  const old = { tags: oldTags };
+  const now = { tags };
   const found: { text: string; tags: string[] }[] = [];
   const add = (text: string, ...explained: string[]) => found.push({ text, tags: explained });
   const reason = maintenanceOf(now);

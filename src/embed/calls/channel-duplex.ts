@@ -317,7 +317,10 @@ export class ChannelDuplex extends SocketLike {
     const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
     // A program that has ended, and does not wait for that, may read the answer later.
     if ((this.writableEnded && !isAwaited) || (this.afterDrain ?? this.afterReceipt) === undefined) return;
-    if (!this.hasReader) return void this.destroy(error);
+    if (!this.hasReader) {
+      this.destroy(error);
+      return;
+    }
     if (this.afterDrain === undefined) return;
     const unreadBytes = this.readableLength;
     this.graceTimer ??= this.deps.timers.after(stuckMs, () => {
@@ -336,7 +339,10 @@ export class ChannelDuplex extends SocketLike {
     const code = reason === unread ? "CALL_RESULT_UNKNOWN" : "CALL_FAILED";
     const error = toError(this.own.subject, kind === "aborted" ? { code, reason } : failureOf(failure));
     const isOrderly = kind === "aborted" && [destroyed, unread].includes(reason);
-    if (!this.hasPeerEnded && !isOrderly) return void this.destroy(error);
+    if (!this.hasPeerEnded && !isOrderly) {
+      this.destroy(error);
+      return;
+    }
     this.graceTimer?.cancel();
     this.graceTimer = undefined;
     this.lateFailure = { error, isOrderly };

@@ -62,7 +62,10 @@ export class Chooser {
     this.addLoad(name, 1);
     return (hasFailed) => {
       const atMs = this.clock.monotonicMs();
-      if (hasFailed) return void this.held.push({ name, atMs });
+      if (hasFailed) {
+        this.held.push({ name, atMs });
+        return;
+      }
       const { usualMs = atMs - beganMs } = this;
       this.usualMs = usualMs + smoothing * (atMs - beganMs - usualMs);
       this.addLoad(name, -1);

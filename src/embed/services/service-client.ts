@@ -187,7 +187,10 @@ export class ServiceClient implements Service {
     const message = `the request to ${name} may have run: the member was marked as failed`;
     const look = (): void => {
       const open = [...this.exchanges].filter(([, instance]) => memberOf(instance) === name);
-      if (open.length === 0 || status() === "alive") return void this.failedMembers.delete(name);
+      if (open.length === 0 || status() === "alive") {
+        this.failedMembers.delete(name);
+        return;
+      }
       for (const [exchange] of open) exchange.cutIfSilent(silenceMsMax, new SerfError("CALL_RESULT_UNKNOWN", message));
       host.timers.after(silencePollMs, look);
     };

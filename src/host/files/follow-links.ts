@@ -36,7 +36,8 @@ function readLink(path: string): string | undefined {
 /** True if both paths lead to one file or directory that exists. */
 export function isSameFile(one: string, other: string): boolean {
   try {
-    const [a, b] = [statSync(one, { bigint: true }), statSync(other, { bigint: true })];
+    const a = statSync(one, { bigint: true });
+    const b = statSync(other, { bigint: true });
     return a.dev === b.dev && a.ino === b.ino;
   } catch {
     return false;

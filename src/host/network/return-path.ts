@@ -40,7 +40,8 @@ export class ReturnPath {
     const answers = new Map<Endpoint, boolean>();
     for (const member of asked)
       this.test(this.address, member, (isAnswered) => {
-        if (answers.set(member, isAnswered).size < asked.length) return;
+        answers.set(member, isAnswered);
+        if (answers.size < asked.length) return;
         this.silent = asked.filter((one) => !answers.get(one));
         if (this.works === (this.silent.length === 0)) return;
         this.works = this.silent.length === 0;

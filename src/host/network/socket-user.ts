@@ -68,7 +68,8 @@ export function findRow(
   // Where the tables work, they list at least the server's own socket. WSL 1 has only their headings.
   if (!/^ *\d+: /m.test(tables)) return "unsupported";
   for (const width of [4, 16]) {
-    const [from, to] = [column(client, width), column(server, width)];
+    const from = column(client, width);
+    const to = column(server, width);
     if (from === undefined || to === undefined) continue;
     for (const [row] of tables.matchAll(new RegExp(`: ${from} ${to} .*`, "g"))) {
       const [, , , state = "", , , , user, , inode = "0"] = row.split(/ +/);

@@ -285,7 +285,10 @@ export class ChannelEnd implements Channel, StreamHandler {
   private report(failure?: ChannelFailure): void {
     const { handler } = this;
     this.handler = undefined;
-    [this.inbox, this.parts, this.outbox, this.pendingBytes] = [[], [], [], 0];
+    this.inbox = [];
+    this.parts = [];
+    this.outbox = [];
+    this.pendingBytes = 0;
     handler?.closed(failure);
   }
 

@@ -136,7 +136,8 @@ export class Balancer<O extends CommonOptions> {
   private async changeAtOnce(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;
-    const [before, { applied }] = [this.report.model?.servers, reconciler.state];
+    const before = this.report.model?.servers;
+    const { applied } = reconciler.state;
     if (before === undefined || applied === undefined) return;
     const model = renderer.model(applied.options);
     const gone = [...before].filter(([key, endpoint]) => model.servers.get(key) !== endpoint).map(([key]) => key);

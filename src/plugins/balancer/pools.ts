@@ -198,7 +198,8 @@ function serversOfMember(
   const name = serverName(member.name);
   const servers: PoolServer[] = [];
   if (pool.service === "") {
-    const [address, port] = [member.address, readTag(member, pool.portTag, 1, portMax) ?? pool.port];
+    const address = member.address;
+    const port = readTag(member, pool.portTag, 1, portMax) ?? pool.port;
     if (port === "wrong") problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
     else if (!isOutOfService(member, { address, port }))
       servers.push({ name, address, port, endpoint: formatEndpoint({ address, port }), weight, member });
@@ -206,7 +207,8 @@ function serversOfMember(
   for (const one of pool.service === "" ? [] : instancesOf(member, pool.service, weight).filter(isAvailable)) {
     const { id, address, port, tags } = one;
     if (pool.tag !== "" && !fits({ ...member, tags: { ...member.tags, ...tags } })) continue;
-    const [own, endpoint] = [id === one.service ? name : `${name}:${id}`, formatEndpoint(one)];
+    const own = id === one.service ? name : `${name}:${id}`;
+    const endpoint = formatEndpoint(one);
     servers.push({ name: own, address, port, endpoint, weight: one.weight, id, tags, member });
   }
   if (tagged === "wrong" && servers.length > 0)

@@ -53,7 +53,8 @@ export function mayHaveOtherChoice(former: string, content: string, { pools }: P
  * another service. If those are unknown, a new address may be meant for another one.
  */
 export function mayServeOtherClients(text: string, { pools }: PoolsModel, former: PoolsModel | undefined): boolean {
-  const [written, routes] = [readWrittenServers(text), routesOf(text)];
+  const written = readWrittenServers(text);
+  const routes = routesOf(text);
   const choiceOf = (pool?: PoolChoice) => pool && JSON.stringify([pool.service, pool.tag, pool.port, pool.portTag]);
   return pools.some((pool) => {
     if (!written?.has(pool.name)) return false;

@@ -117,7 +117,8 @@ export class ContainerWatch {
     this.current.add(id);
     try {
       const container = await this.engine.inspect(id);
-      const [was, is] = [before?.container?.State, container?.State];
+      const was = before?.container?.State;
+      const is = container?.State;
       // After a restart with live-restore, newer Dockers restart the health check too (moby#47051).
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;

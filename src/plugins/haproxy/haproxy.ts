@@ -95,7 +95,8 @@ export class Haproxy implements BalancerProgram {
     const base = await this.readBase();
     // If the file could not be read at the start, only the socket knows the servers.
     const known = running === "" && isUrgent && this.hasSocket ? text : running;
-    const [wanted, loaded] = [readConfig(text, base), readConfig(known, base)];
+    const wanted = readConfig(text, base);
+    const loaded = readConfig(known, base);
     await this.recordWorker(base);
     if (this.process.socket === "") this.usesMaster ||= await this.needsMaster();
     if (loaded.rest !== wanted.rest) return "more than servers has changed";
@@ -175,7 +176,10 @@ export class Haproxy implements BalancerProgram {
   }
 
   async sweep(departures: Departures): Promise<string | undefined> {
-    if (!this.hasSocket) return void this.roster.forget();
+    if (!this.hasSocket) {
+      this.roster.forget();
+      return undefined;
+    }
     const outcome = await this.roster.sweep(departures);
     return outcome.kind === "reload" ? outcome.why : undefined;
   }

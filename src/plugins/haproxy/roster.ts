@@ -383,7 +383,10 @@ export class Roster {
     const { ask, nowMs } = this.options;
     if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
     const answer = await ask(`set server ${key} state maint; del server ${key}`);
-    if (/deleted|no such server/i.test(answer)) return void this.leaving.delete(key);
+    if (/deleted|no such server/i.test(answer)) {
+      this.leaving.delete(key);
+      return undefined;
+    }
     // In maintenance it would look like a server that an operator holds.
     await ask(drainCommands(key, leaving.marksDown));
     leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };

@@ -89,7 +89,8 @@ export const plugin = definePlugin({
     if (options.prometheusFile !== "")
       await keeper.add({ destination: options.prometheusFile, ...common, render: () => listing.forPrometheus() });
     if (options.nagiosFile !== "") {
-      const [check, reload] = [options.nagiosCheck, options.nagiosReload];
+      const check = options.nagiosCheck;
+      const reload = options.nagiosReload;
       const render = (): string => listing.forNagios();
       await keeper.add({ destination: options.nagiosFile, ...common, check, reload, render });
     }

@@ -56,7 +56,8 @@ export function includesIn(text: string) {
 
 /** Returns the directives that are in no block. The text of one that opens a block is that whole block. */
 export function outerDirectivesIn(text: string): Directive[] {
-  const [outer, open] = [[] as Directive[], [] as Directive[]];
+  const outer: Directive[] = [];
+  const open: Directive[] = [];
   for (const one of directivesIn(text)) {
     if (one.text.endsWith("{")) open.push(one);
     const first = one.text.endsWith("}") ? open.pop() : one;

@@ -25,7 +25,9 @@ const definitions = ["server", "upstream", "map", "geo", "split_clients", "types
 const directivesMax = 1_000_000;
 
 export function readHttpSection({ files, main }: Pick<ConfigTree, "files" | "main">): HttpSection {
-  const [directives, servers, blocks] = [[] as Directive[], [] as Server[], [] as string[]];
+  const directives: Directive[] = [];
+  const servers: Server[] = [];
+  const blocks: string[] = [];
   let count = 0;
   const take = (directive: Directive, path: string, isOwn: boolean): void => {
     const { text, words } = directive;

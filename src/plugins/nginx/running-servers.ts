@@ -61,7 +61,8 @@ export class WorkerRecords {
         if (!isInSight) await load();
         else if (!(await provesReload(load, this.masters!, before, () => this.findWorkers()))) continue;
         this.offered = wanted;
-        return void (await this.record(running));
+        await this.record(running);
+        return;
       }
       throw new NotApplied(
         "nginx replaces its workers, but goes on with its old configuration: its error log says why",

@@ -42,7 +42,8 @@ export const helpers: Readonly<Record<string, Helper>> = {
     if (!Object.hasOwn(named, "service")) return derive(members, members.filter(fits), failOpen.filter(fits));
     const wanted = textOf(service).toLowerCase();
     failOpenOfList.get(members)?.use(wanted);
-    const [live, silent] = [instancesIn(members, wanted).filter(fits), instancesIn(failOpen, wanted).filter(fits)];
+    const live = instancesIn(members, wanted).filter(fits);
+    const silent = instancesIn(failOpen, wanted).filter(fits);
     return silent.length === 0
       ? live
       : [...live, ...silent].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
@@ -56,7 +57,8 @@ export const helpers: Readonly<Record<string, Helper>> = {
   },
   groupBy: ([list, key]) => {
     const entries = listOf("groupBy", list);
-    const [live, failOpen] = [groupsOf(entries, textOf(key)), groupsOf(failOpenOf(list), textOf(key))];
+    const live = groupsOf(entries, textOf(key));
+    const failOpen = groupsOf(failOpenOf(list), textOf(key));
     const groups = [...live].map(([key, members]) => ({
       key,
       members: derive(list, members, failOpen.get(key) ?? []),

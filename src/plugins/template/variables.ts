@@ -75,7 +75,8 @@ function seen(member: PluginMember): PluginMember {
 export function seenInstance(member: ServiceProvider, instance: ListedInstance): ServiceProvider {
   const { service, address, port, health, id, weight } = instance;
   const { name, status } = member;
-  const [endpoint, tags] = [formatEndpoint(instance), { ...member.tags, ...instance.tags }];
+  const endpoint = formatEndpoint(instance);
+  const tags = { ...member.tags, ...instance.tags };
   const entry = withKnownNames(
     { service, name, address, port, endpoint, health, status, tags, id, weight },
     "a service",

@@ -39,7 +39,10 @@ export class RecordInbox {
   private begin({ kind, id, length, piece }: CallRecord): Rejected | undefined {
     const verdict = this.listener.admits(kind, id, length);
     if (verdict !== true) return verdict || undefined;
-    if (piece.length === length) return void this.listener.received(kind, id, piece);
+    if (piece.length === length) {
+      this.listener.received(kind, id, piece);
+      return undefined;
+    }
     if (this.begun.size >= begunMax) return rejected("malformed", "too many records of calls are incomplete");
     const body = new Uint8Array(length);
     body.set(piece);
@@ -55,6 +58,7 @@ export class RecordInbox {
     begun.missing -= piece.length;
     if (begun.missing > 0) return undefined;
     this.begun.delete(id);
-    return void this.listener.received(begun.kind, id, begun.body);
+    this.listener.received(begun.kind, id, begun.body);
+    return undefined;
   }
 }

@@ -3,6 +3,7 @@
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Encode } from "../../base/bytes.ts";
 import { balancerTag, isProgram, isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
+import { noProblem } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -82,11 +83,11 @@ async function askMember(
   const member = node.serf.member(name);
   const hasEnded =
     member === undefined || member.status === "left" || (isProgram(member) && member.status === "failed");
-  if (hasEnded) return { member: name, absence: "left", problem: "" };
+  if (hasEnded) return { member: name, absence: "left", problem: noProblem };
   if (member.status === "failed") {
     // A load balancer outlives the restart of its agent, and follows no change meanwhile.
     if (isRestarting(member)) return { member: name, absence: "silent", problem: "its agent restarts" };
-    return { member: name, absence: "failed", problem: "" };
+    return { member: name, absence: "failed", problem: noProblem };
   }
   const reply = await new Promise<Reply>((resolve) => askQuestion(node, member, routesQuestion, resolve, details));
   if ("problem" in reply)

@@ -2,6 +2,7 @@
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { restartTag } from "../../base/cluster/services.ts";
+import { noProblem } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { explainResult, type HealthCheck } from "../../checks/health-check.ts";
@@ -122,10 +123,10 @@ export class OwnInstances {
     const { plugins, provided } = this.current.sources;
     const reported = new Set([...plugins.values(), provided].flat().map(instanceKey));
     const services = this.judged().flatMap((one) => (reported.has(instanceKey(one)) ? one.service : []));
-    return [...new Set(services)].filter((service) => this.whyNotServing(service) === "");
+    return [...new Set(services)].filter((service) => this.whyNotServing(service) === noProblem);
   }
 
-  /** Returns why a deployed service would not serve after its drain, or an empty string. */
+  /** Returns why a deployed service would not serve after its drain, or `noProblem`. */
   whyNotServing(service: string): string {
     if (this.declaredOf(service).length === 0)
       return `${service} has no instance. Has its program or container exited?`;

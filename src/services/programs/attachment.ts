@@ -97,8 +97,10 @@ export class Attachment {
 
   private tryEach(endpoints: readonly Endpoint[], index = 0): void {
     const endpoint = endpoints[index];
-    if (endpoint === undefined)
-      return void this.retry(`no agent listens at ${formatEndpoint(endpoints[0]!)}`, "no agent");
+    if (endpoint === undefined) {
+      this.retry(`no agent listens at ${formatEndpoint(endpoints[0]!)}`, "no agent");
+      return;
+    }
     let hasGreeted = false;
     const fail = (problem: string): void => {
       channel.abort(problem);

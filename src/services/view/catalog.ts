@@ -76,7 +76,10 @@ export class Catalog {
   /** Calls `done`, perhaps at once, when the lists that are due now have arrived or failed. */
   whenComplete(done: () => void, isWanted: (member: SerfMember) => boolean = () => true): void {
     const awaited = new Set(this.lists.awaited.flatMap((member) => (isWanted(member) ? member.name : [])));
-    if (awaited.size === 0) return void done();
+    if (awaited.size === 0) {
+      done();
+      return;
+    }
     const release = this.follow();
     const end = (): void => {
       timer.cancel();

@@ -236,7 +236,8 @@ export class SilentMembers {
     const begun = memberships
       .filter((membership) => !this.testing.has(membership))
       .slice(0, testsAtOnce - this.testing.size);
-    let [open, hasNews] = [begun.length, false];
+    let open = begun.length;
+    let hasNews = false;
     const tests = begun.map((membership) => {
       const done = this.testMembership(membership).then((hasChanged) => {
         this.testing.delete(membership);

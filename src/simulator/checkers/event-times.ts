@@ -35,7 +35,8 @@ export class EventTimes {
 
   /** The highest time of all events until then. */
   newestUntil(ms: number): number {
-    let [low, high] = [0, this.rises.length];
+    let low = 0;
+    let high = this.rises.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.rises[middle]!.atMs <= ms) low = middle + 1;

@@ -92,7 +92,8 @@ class HealthyPairs {
     if (!this.knowsFaults) return "no deadline with these settings";
     if ([a, b].some((node) => Math.max(this.nodeFaults.get(node) ?? 0, this.overloads.get(node) ?? 0) > sinceMs))
       return "one of the two was joining, slow or overloaded";
-    const [from, to] = [a.host.address, b.host.address];
+    const from = a.host.address;
+    const to = b.host.address;
     for (const [links, endedMs] of this.linkFaults)
       if (endedMs > sinceMs && (covers(links, from, to) || covers(links, to, from))) return "their link had a fault";
     return this.lists(a, b, sinceMs) && this.lists(b, a, sinceMs) ? undefined : "one did not list the other as alive";

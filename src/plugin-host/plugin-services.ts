@@ -39,7 +39,10 @@ export class PluginServices {
       writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances });
   }
 
-  /** Call it before the agent joins. A state file counts once, and only for a restart: after a pause, its ports are stale. */
+  /**
+   * Call it before the agent joins. A state file counts once, and only for a restart: after a pause, its ports are
+   * stale.
+   */
   takeOver(): void {
     try {
       for (const { name, enabled } of this.files?.read().configs ?? []) {

@@ -16,7 +16,10 @@ export const deployDrainMsDefault = 10_000;
 export const drainTimeoutMsDefault = 30_000;
 /** A target keeps a handler for a rolling run this long after the caller's last request. */
 export const runReservationMs = 25_000;
-/** A drain lapses sooner than a reservation, because it can empty a pool. A caller with many targets needs longer to renew all. */
+/**
+ * A drain lapses sooner than a reservation, because it can empty a pool. A caller with many targets needs longer to
+ * renew all.
+ */
 export const runDrainLeaseMs = (targets: number): number => Math.min(runReservationMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;

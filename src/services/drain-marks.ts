@@ -11,12 +11,12 @@ type Tags = Readonly<Record<string, string>>;
 const nodeReason = "serf run -drain";
 const instanceReason = "serf deploy";
 
-/** An operator's maintenance keeps its reason. The short mark has none, for tags that lack the room. */
+/** Marks a node as drained. An operator's maintenance keeps its reason. The short mark has no reason, for full tags. */
 export function markNode(tags: Tags, length: "full" | "short"): Tags {
   return { [maintenanceTag]: length === "full" ? nodeReason : "", ...tags };
 }
 
-/** An operator's maintenance keeps its reason. */
+/** Marks an instance as drained. An operator's maintenance keeps its reason. */
 export function markInstance(one: AnnouncedInstance): AnnouncedInstance {
   return { ...one, maintenance: one.maintenance ?? instanceReason };
 }

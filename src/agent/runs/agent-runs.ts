@@ -40,7 +40,9 @@ interface Served {
 const changing: readonly RunRequest["Action"][] = ["run", "drain", "release", "cancel", "stop"];
 const pingMs = 2_000;
 
-/** Call it before the tags are first announced: a node that a run has drained stays out of its pools. */
+/**
+ * Restores the records and drains of runs. Call it before the tags are announced, so that a drained node stays drained.
+ */
 export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Logger): RunRecords {
   const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
   for (const { id, cutover, deploy, plan } of records.all().filter(({ phase }) => phase !== "done")) {

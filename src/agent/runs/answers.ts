@@ -4,7 +4,7 @@ import type { RunRequest } from "../../rpc/runs.ts";
 import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
-/** A request, with the member that has sent it. A signature covers its released form, so it keeps that. */
+/** A request, with the member that has sent it. It keeps the form of the RPC, which a signature covers. */
 export type ReceivedRequest = RunRequest & { readonly from: string };
 
 /** The steps of a run in their order, and then the requests of onlookers. "try" changes nothing. */

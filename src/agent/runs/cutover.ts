@@ -41,7 +41,9 @@ const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: Cutov
 const remarkLengthMax = 1_000;
 const frontendsMax = 64;
 
-/** A caller before 0.6.0 does not say whether its time of the drain is only a default. */
+/**
+ * Returns the first state of a cutover. A caller before 0.6.0 sends only `DrainMs`, which then counts as the minimum.
+ */
 export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
   const usual = planDrain("start-first", {});
   return {
@@ -55,7 +57,7 @@ export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readon
   };
 }
 
-/** The scope follows the state. */
+/** Returns the instances that the cutover keeps out of their pools. The result reads `state` anew at each use. */
 export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutover" }> {
   const holdsNew = (): boolean => state.phase === "holding";
   const picks = (service: string, id: string): boolean =>
@@ -83,7 +85,9 @@ export class Cutover {
   /** The former process of the agent has begun the cutover. */
   private readonly isTakenOver: boolean;
   private hasRead = false;
-  /** It is not saved, because the caller repeats its request. */
+  /**
+   * The caller has asked to go back to the old instances. That is not saved, because the caller repeats its request.
+   */
   private isRecalled = false;
 
   /** In a deploy that replaces its instances in place, a script can only look at those that it names. */
@@ -101,14 +105,16 @@ export class Cutover {
     return this.deps.instances.declaredOf(this.service).flatMap(({ id }) => (isNew(this.state, id) ? [] : id));
   }
 
-  /** The new version has failed on another member. Without an old instance that works, there is nothing to go back to. */
+  /**
+   * Makes the cutover go back, because the version has failed on another member. It needs an old instance that works.
+   */
   recall(): void {
     const { record, state } = this;
     const hasOld = this.instances.some(({ id, verdict }) => !isNew(state, id) && isAvailable({ health: verdict }));
     if (record.cutover !== undefined && state.phase !== "done" && hasOld) this.isRecalled = true;
   }
 
-  /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
+  /** Takes a step. Each can be repeated, because the script cannot know whether an agent that restarts has taken it. */
   async take(request: RequestOf<"cutover">): Promise<CutoverStatus> {
     const { record, service, state } = this;
     const { instances, readSources, records, serf, versions } = this.deps;
@@ -148,7 +154,7 @@ export class Cutover {
     };
   }
 
-  /** The script may have stopped the instances that are out of their pools. They return only by their checks. */
+  /** Checks the instances that are out of their pools anew, because the script may have stopped them. */
   checkPickedAnew(): void {
     const { picks } = scopeOfCutover(this.state);
     for (const one of this.instances)
@@ -191,7 +197,7 @@ export class Cutover {
       : undefined;
   }
 
-  /** One failed check is enough, whatever `fall` says. */
+  /** Whether a new instance has failed. One failed check is enough, whatever its option `fall` says. */
   private hasFailed(one: AnnouncedInstance): boolean {
     const check = this.deps.checks.checkOf(one);
     return one.verdict === "down" || (check !== undefined && check.result !== "" && check.passedMs === undefined);

@@ -120,7 +120,7 @@ export class LocalRun {
     this.script.resume();
   }
 
-  /** The record already says who has cancelled the run. */
+  /** Stops the script, and ends all waits. The caller must first put the canceller into the record. */
   cancel(): void {
     this.interruption.abort();
     if (this.record.phase === "running") this.script.stop();
@@ -136,7 +136,7 @@ export class LocalRun {
     return this.isSaved;
   }
 
-  /** Resolves to `ok` if the script may start. */
+  /** Saves the record before the script. Resolves to `ok` if the script may start. */
   private async saveFirstRecord(): Promise<Outcome> {
     const { record } = this;
     const { host, records } = this.deps;
@@ -182,7 +182,9 @@ export class LocalRun {
     return this.script.judge(ending);
   }
 
-  /** Resolves only if the restart does not come. */
+  /**
+   * Waits for the restart of the agent. It resolves only if that does not come, because a restart ends this process.
+   */
   private async awaitRestart(ofScript: Outcome): Promise<Outcome> {
     const { restartMs } = this.record.plan;
     this.record.phase = "restarting";
@@ -229,13 +231,13 @@ export class LocalRun {
     return waits ? this.awaitHealth(ofScript) : ofScript;
   }
 
-  /** The caller is not told after a failed script, whose result follows in a moment. */
+  /** Enters the phase "checking". The caller is not told after a failed script, whose result follows in a moment. */
   private beginChecking(ofScript: Outcome): void {
     this.record.phase = "checking";
     if (ofScript === ok) this.tell("checking");
   }
 
-  /** A failed script stays the result, whatever the checks say. */
+  /** Waits for the checks. After a failed script, that failure stays the result. */
   private async awaitHealth(ofScript: Outcome): Promise<Outcome> {
     if (ofScript === ok) return this.awaitChecks(this.record.plan.healthMs || runHealthTimeoutMsDefault);
     await this.awaitChecks(verdictMs);
@@ -309,7 +311,7 @@ export class LocalRun {
     return this.isAbandoned || isLeftToNextProcess ? new Promise(() => undefined) : Promise.resolve();
   }
 
-  /** Ends early at an interruption, or when `signal` fires. */
+  /** Waits for this time, or until the run is interrupted or `signal` fires. */
   private wait(ms: number, signal?: AbortSignal): Promise<void> {
     const signals = signal === undefined ? [this.interruption.signal] : [this.interruption.signal, signal];
     return new Promise((resolve) => {
@@ -324,7 +326,9 @@ export class LocalRun {
   }
 }
 
-/** A script that fails by itself cleans up. One that was stopped may have started instances that are yet to come. */
+/**
+ * Whether the script was stopped. It then had no time to clean up, and instances that it has started can still appear.
+ */
 function wasInterrupted({ cancelledBy, exitCode, isLate }: StoredRun, outcome: Outcome): boolean {
   return hasStarted(outcome) && (cancelledBy !== "" || isLate || exitCode < 0 || exitCode > 128);
 }
@@ -333,7 +337,7 @@ function hasStarted({ status }: Outcome): boolean {
   return status !== "refused" && status !== "skipped";
 }
 
-/** An error before the script starts is a refusal. */
+/** Takes a step, and turns its error into a refusal. */
 function attempt(step: () => void): Outcome {
   try {
     step();

@@ -21,7 +21,9 @@ export interface Reservation {
   /** In milliseconds since 1970. */
   readonly sinceMs: number;
   signer: string;
-  /** Whether it keeps other runs out. For a handler with signers that needs a signature, or any member could block it. */
+  /**
+   * Whether it keeps other runs out. For a handler with signers that needs a signature, or any member could block it.
+   */
   blocks: boolean;
   /** This process has made the nonce, and no signed request has used it. */
   takesSignedRequest: boolean;
@@ -37,7 +39,7 @@ export class Reservations {
     this.nowMs = nowMs;
   }
 
-  /** Also returns a reservation that has lapsed. */
+  /** Returns the reservation of a run, even if it has lapsed. */
   get(id: string): Reservation | undefined {
     return this.reservations.get(id)?.reservation;
   }

@@ -105,7 +105,10 @@ export class RunTarget {
     return { kind: "reserved", nonce: reservation.nonce, hasVersion, former: this.formerVersion(request) };
   }
 
-  /** Extends the reservation and the drain. After a restart of the agent it makes a new reservation, which takes no signed request. */
+  /**
+   * Extends the reservation and the drain. After a restart of the agent it makes a new reservation, which takes no
+   * signed request.
+   */
   renew(request: ReceivedRequest): Answer {
     const { drains, records } = this.deps;
     const found = this.check.handlerFor(request);

@@ -37,7 +37,9 @@ export async function findPluginConsumers(
   return () => Promise.all(consumers.map(ask));
 }
 
-/** A balancer starts the plugin `template` for itself, and that instance writes no file. */
+/**
+ * Whether a plugin instance is a consumer. The `template` that a balancer starts for itself is not: it writes no file.
+ */
 function isConsumer({ from, plugin, startedFor }: PluginInstanceView): boolean {
   const isBuiltInConsumer = from === "" && consumingPlugins.includes(plugin);
   return isBuiltInConsumer && startedFor.length === 0;
@@ -87,7 +89,7 @@ function actionOf({ draining, endpoints, isSurvey, services }: RouteQuestion) {
   return { action: "routes", words: [...endpoints, ...(services.length === 0 ? draining : [])] };
 }
 
-/** The output of a program usually has the cause at its end. */
+/** Cuts the middle out of a long text. It keeps the end, where the output of a program usually has the cause. */
 function cut(text: string): string {
   const half = textLengthMax / 2;
   return text.length <= textLengthMax ? text : `${text.slice(0, half - 1)}…${text.slice(-half)}`;

@@ -1,4 +1,4 @@
-/** What the commands share that only the script of a deploy can call. */
+/** The shared part of `serf cutover` and `serf compose-deploy`, which only the script of a deploy can call. */
 
 import { messageOf } from "../../base/errors.ts";
 import type { ResolvedOptions } from "../../base/options/options.ts";
@@ -8,7 +8,7 @@ import type { Terminal } from "../command.ts";
 import type { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 
-/** An agent gets a minute for a restart, as from the caller of the deploy. */
+/** The command waits a minute for an agent that restarts, as the caller of the deploy does. */
 const reconnect = { delayMaxMs: 500, callWaitMs: 60_000 };
 
 export interface DeployScript {
@@ -20,7 +20,10 @@ export interface DeployScript {
   cutover(options?: Partial<CutoverOptions>): CalledCutover;
 }
 
-/** Resolves to the exit code. Messages go to standard error, because a script takes standard output for IDs. */
+/**
+ * Runs a command inside the script of a deploy, and resolves to its exit code. Messages go to standard error, because the
+ * script reads IDs from standard output.
+ */
 export async function inDeploy(
   name: string,
   options: ResolvedOptions<typeof rpcOptions>,

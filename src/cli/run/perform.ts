@@ -14,7 +14,7 @@ import { LiveView } from "./live-view.ts";
 import type { SharedInvocation } from "./options.ts";
 import { summaryLines } from "./summary.ts";
 
-/** Resolves to the exit code. */
+/** Connects to the agent, and calls `use` with the targets that the flags select. Resolves to the exit code. */
 export async function withTargets(
   { options }: SharedInvocation,
   terminal: Terminal,
@@ -87,7 +87,7 @@ export async function follow(
   }
 }
 
-/** Returns the exit code. */
+/** Prints the result of a run, and the next steps after a failure. Returns the exit code. */
 export function printReport(
   report: RunReport,
   { options }: SharedInvocation,

@@ -1,4 +1,7 @@
-/** What a run learns from the consumers of its instances: whom they serve, and when they have let go of a drain. */
+/**
+ * What a run learns from the consumers of its instances: whom they serve, and when they have stopped using drained
+ * ones.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatEndpoint } from "../../base/address.ts";
@@ -15,7 +18,7 @@ import { hasPort } from "../../services/instances.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
 import type { DrainReport, RunNotice } from "./types.ts";
 
-/** Consumers normally follow sooner, so a shorter wait is no news. */
+/** The run reports only waits above this time. Consumers normally follow sooner. */
 const quietMs = 2_000;
 /** The most consumers in a list of the report. */
 const listedMax = 20;
@@ -30,14 +33,14 @@ interface BalancersDeps {
 
 interface DrainedInstances {
   readonly drained: readonly ListedInstance[];
-  /** These stay in their pools. */
+  /** The instances that stay in their pools. */
   readonly others: readonly ListedInstance[];
   /** Whether the check of a drained instance has found it down by now. Its requests may never end. */
   isDown?(instance: ListedInstance): boolean;
 }
 
 export class Balancers {
-  /** One for each drain that was not taken back early. */
+  /** A report for each drain that was not undone early. */
   readonly reports: DrainReport[] = [];
   readonly consumers: Consumers;
   private readonly deps: BalancersDeps;

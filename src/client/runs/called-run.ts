@@ -38,7 +38,9 @@ export interface RunSpec {
   readonly cutover?: RunRequest["Cutover"];
 }
 
-/** An agent answers the requests of one connection in turn. So a silent consumer must not share one with the renewals. */
+/**
+ * An agent answers the requests of one connection in turn. So a silent consumer must not share one with the renewals.
+ */
 interface RunLinks {
   readonly connection: RpcConnection;
   readonly side: SideLink;
@@ -99,7 +101,7 @@ export class CalledRun {
     this.targets = new Map(spec.targets.nodes.map((node) => [node, new Target(node, deps)]));
   }
 
-  /** Rejects only if it cannot sign. */
+  /** Performs the run, and resolves to its report. Rejects only if it cannot sign the request. */
   async perform(): Promise<RunReport> {
     const { signal, stopSignal } = this.spec.options;
     const interrupt = (): void => this.stop.abort("interrupted");
@@ -172,7 +174,7 @@ export class CalledRun {
     this.problem ||= problem;
   }
 
-  /** A machine that has just died must not stop a deploy that would go on a few seconds later. */
+  /** Waits until a silent member is marked as failed. A machine that has just died must not stop a deploy. */
   private async awaitFailure(node: string): Promise<boolean> {
     this.notify({ kind: "waiting", reason: `${node} does not answer, and may have failed` });
     const endMs = performance.now() + failureMsMax;
@@ -185,7 +187,9 @@ export class CalledRun {
     return false;
   }
 
-  /** Passes on the answer to "try" or "reserve", which is the first that says how the target deploys. */
+  /**
+   * Warns if the only member of a service will replace it in place. The reply to "try" or "reserve" shows that first.
+   */
   private async warnOfOutage<T extends RunResult | undefined>(node: string, asked: Promise<T>): Promise<T> {
     const result = await asked;
     const { deploy, targets } = this.spec;
@@ -265,7 +269,7 @@ export class CalledRun {
     });
   }
 
-  /** A member that came to match during the run still has what the run was to replace. */
+  /** Reports the members that came to match the selection during the run as skipped. No script has run there. */
   private async addLatecomers(): Promise<void> {
     const now = await this.side.use((link) => select(link, this.spec.options));
     const late = now?.nodes.filter((node) => !this.targets.has(node)) ?? [];
@@ -273,7 +277,7 @@ export class CalledRun {
     for (const result of this.latecomers) this.notify({ kind: "revised", result });
   }
 
-  /** A caller that has stopped waiting knows only the failures for certain. */
+  /** Returns the verdict for a target's record. A caller that has stopped waiting reports only failures. */
   private verdictOf({ result }: Target, Problem: string, hasSucceeded: boolean): RunRequest["Verdict"] {
     if (result === undefined || (this.left.signal.aborted && result.status !== "failed")) return undefined;
     return { Problem, Reason: result.reason, Status: result.status, ...(hasSucceeded && { Succeeded: true }) };

@@ -25,10 +25,10 @@ import { watchWork } from "./watch-work.ts";
 
 const pollMs = 50;
 const watchMs = 200;
-/** Each such look connects to the new instances from every balancer. */
+/** The interval at which a drain asks for the pools. Each time, every balancer connects to the new instances. */
 const watchPoolsMs = 1_000;
 const connectMsMax = 2_000;
-/** A shorter wait is no news. */
+/** The command reports only waits above this time. */
 const quietMs = 3_000;
 
 export interface CutoverOptions {
@@ -57,7 +57,7 @@ export type CutoverResult =
 /** The new instances have not taken over. */
 class Failure extends Error {}
 
-/** The link must reconnect, because a cutover goes on after a restart of the agent. */
+/** One cutover, as the script leads it. Its link must reconnect, because a cutover outlasts a restart of the agent. */
 export class CalledCutover {
   private readonly link: AgentLink;
   private readonly options: CutoverOptions;
@@ -74,12 +74,12 @@ export class CalledCutover {
     this.options = options;
   }
 
-  /** Rejects if the agent does not run this deploy. */
+  /** Reads the status of the cutover, and changes nothing. Rejects if the agent does not run this deploy. */
   look(): Promise<CutoverStatus> {
     return this.take("look");
   }
 
-  /** In a deploy that replaces its instances in place, it only waits for their checks. Never rejects. */
+  /** Moves the requests to the new instances. In a deploy in place, it only waits for their checks. Never rejects. */
   async perform(): Promise<CutoverResult> {
     let status: CutoverStatus | undefined;
     try {
@@ -111,7 +111,9 @@ export class CalledCutover {
     return this.advance("finish", "done");
   }
 
-  /** The new instances get no request before all balancers can follow. A repair goes on without the others. */
+  /**
+   * Waits until all balancers can follow the members, before the new instances get a request. A repair does not wait.
+   */
   private async awaitFollowing(ready: CutoverStatus, balancers: Balancers): Promise<void> {
     if (this.isRepair(ready)) return;
     await this.until(ready, async () => obstacleOf(findStranded(await balancers.look([]))));
@@ -128,7 +130,9 @@ export class CalledCutover {
     });
   }
 
-  /** Fails if a new instance goes down meanwhile, by its own check or in a pool that had taken it. */
+  /**
+   * Drains the old instances. Fails if a new one goes down meanwhile, by its own check or in a pool that had taken it.
+   */
   private async drainOld({ fresh, node, old }: CutoverStatus, balancers: Balancers, minimumMs: number) {
     // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
@@ -204,7 +208,7 @@ export class CalledCutover {
     }
   }
 
-  /** The agent takes a step only while all new instances are ready. */
+  /** Repeats a step until the agent is in the phase. The agent takes a step only while all new instances are ready. */
   private async advance(step: CutoverStep, phase: CutoverPhase): Promise<CutoverStatus> {
     for (const beganMs = performance.now(); ; await sleep(pollMs)) {
       this.failIfAborted();
@@ -253,7 +257,10 @@ export class CalledCutover {
   }
 }
 
-/** A balancer has no tag in 0.6.0, without room, or if its plugin is disabled. Only the last cutover then knows of it. */
+/**
+ * Fails if a balancer of the last cutover still runs, but has not answered. No tag shows such a balancer if its agent is
+ * of 0.6.0, if the tags are full, or if its plugin is disabled.
+ */
 async function refuseUnannounced({ formerFronts }: CutoverStatus, { consumers }: Balancers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));
   const states = await Promise.all(unheard.map((frontend) => probePort(frontend, connectMsMax)));

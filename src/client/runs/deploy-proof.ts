@@ -18,7 +18,7 @@ import { describeNotes, findStranded, isPending, type Obstacle, obstacleOf, serv
 
 /** The time that a pool gets to add an instance, if it may rightly leave it out. */
 const followMsMax = 5_000;
-/** A check takes a moment after its interval has passed. */
+/** The time that a balancer's check gets after its interval has passed. */
 const checkSlackMs = 500;
 
 interface ProofDeps {
@@ -45,7 +45,7 @@ export class DeployProof {
     this.deps = deps;
   }
 
-  /** Call it before the member's script, with the pools of that time. */
+  /** Records the pools that use a member. Call it before the member's script. */
   expect(node: string, { pools }: PoolsView): void {
     const former = pools.filter((pool) => serversOf(pool, node).some(getsRequests));
     this.unproved.set(node, { formerPools: new Map(former.map((pool) => [describePool(pool), pool])) });
@@ -88,7 +88,7 @@ export class DeployProof {
     return undefined;
   }
 
-  /** The pools lose nothing by such a member, but its `ok` says nothing about the version. */
+  /** Warns of a deployed member that no pool sends requests to. Its `ok` does not show that the version works. */
   private warnIfShutOut(node: string, { pools }: PoolsView): void {
     const notes = pools.flatMap((pool) => whyNotTaken(pool, pool.servers) ?? []);
     if (notes.length > 0 && !pools.some(({ servers }) => servers.some(getsRequests)))

@@ -15,7 +15,7 @@ export interface DrainSteps {
   begin(node: string): Promise<number | RunResult>;
   undo(node: string): Promise<unknown>;
   /**
-   * Resolves after `minimumMs`, when the consumers have let go, or when the signal fires. If a consumer is stuck, it
+   * Resolves after `minimumMs`, when the consumers send no more requests, or when the signal fires. If a consumer is stuck, it
    * resolves to the reason why the run stops.
    */
   waitForDrain(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;
@@ -27,7 +27,7 @@ export type DrainedBatch =
   | { readonly kind: "drained"; readonly nodes: readonly string[] }
   | { readonly kind: "undone" | "stuck"; readonly reason: string };
 
-/** `whyUndo` is asked again and again while the drain lasts. */
+/** Drains the targets that need it, and undoes their drain as soon as `whyUndo` returns a reason. */
 export async function drainBatch(
   batch: readonly string[],
   steps: DrainSteps,

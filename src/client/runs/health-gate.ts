@@ -22,17 +22,17 @@ import {
 
 const pollMs = 100;
 const pausePollMs = 500;
-/** Gossip needs a moment after each batch. A shorter wait is no news. */
+/** The run reports only waits above this time, because gossip needs a moment after each batch. */
 const quietMs = 2_000;
 
 export interface GateDeps extends Plan {
   readonly limitMs: number;
   nowMs(): number;
-  /** Ends early if the run is interrupted. */
+  /** The sleep ends early if the run is interrupted. */
   sleep(ms: number): Promise<void>;
-  /** Resolves to undefined if the local agent does not answer. */
+  /** Lists all members with their instances. Resolves to undefined if the local agent does not answer. */
   members(): Promise<readonly ServiceProvider[] | undefined>;
-  /** Asks the member itself, because its tags here can be older than its results. Empty if it does not answer. */
+  /** Asks a member for its checks, which can be newer than its tags. The list is empty if it does not answer. */
   checks(node: string): Promise<readonly CheckView[]>;
   /** See `Balancers.look`. Absent if the run asks no balancers. */
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
@@ -40,11 +40,12 @@ export interface GateDeps extends Plan {
   readonly needsProof?: boolean;
   /** The targets that are ok so far. */
   deployed(): readonly string[];
+  /** Changes the result of a target from ok to failed. */
   fall(node: string, reason: string): void;
   reportWait(reason: string): void;
-  /** A batch will leave a pool without an instance, or a deployed member gets no requests. */
+  /** Warns that a batch will leave a pool without an instance, or that a deployed member gets no requests. */
   warn(text: string): void;
-  /** These pools have no instance that takes requests at the end of a deploy. */
+  /** Warns of the pools that have no instance which takes requests at the end of a deploy. */
   warnOfEmpty?(pools: readonly string[]): void;
 }
 
@@ -79,7 +80,9 @@ export class HealthGate {
     return announced.some((one) => one.service === service && one.id === id && one.verdict === "down");
   }
 
-  /** Resolves to the batch, or to the reason why the run stops. */
+  /**
+   * Waits until the pools can spare some of the pending targets. Resolves to these, or to the reason why the run stops.
+   */
   async choose(
     pending: readonly string[],
     size: number,
@@ -111,7 +114,10 @@ export class HealthGate {
     }
   }
 
-  /** A look while scripts run. A member whose instances have ended fails at once, because a cutover does not wait. */
+  /**
+   * Checks the finished members while scripts run. One whose instances have ended fails at once, so that cutovers can
+   * go back.
+   */
   async watch(): Promise<void> {
     const { deployed, fall } = this.deps;
     if (deployed().length > 0) await this.look(false);
@@ -136,7 +142,10 @@ export class HealthGate {
     return next.batch.length < batch.length ? "too few instances are available" : undefined;
   }
 
-  /** The look at the end. Resolves to a problem if the health cannot be known, or clients cannot get the service. */
+  /**
+   * Checks the deployed members at the end. Resolves to a problem if the health cannot be known, or clients cannot get
+   * the service.
+   */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
     if (this.deps.deployed().length === 0) return undefined;
     return this.waitUntil(isStopped, async () => {
@@ -161,19 +170,22 @@ export class HealthGate {
       warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
   }
 
-  /** The only member of a service is not drained, and no pool's minimum holds it back. */
+  /** Chooses a batch. The balancers' pools count only in a run that drains, so not for the only member of a service. */
   private chooseAmong(all: readonly Tracked[], pending: readonly string[], size: number) {
     return chooseBatch(all, this.deps, pending, size, this.deps.drains ? this.view : undefined);
   }
 
-  /** A balancer that cannot follow stops a deploy before its script, unless that only repairs instances that are down. */
+  /**
+   * Finds a balancer that cannot follow the members. It stops a deploy, unless the batch only repairs instances that
+   * are down.
+   */
   private whyStranded(batch: readonly string[]): Obstacle | undefined {
     const replaced = this.instances.filter(({ node }) => batch.includes(node));
     const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
     return this.deps.isDeploy && this.view && !isRepair ? obstacleOf(findStranded(this.view)) : undefined;
   }
 
-  /** An instance that a balancer cannot reach, or does not have yet, cannot stand in for a drained one. */
+  /** Updates the view of pools. An instance that a balancer lacks or cannot reach does not count as available. */
   private async askBalancers(): Promise<void> {
     const { deps, tracked } = this;
     if (deps.lookAtPools === undefined) return;
@@ -188,7 +200,10 @@ export class HealthGate {
     return observe(tracked.get(member.name), member, { ...deps, whyUnserved }, isOk);
   }
 
-  /** Tags do not show that a pool has further members if their checks have removed the role. Asks once in a run. */
+  /**
+   * Asks the members without a role whether a failed check has removed it, which tags do not show. It asks once in a
+   * run.
+   */
   private async findLostRoles(): Promise<boolean> {
     if (this.hasAskedForRoles) return false;
     this.hasAskedForRoles = true;
@@ -204,7 +219,9 @@ export class HealthGate {
     return hasFound;
   }
 
-  /** A member without the tag `check` may have restarted just before the run. Its first result needs a moment to get here. */
+  /**
+   * Finds a member whose check has no result yet. One without the tag `check` may have restarted just before the run.
+   */
   private async findUnchecked(names: readonly string[]): Promise<string | undefined> {
     for (const name of names) {
       if (Object.hasOwn(this.tracked.get(name)!.member.tags, healthTag)) continue;

@@ -2,7 +2,9 @@ import { isVersion } from "../../base/cluster/services.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 
-/** For a run that is over. Targets that were skipped because of an unknown result do not make it a failure. */
+/**
+ * Returns the state of a run that is over. Targets that were skipped after an unknown result do not make it a failure.
+ */
 export function stateOf(ok: boolean, results: readonly RunResult[], isComplete = true): RunState {
   if (ok) return "ok";
   const isOpen = !isComplete || results.some(({ status }) => status === "unknown");

@@ -9,26 +9,27 @@ import type { HealthGate } from "./health-gate.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 import { watchWork } from "./watch-work.ts";
 
-/** A run gives up if health makes it take back this many drains in a row. */
+/** A run stops after it has undone this many drains in a row, because too few instances were healthy. */
 const drainsMax = 3;
 
 export interface RolloutSteps {
-  /** The only step of a dry run. None of these three steps rejects. */
+  /** Asks whether the target would run its script. It is the only step of a dry run. Never rejects. */
   try(node: string): Promise<RunResult>;
-  /** Resolves to undefined if the target waits for its turn. */
+  /** Reserves the handler. Resolves to a result only if the script will not run. Never rejects. */
   reserve(node: string): Promise<RunResult | undefined>;
+  /** Runs the script. Never rejects. */
   run(node: string): Promise<RunResult>;
-  /** For a target that could not be reserved: whether it turns out to have failed. It then stops no other target. */
+  /** Resolves to whether an unreachable target gets marked as failed. Such a target does not stop the run. */
   readonly hasFailed?: ((node: string) => Promise<boolean>) | undefined;
   /** Waits between two batches. */
   pause(): Promise<void>;
   /** Returns the reason to start no more, if there is one. */
   whyStop(): string | undefined;
-  /** Called once for each target. */
+  /** Receives the result of each target, once. */
   settle(result: RunResult): void;
   /** Signs the request for these targets. If it rejects, so does the rollout. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
-  /** Takes the place of `pause`, and chooses the batches. */
+  /** The gate chooses the batches by health, and its `pause` replaces the one above. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
   readonly drain?: DrainSteps | undefined;
   readonly cutovers?: CutoverSteps | undefined;
@@ -47,7 +48,7 @@ export interface CutoverSteps {
   pause(): Promise<unknown>;
 }
 
-/** Asks each node to run at most once. Resolves to a problem of the whole run, or to an empty string. */
+/** Asks each node to run at most once. Resolves to a problem of the whole run, or to `noProblem`. */
 export function rollOut(nodes: readonly string[], options: RunOptions, steps: RolloutSteps): Promise<string> {
   return new Rollout(nodes, options, steps).perform();
 }

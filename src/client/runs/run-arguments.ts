@@ -63,7 +63,10 @@ const checks: Checks = {
   onNotice: expectFunction,
 };
 
-/** Also refuses unknown options: with a mistyped filter or batch, the script would run everywhere at once. */
+/**
+ * Checks the options, and refuses unknown ones: with a mistyped filter or batch, the script would run everywhere at
+ * once.
+ */
 export function checkRunOptions(options: RunOptions): void {
   warnOfWrongTypes("a run", options);
   for (const [name, value] of Object.entries(options)) {
@@ -93,7 +96,10 @@ export function readDeploy(
   return { handler, options, deploy: { Force: force, Service: options.service, Version: version } };
 }
 
-/** A drain of all targets at once would be an outage. A floor that no rule of health reads would be a false promise. */
+/**
+ * Gives a run with a drain the batch size 1, because a drain of all targets at once would be an outage. Refuses a minimum
+ * in a run that does not look at health.
+ */
 export function withBatch(options: RunOptions): RunOptions {
   const { drainMs, batch = drainMs ? 1 : undefined, minAvailable, waitHealthy } = options;
   const isGuarded = batch !== undefined && Boolean(waitHealthy || drainMs);
@@ -101,7 +107,7 @@ export function withBatch(options: RunOptions): RunOptions {
   return { ...options, batch };
 }
 
-/** An empty selection is usually an unset variable, or a filter that found nothing. It must not select everyone. */
+/** Refuses an empty selection. It usually comes from an unset variable, and must not select all members. */
 export function checkSelection(targets: RunTargets): void {
   const { nodes, service, tags } = targets;
   const leaveOut = "To run on all members, leave the selection out";
@@ -136,7 +142,7 @@ export function expectLabel(name: string, value: string): void {
   expect(value.length > 0 && value.length <= 256, `${name} must have 1 to 256 characters`);
 }
 
-/** Text gets a final line feed, which the shell's `read` needs. Bytes stay unchanged. */
+/** Returns the payload as bytes. Text gets a final line feed, which the shell's `read` needs. Bytes stay unchanged. */
 export function runPayload(payload: Uint8Array | string | undefined): Uint8Array {
   const isOpenLine = typeof payload === "string" && payload !== "" && !payload.endsWith("\n");
   const bytes = payloadBytes(isOpenLine ? `${payload}\n` : payload);

@@ -1,4 +1,6 @@
-/** Signs a request with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command. */
+/**
+ * Signs a request with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command.
+ */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

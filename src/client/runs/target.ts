@@ -24,7 +24,7 @@ export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
   readonly unsigned: RunRequest;
   /** Returns the request with its signature, once it has one. */
   request(): RunRequest;
-  /** No more scripts may start. */
+  /** Stops the run, so that no more scripts start. */
   stop(reason: string): void;
   /** Whether the caller has stopped waiting. */
   hasLeft(): boolean;
@@ -64,7 +64,7 @@ export class Target {
     return { HeldMs: Math.floor(performance.now() - sinceMs), Node: this.node, Nonce: nonce };
   }
 
-  /** Also replaces an earlier result. */
+  /** Sets the target's result. It can replace an earlier one, if the target has gone down since. */
   settle(result: RunResult): void {
     this.phase = "settled";
     this.result = result;
@@ -75,7 +75,7 @@ export class Target {
     return this.judgeReadiness("try", withTrustedKey(await askMember(this.deps.connection, this.requestFor("try"))));
   }
 
-  /** Resolves to undefined if the target waits for its turn, and otherwise to its result. */
+  /** Reserves the handler. Resolves to a result only if the script will not run. */
   async reserve(): Promise<RunResult | undefined> {
     const reply = await askMember(this.deps.connection, this.requestFor("reserve"));
     if (reply.Nonce !== "") this.reservation ??= { nonce: reply.Nonce, sinceMs: performance.now() };
@@ -88,7 +88,7 @@ export class Target {
     await this.askAside("renew");
   }
 
-  /** Resolves to the time that the drain still needs, or to the result of a target that cannot drain. */
+  /** Begins or continues the drain. Resolves to its remaining time, or to the result of a target that cannot drain. */
   async drain(): Promise<number | RunResult> {
     const { node } = this;
     const { notify, request } = this.deps;
@@ -146,7 +146,7 @@ export class Target {
     await this.deps.side.ask({ ...this.requestFor("release"), ...(Verdict && { Verdict }) });
   }
 
-  /** The status is "skipped" if the script would run, or if the run has been cancelled. */
+  /** Turns the reply to "try" or "reserve" into a result. "skipped" means that the script would run, or a cancel. */
   private judgeReadiness(step: CallerStep, reply: RunRecord): RunResult {
     this.former = reply.Deployed ?? this.former;
     this.stopIfAsked(step, reply);
@@ -155,7 +155,7 @@ export class Target {
     return new MemberOutput(1).conclude(this.node, reply);
   }
 
-  /** Uses the second connection, which a slow reader of output does not pause. */
+  /** Asks for a step over the second connection, which a slow reader of output does not pause. */
   private async askAside(step: CallerStep): Promise<RunRecord> {
     const reply = await this.deps.side.ask(this.requestFor(step));
     this.stopIfAsked(step, reply);

@@ -38,7 +38,10 @@ export interface FoundTargets extends Selected {
   readonly self: string | undefined;
 }
 
-/** Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know the members yet. */
+/**
+ * Resolves to the targets of a run. Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know
+ * the members yet.
+ */
 export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy = false): Promise<FoundTargets> {
   const [self, selected] = await Promise.all([
     expectCluster(link, targets.nodes ?? [], isDeploy),
@@ -170,7 +173,9 @@ function fits(name: string, dotted: string): boolean {
   return name.length === dotted.length && [...dotted].every((letter, at) => letter === "." || letter === name[at]);
 }
 
-/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. Returns its name. */
+/**
+ * Returns the agent's name. Rejects if it has not met its cluster, because a run on itself alone would look complete.
+ */
 async function expectCluster(
   link: AgentLink,
   nodes: readonly string[],
@@ -200,7 +205,7 @@ function namesOf(members: readonly MemberRecord[]): Set<string> {
   return new Set(members.map(({ Name }) => Name));
 }
 
-/** The order does not depend on the locale. */
+/** Sorts names so that web-2 comes before web-10, in every locale. */
 export function sortNaturally(names: readonly string[]): string[] {
   const keyOf = (name: string) => `${name.replace(/\d+/g, (digits) => digits.padStart(20, "0"))}\0${name}`;
   const keyed = names.map((name) => ({ name, key: keyOf(name) }));

@@ -98,20 +98,25 @@ export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string |
   return isNodeHealthy(member) && !isDown ? undefined : "it has the tag check=down";
 }
 
-/** A program that has crashed holds up only the runs for its own service. */
+/** Returns the member's instances that count in this run. A crashed program counts only in runs for its own service. */
 export function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
   if (isDeploy) return instancesOf(member, service!);
   return servicesOf(member).filter((one) => one.id !== crashedId || one.service === service);
 }
 
-/** A drain has no reason if the tags lack the room. Maintenance without one counts if it began after the choice. */
+/**
+ * Whether the run has drained the member. If its tags are full, a drain looks like maintenance without a reason. That
+ * counts as a drain if it began after the member was chosen.
+ */
 function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): boolean {
   const reason = maintenanceOf(member);
   const isNew = whenChosen !== undefined && maintenanceOf(whenChosen.member) === undefined;
   return isNodeDrain(reason) || (reason === "" && isNew);
 }
 
-/** A balancer can select by service or by role, so a member counts in both. Targets that have neither are one pool. */
+/**
+ * Returns a member's pools: its services and its role, since balancers select by either. Other targets form one pool.
+ */
 function membershipsOf(given: ServiceProvider, plan: Plan, former: readonly string[]): Map<string, PoolMembership> {
   const member = plan.drains && given.status === "left" ? { ...given, status: "failed" } : given;
   if (member.status === "left") return new Map();

@@ -62,7 +62,10 @@ export class Balancer<O extends CommonOptions> {
     this.updater = updater;
   }
 
-  /** Rejects if the program refuses the options or does not start. */
+  /**
+   * Makes the first update, and then follows the members. Rejects if the balancer refuses the options or does not
+   * start.
+   */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     const { scheduler, signal, options, pools } = this.context;
     const { renderer } = this.updater;
@@ -132,7 +135,10 @@ export class Balancer<O extends CommonOptions> {
     }
   }
 
-  /** Servers leave and move without waiting until the member list is quiet. New instances come too, if that needs no reload. */
+  /**
+   * Removes and moves servers without waiting until the member list is quiet. It also adds some, if that needs no
+   * reload.
+   */
   private async changeAtOnce(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;

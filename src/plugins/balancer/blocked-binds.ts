@@ -33,7 +33,7 @@ interface Place {
   readonly port: number;
 }
 
-/** The program has kept its configuration. Returns the likely reason, if there is one. */
+/** After a refused reload, saves the addresses that cannot be opened. Returns the likely reason, if there is one. */
 export async function recordRefusal(
   folder: StateFolder,
   { wanted, open, worker }: Reload,
@@ -75,7 +75,7 @@ function isOpen({ address }: Bind, open: readonly Bind[]): boolean {
   return open.some((bind) => overlaps(placeOf(bind.address), placeOf(address)));
 }
 
-/** Undefined for other forms, such as host names and ranges of ports. They count as free. */
+/** Parses the address of a bind. Returns undefined for host names and ranges of ports, which count as free. */
 function placeOf(address: string): Place | undefined {
   const [, host, digits] = /^\[?([\da-f.:]*|\*)\]?:(\d{1,5})$/i.exec(address) ?? [];
   if (host === undefined || Number(digits) > 65_535) return undefined;

@@ -6,7 +6,9 @@ import { readPluginState, type StateFolder, savePluginState } from "../files/plu
 import { digestOf } from "../members/known-members.ts";
 import type { State } from "./reconciler.ts";
 
-/** After a downgrade, 0.4.0 replaces a state file of this name, so that it cannot be out of date at the next upgrade. */
+/**
+ * After a downgrade, 0.4.0 replaces a state file of this name, so that it cannot be out of date at the next upgrade.
+ */
 export const stateFileName = "pools.json";
 
 export interface SavedState<O> extends State<O> {

@@ -76,7 +76,10 @@ export class EventHistory {
     if (this.missingFrom !== undefined) this.missingFrom = Math.min(this.missingFrom, time);
   }
 
-  /** Earlier events were not missed. Returns false if there was an event or a push/pull before. */
+  /**
+   * Sets the Lamport time from which gaps count as missed events. Returns false, and changes nothing, if an event or a
+   * push/pull has set it already.
+   */
   beginAt(time: number): boolean {
     const isFirst = this.missingFrom === undefined;
     this.missingFrom ??= time;

@@ -49,7 +49,10 @@ export class ReceivedEvents {
   private readonly counter: NamedCounter;
   private readonly host: Host;
   private cutoff: ReplayCutoff = noCutoff;
-  /** Gossip that was taken for old in the period of the replay cutoff's `reserve`. It is judged again if that comes into force. */
+  /**
+   * Gossip that was taken for old in the period of the replay cutoff's `reserve`. It is judged again if that comes into
+   * force.
+   */
   private readonly doubted: { readonly message: UserEventMessage; readonly arrivedMs: number }[] = [];
 
   constructor(deps: ReceivedEventsDeps, host: Host) {

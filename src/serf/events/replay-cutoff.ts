@@ -82,7 +82,9 @@ export function isOld(event: Sighting, cutoff: ReplayCutoff): boolean {
   return event.sentAtMs < (isOfStrangers ? strangers.beforeMs : sinceMs);
 }
 
-/** Returns the replay cutoff after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
+/**
+ * Returns the replay cutoff after gossip has brought an old event. After a burst, repeats go on until there is a pause.
+ */
 export function recordRepeat(cutoff: ReplayCutoff, lamportTime: number, arrivedMs: number): ReplayCutoff {
   const { blindUntilMs = 0, gossip } = cutoff;
   if (arrivedMs < blindUntilMs && lamportTime > burstTimes) {

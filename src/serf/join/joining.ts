@@ -30,7 +30,10 @@ const discoveryMs = 1_500;
 const seedPingsDueMs = 3_000;
 /** Later than this after its start, a node may meet a cluster that only has the same names as its former one. */
 const namesCountMs = 10_000;
-/** The shortest time between two joins of nodes that send a seed ping. Beside a slow join of its own, a node has only one. */
+/**
+ * The shortest time between two joins of nodes that send a seed ping. Beside a slow join of its own, a node has only
+ * one.
+ */
 const senderPauseMs = 500;
 
 export interface JoiningDeps extends SerfDeps {
@@ -185,7 +188,9 @@ export class Joining {
     this.awaitMembers(discoveryMs);
   }
 
-  /** The node was in a cluster before its start. If it gets no address to join, it waits for seed pings for a moment. */
+  /**
+   * The node was in a cluster before its start. If it gets no address to join, it waits for seed pings for a moment.
+   */
   expectSeedPings(): void {
     const end = () => {
       this.expectsSeedPings = false;

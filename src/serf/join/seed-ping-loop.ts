@@ -7,7 +7,10 @@ import type { SerfDeps } from "../deps.ts";
 import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 const turnMs = 1_000;
-/** The average number of members that send a seed ping in a turn. The chance that none does within 2.5 turns is 1 in 270,000. */
+/**
+ * The average number of members that send a seed ping in a turn. The chance that none does within 2.5 turns is 1 in
+ * 270,000.
+ */
 const sendersMax = 5;
 /** The limit on the endpoints of one address that get a seed ping over a stream in a turn. */
 const streamsMax = 3;

@@ -14,7 +14,10 @@ export interface AnnouncedBalancer {
 
 const lengthMax = 128;
 
-/** A long value loses its services, and then its addresses. Both only make deploys more careful. */
+/**
+ * Returns the tag's value. If it is too long, it loses its services and then its addresses, so deploys assume the
+ * worst.
+ */
 export function formatBalancerTag(balancers: readonly AnnouncedBalancer[]): string {
   const join = (entries: readonly string[]) => [...new Set(entries)].sort().join("+");
   const full = join(balancers.map(({ frontend, services }) => [frontend, ...services].join("/")));
@@ -30,7 +33,7 @@ export function readBalancerTag(tags: Readonly<Record<string, string>>): Announc
   });
 }
 
-/** Empty `services` stand for all. */
+/** Whether the balancer may have one of the services. An empty list stands for all. */
 export function mayHaveService(balancer: AnnouncedBalancer, services: readonly string[]): boolean {
   if (balancer.services.length === 0 || services.length === 0) return true;
   return services.some((service) => balancer.services.includes(service));

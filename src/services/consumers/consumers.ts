@@ -1,4 +1,7 @@
-/** The consumers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only those. */
+/**
+ * The consumers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only
+ * those.
+ */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import {
@@ -21,18 +24,18 @@ export type AskForRoutes = (
 
 /** What one round of answers says about a drain. */
 export interface DrainStatus {
-  /** These may send new requests. */
+  /** The consumers that may send new requests. */
   readonly routing: ConsumerNote[];
-  /** An old worker of these may send one more request. */
+  /** The consumers with an old worker that may send one more request. */
   readonly doubtful: ConsumerNote[];
-  /** These have requests under way. */
+  /** The consumers with requests under way. */
   readonly busy: ConsumerNote[];
   requests: number;
   /** The connections of clients at those old workers, as far as they can be counted. */
   oldConnections: number;
-  /** Nothing is known of these. */
+  /** The consumers of which nothing is known. */
   readonly unconfirmed: ConsumerNote[];
-  /** The drain goes on without these, and names them. */
+  /** The consumers that the drain does not wait for. A warning names them. */
   readonly ignored: ConsumerNote[];
 }
 
@@ -104,13 +107,15 @@ export class Consumers {
     return this.announced.has(member) || names.some((name) => name !== programConsumer);
   }
 
-  /** A balancer outlives its agent, with the servers that it had. A program ends with its member. */
+  /**
+   * Whether a member has shown a balancer with the services. A balancer can outlive its agent, but a program cannot.
+   */
   private mayHaveBalancer(member: string): boolean {
     const consumers = [...(this.sighted.get(member) ?? [])];
     return !this.drained.has(member) && consumers.some(([name, isRelated]) => isRelated && name !== programConsumer);
   }
 
-  /** Returns undefined for a balancer that is known to lack the services. */
+  /** Judges an answer together with the earlier ones. Returns undefined for a balancer that lacks the services. */
   private withHistory(member: string, consumer: Consumer, services: readonly string[]): Consumer | undefined {
     const { name, pools, routes, state } = consumer;
     const sighted = this.sighted.get(member) ?? new Map<string, boolean>();
@@ -174,7 +179,7 @@ function judgePool(
   for (const { isFixed, requests = 0 } of all) if (!isFixed) status.requests += requests;
 }
 
-/** A consumer with several pools is named once. */
+/** Adds a note, unless the list has one about the same consumer. */
 function addOnce(notes: ConsumerNote[], note: ConsumerNote): void {
   if (!notes.some(({ member, reader }) => member === note.member && reader === note.reader)) notes.push(note);
 }

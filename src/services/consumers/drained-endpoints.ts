@@ -3,7 +3,7 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasPort } from "../instances.ts";
 
 /**
- * Returns the endpoints that consumers must let go of. Several members can announce one server, such as a database. Its
+ * Returns the endpoints that consumers must stop using. Several members can announce one server, such as a database. Its
  * endpoint stays in the pools while one of the `others` has it.
  */
 export function drainedEndpoints(drained: readonly ListedInstance[], others: readonly ListedInstance[]): string[] {

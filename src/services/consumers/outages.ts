@@ -17,7 +17,7 @@ export function announcedBalancers(members: readonly Pick<ServiceProvider, "name
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
 }
 
-/** Leaves out a removed pool that only an old worker still has. */
+/** Returns the pools of HAProxy and nginx, without removed ones that only an old worker still has. */
 export function balancerPools({ pools }: PoolsView): Pool[] {
   const isInUse = ({ isConfigured, servers }: Pool) => isConfigured || servers.some(({ use }) => use !== "idle");
   return pools.filter((pool) => pool.kind === "balancer" && isInUse(pool));

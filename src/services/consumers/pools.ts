@@ -33,7 +33,7 @@ export interface PoolServer extends Route {
 
 export interface Pool {
   readonly member: string;
-  /** The instance of a plugin, or "program". */
+  /** The consumer: the instance of a plugin, or "program". The field has its name from the public `DrainReader`. */
   readonly reader: string;
   readonly name: string;
   /** Empty for a pool by tag, and for a file. */

@@ -117,7 +117,9 @@ function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner, servi
   return usable.length === 0 || known.some(({ health }) => health !== "starting" && health !== "down");
 }
 
-/** An instance that is merely down in this node's view could still come up there, before the drain arrives. */
+/**
+ * Whether this node's catalog shows the drain. An instance that is only down could come up before the drain arrives.
+ */
 function hasSeenDrain(serf: Serf, catalog: Catalog, { draining, endpoints, services }: RouteQuestion): boolean {
   const asked = new Set(endpoints);
   return draining.every((name) => {

@@ -108,7 +108,10 @@ export interface Consumer {
 }
 
 export interface RouteAnswer {
-  /** The member has not heard of the drain yet, so its consumers may still begin to route. With `owner`: of the instances. */
+  /**
+   * The member has not heard of the drain yet, so its consumers may still begin to route. With `owner`: of the
+   * instances.
+   */
   readonly isBehind: boolean;
   readonly readers: readonly Consumer[];
 }

@@ -61,7 +61,7 @@ async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Pa
 }
 
 test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
-  ["has let go", { 0: has() }, "over at 1"],
+  ["has dropped the server", { 0: has() }, "over at 1"],
   ["lets go late", { 0: has(route("routed")), 20: has() }, "over at 20"],
   ["is about to add the server", { 0: has(route("missing")), 3: has() }, "over at 3"],
   ["has not heard of the drain", { 0: lb({}, true), 3: has() }, "over at 3"],

@@ -1,4 +1,4 @@
-/** Waits until the consumers have let go of drained endpoints. It has no I/O or clock of its own. */
+/** Waits until the consumers send no more requests to drained endpoints. It has no I/O or clock of its own. */
 
 import type { DrainStatus } from "./consumers.ts";
 import type { ConsumerNote } from "./pools.ts";
@@ -41,7 +41,10 @@ export type DrainOutcome =
   | { readonly kind: "stuck"; readonly routing: readonly ConsumerNote[] }
   | { readonly kind: "given up" };
 
-/** A drain is over only by a round that began after its minimum, because a consumer can restart with an old pool. */
+/**
+ * Asks the consumers in rounds. Only a round that begins after the minimum time can end the drain, because a consumer can
+ * restart with an old pool.
+ */
 export async function waitForDrain(
   plan: DrainTimes,
   { judge, nowMs, sleep, waitsFor }: DrainWaitDeps,

@@ -127,3 +127,47 @@ export const problem = v.object({ title: v.string(), status: count, detail: v.st
 
 /** The schemas that have a name in the description. */
 export const namedSchemas = { Tags: tags, Member: member, Event: event, Problem: problem };
+
+export const runRow = v.object({
+  node: v.string(),
+  status: v.pipe(
+    v.string(),
+    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
+  ),
+  exitCode: v.optional(v.number()),
+  reason: v.string(),
+  output: v.string(),
+  /** The beginning of the output is missing. */
+  outputCut: v.boolean(),
+  durationMs: v.number(),
+});
+
+const deploy = v.optional(
+  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
+);
+
+/** If only members of 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
+export const run = v.object({
+  id: v.string(),
+  name: v.string(),
+  state: runState,
+  dryRun: v.boolean(),
+  deploy,
+  notes: v.optional(v.array(v.string())),
+  startedMs: v.optional(v.number()),
+  by: v.optional(v.string()),
+  /** Set while this server can keep further scripts from starting. */
+  stoppable: v.optional(v.boolean()),
+  problem: v.string(),
+  results: v.array(runRow),
+});
+
+export const runEntry = v.object({
+  id: v.string(),
+  name: v.string(),
+  state: runState,
+  deploy,
+  startedMs: v.number(),
+  by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
+  summary: v.string(),
+});

@@ -237,7 +237,7 @@ class RunTracker {
       state = ok ? "ok" : "failed",
       stoppable,
     } = report;
-    this.head = { ...this.head, id, name, problem, state, deploy, notes, stoppable };
+    this.head = { ...this.head, id, name, problem, state, deploy, notes: notes?.slice(), stoppable };
     for (const result of results) this.put(rowOf(result), results.length);
   }
 

@@ -1,45 +1,13 @@
+import type { InferOutput } from "valibot";
+import type { run, runEntry, runRow } from "../schemas.ts";
 import type { MemberState } from "./member.ts";
 
 /** One member of a run. */
-export interface RunRow {
-  readonly node: string;
-  /** "waiting", "draining", "running", "restarting" or "checking", and then a status of `serf run`. */
-  readonly status: string;
-  readonly exitCode?: number | undefined;
-  readonly reason: string;
-  readonly output: string;
-  /** The beginning of the output is missing. */
-  readonly outputCut: boolean;
-  readonly durationMs: number;
-}
-
+export type RunRow = InferOutput<typeof runRow>;
 /** A run as the API sends it. */
-export interface Run {
-  readonly id: string;
-  /** Empty if only members of 0.3.0 remember the run. */
-  readonly name: string;
-  readonly state: "running" | "ok" | "failed" | "unknown";
-  readonly dryRun: boolean;
-  readonly deploy?:
-    | { readonly service: string; readonly version: string; readonly former?: Readonly<Record<string, string>> }
-    | undefined;
-  readonly notes?: readonly string[] | undefined;
-  /** As in `RunEntry`. Absent if only members of 0.3.0 remember the run. */
-  readonly startedMs?: number | undefined;
-  readonly by?: string | undefined;
-  /** Set while this server can keep further scripts from starting. */
-  readonly stoppable?: true | undefined;
-  readonly problem: string;
-  readonly results: readonly RunRow[];
-}
-
+export type Run = InferOutput<typeof run>;
 /** A run in the list of all runs. */
-export interface RunEntry extends Pick<Run, "id" | "name" | "state" | "deploy"> {
-  readonly startedMs: number;
-  /** A verified signer, or a name that begins with "claimed:". */
-  readonly by: string;
-  readonly summary: string;
-}
+export type RunEntry = InferOutput<typeof runEntry>;
 
 export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name">): string {
   return deploy ? `${deploy.service} ${deploy.version}` : name || id;

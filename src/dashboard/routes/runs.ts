@@ -7,43 +7,16 @@ import { type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
-import { runState } from "../schemas.ts";
+import { runEntry as runEntrySchema, run as runSchema } from "../schemas.ts";
 import { rowOf } from "../served-runs.ts";
 
-const row = v.object({
-  node: v.string(),
-  status: v.pipe(
-    v.string(),
-    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
-  ),
-  exitCode: v.exactOptional(v.number()),
-  reason: v.string(),
-  output: v.string(),
-  outputCut: v.boolean(),
-  durationMs: v.number(),
-});
-const deploy = v.exactOptional(
-  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
-);
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },
 ];
 const answers = [
   {
     type: "application/json",
-    schema: v.object({
-      id: v.string(),
-      name: v.string(),
-      state: runState,
-      dryRun: v.boolean(),
-      deploy,
-      notes: v.exactOptional(v.array(v.string())),
-      startedMs: v.exactOptional(v.number()),
-      by: v.exactOptional(v.string()),
-      stoppable: v.exactOptional(v.boolean()),
-      problem: v.string(),
-      results: v.array(row),
-    }),
+    schema: runSchema,
     example: { id: "ID", name: "deploy", state: "ok", dryRun: false, problem: "", results },
   },
 ];
@@ -138,17 +111,7 @@ const listAnswers = [
   {
     type: "application/json",
     schema: v.object({
-      runs: v.array(
-        v.object({
-          id: v.string(),
-          name: v.string(),
-          state: runState,
-          deploy,
-          startedMs: v.number(),
-          by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
-          summary: v.string(),
-        }),
-      ),
+      runs: v.array(runEntrySchema),
       unanswered: v.pipe(v.array(v.string()), v.description("The members whose runs are missing.")),
     }),
     example: { runs: [entry], unanswered: [] },

@@ -73,7 +73,7 @@ function renderCommand(command: Command): string {
 
 /** In the description of a command, a paragraph with line feeds is a list. */
 function renderParagraph(paragraph: string): string {
-  const lines = paragraph.replaceAll("<", "&lt;").split("\n");
+  const lines = paragraph.split("\n");
   return lines.length === 1 ? wrap(lines[0]!, 0, width) : lines.map((line) => `- ${line}`).join("\n");
 }
 

@@ -186,7 +186,7 @@ export class CalledCutover {
     const never = new AbortController().signal;
     const whyStuck = await this.balancersOf(status, plan).waitForDrain([node], instances, plan.minimumMs, never);
     if (whyStuck === undefined) return { kind: "failed", reason };
-    return { kind: "unknown", reason: `${reason}. A balancer has not let go of the new instances either` };
+    return { kind: "unknown", reason: `${reason}. A balancer may still use the new instances too` };
   }
 
   /** Resolves when `whyWait` has no reason any more. All waits together have the time of `-health-timeout`. */

@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { beforeAll, expect, test } from "vitest";
 import type { Agent } from "../support/agents/agent.ts";
@@ -74,10 +75,11 @@ test("a command prints HashiCorp Serf's error message on stdout, and advice on s
     stderr: "Set the key with -rpc-auth or SERF_RPC_AUTH.\n",
   });
   const address = `${loopback}:${await sandbox.port()}`;
+  const start = existsSync("/usr/lib/systemd/system/serf-ts.service") ? "sudo systemctl start serf" : "serf agent";
   expect(await serfCommand("ours", ["members", `-rpc-addr=${address}`])).toEqual({
     code: 1,
     stdout: `Error connecting to Serf agent: dial tcp ${address}: connect: connection refused\n`,
-    stderr: 'Is the agent running? Start it with "serf agent", or set its address with -rpc-addr.\n',
+    stderr: `Is the agent running? Start it with "${start}", or set its address with -rpc-addr.\n`,
   });
 });
 

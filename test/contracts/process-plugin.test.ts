@@ -93,6 +93,15 @@ describe("process plugin", () => {
     await expect(bench.action("restart", "wbe")).rejects.toThrow('there is no program "wbe"; there are: web');
   });
 
+  test("a restart fails if the program cannot be started", async () => {
+    const file = join(tmpdir(), `serf-ts-program-${process.pid}`);
+    await writeFile(file, "#!/bin/sh\nexec sleep 1000\n", { mode: 0o755 });
+    const bench = await benchOf({ name: "web", command: [file] }).start();
+    await until(bench, "ready");
+    await rm(file);
+    await expect(bench.action("restart", "web")).rejects.toThrow(/^web: cannot start .*no such program/);
+  });
+
   test("the agent leaves the cluster when a program with on_exit=leave exits", async () => {
     const bench = await benchOf({ name: "job", command: ["sh", "-c", "echo done; exit 3"], on_exit: "leave" }).start();
     await waitFor(() => bench.hasLeft, { what: "the agent to be asked to leave" });

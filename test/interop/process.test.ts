@@ -118,3 +118,21 @@ test("the process plugin stops its programs only after another member has seen t
   expect(watcher.log).toContain("EventMemberLeave: web1");
   expect(await agent.process.exited).toBe(0);
 });
+
+test("the process plugin ends the processes of a killed agent before it starts its own, but not those of a running agent", async () => {
+  const log = join(await sandbox.folder(), "log");
+  const script = `exec >>${log} 2>/dev/null; trap 'sleep 0.3; echo end; exit' USR2; echo start; sleep 100 & wait`;
+  const image = await imageOf(sandbox, { name: "web", command: ["sh", "-c", script], stop_signal: "SIGUSR2" });
+  const start = async (name: string) => {
+    const agent = await sandbox.startAgent({ kind: "ours", name, args: [`-config-dir=${image}`] });
+    await sees(agent, name, { tags: { ready: "true" } });
+    return agent;
+  };
+  const killed = await start("web1");
+  process.kill(killed.process.pid, "SIGKILL");
+  await killed.process.exited;
+  await start("web1");
+  expect(readFileSync(log, "utf8")).toBe("start\nend\nstart\n");
+  await start("web2");
+  expect(readFileSync(log, "utf8")).toBe("start\nend\nstart\nstart\n");
+});

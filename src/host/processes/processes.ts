@@ -50,31 +50,41 @@ export function holdOutputs(pid: number): void {
   }
 }
 
-export function isRunning({ pid, started }: ProcessFacts): boolean {
-  return parseProcess(readOfProcess(pid, "stat"))?.started === started;
+/** Returns undefined if the process has ended, and on other systems than Linux. */
+export function findProcess(pid: number | string): ProcessFacts | undefined {
+  return parseProcess(readOfProcess(pid, "stat"));
+}
+
+export function isRunning({ pid, started }: Pick<ProcessFacts, "pid" | "started">): boolean {
+  return findProcess(pid)?.started === started;
 }
 
 /** Empty on other systems than Linux. */
 export function listProcesses(): ProcessFacts[] {
   if (readOfProcess("self", "stat") === "") return [];
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
-  return pids.flatMap((pid) => parseProcess(readOfProcess(pid, "stat")) ?? []);
+  return pids.flatMap((pid) => findProcess(pid) ?? []);
 }
 
 /** Changes when the machine boots, or the container starts anew. Empty if that is not known. */
 export function bootIdentity(): string {
   const boot = readOfProcess("sys", "kernel/random/boot_id").trim();
-  return boot && `${boot} ${parseProcess(readOfProcess(1, "stat"))?.started ?? ""}`;
+  return boot && `${boot} ${findProcess(1)?.started ?? ""}`;
 }
 
 /**
- * Ends the processes of a session on Unix: by SIGTERM, and by SIGKILL after `graceMs` or when `hurry` fires. Resolves
+ * Ends the processes of a session on Unix: by `signal`, and by SIGKILL after `graceMs` or when `hurry` fires. Resolves
  * to whether all are dead. Those of another user cannot be ended.
  */
-export async function endSession(leader: number, graceMs: number, hurry: AbortSignal): Promise<boolean> {
+export async function endSession(
+  leader: number,
+  graceMs: number,
+  hurry: AbortSignal,
+  signal: NodeJS.Signals = "SIGTERM",
+): Promise<boolean> {
   const kill = (): void => void signalSession(leader, "SIGKILL");
   const killMs = performance.now() + graceMs;
-  signalSession(leader, "SIGTERM");
+  signalSession(leader, signal);
   hurry.addEventListener("abort", kill, { once: true });
   try {
     while (signalSession(leader, performance.now() < killMs ? 0 : "SIGKILL")) {

@@ -2,6 +2,7 @@
 
 import { definePlugin, type PluginContext, type RunningPlugin } from "../plugin.ts";
 import { checkProcessOptions, type ProcessOptions, processOptions } from "./options.ts";
+import { endOrphans, recordProcesses } from "./orphans.ts";
 import { SupervisedProgram } from "./supervised-program.ts";
 
 /** The time limit for removing the ready tag, so that most of the time to stop remains for the programs. */
@@ -47,6 +48,7 @@ class ProgramGroup implements RunningPlugin {
         throw new Error(`there is no program ${JSON.stringify(name)}; there are: ${this.names(() => true)}`);
       if (program.state === "waiting") throw new Error(`${name} waits for the one before it to be ready`);
       await program.restart();
+      if (program.problem !== undefined) throw new Error(`${name}: ${program.problem}`);
       return `${name} is started again`;
     },
   };
@@ -56,6 +58,8 @@ class ProgramGroup implements RunningPlugin {
   private tagValue: string | undefined;
   private tagUpdate: Promise<void> | undefined;
   private leaving = false;
+  /** The latest write of the state file. */
+  private recording = Promise.resolve();
 
   constructor(context: PluginContext<ProcessOptions>) {
     this.context = context;
@@ -63,6 +67,7 @@ class ProgramGroup implements RunningPlugin {
       (options) =>
         new SupervisedProgram(options, {
           ...context,
+          started: () => this.record(),
           changed: () => this.update(),
           finished: (how) => this.leave(how),
         }),
@@ -72,6 +77,7 @@ class ProgramGroup implements RunningPlugin {
   /** Starts the first program. Rejects if that fails, or if the tag does not fit into the member's tags. */
   async start(): Promise<void> {
     await this.setReadyTag("false");
+    await endOrphans(this.context, stopMsMax);
     await this.programs[0]?.start();
     this.context.agent.onSignal((signal) => {
       for (const program of this.programs) program.forward(signal);
@@ -88,6 +94,11 @@ class ProgramGroup implements RunningPlugin {
     }
     const untilMs = performance.now() + stopMsMax;
     for (const program of this.programs.toReversed()) await program.stop(Math.max(0, untilMs - performance.now()));
+    await this.recording;
+  }
+
+  private record(): void {
+    this.recording = this.recording.then(() => recordProcesses(this.context, this.programs));
   }
 
   private update(): void {

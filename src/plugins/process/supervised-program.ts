@@ -24,6 +24,8 @@ export interface ProgramDeps {
   readonly processes: Pick<PluginProcesses, "start" | "shell">;
   readonly scheduler: PluginScheduler;
   readonly logger: PluginLogger;
+  /** Called when the program has a new process. */
+  readonly started: () => void;
   /** Called after each change of state. */
   readonly changed: () => void;
   /** Called when the program ends without a request, and the node must therefore leave. */
@@ -81,6 +83,7 @@ export class SupervisedProgram {
     });
     this.starts += 1;
     this.process = process;
+    this.deps.started();
     // A stop was requested during the start.
     if (this.stopRequested) process.kill("SIGKILL");
     void process.ended.then(({ exitCode, signal }) => this.hasEnded(process, `ended with ${exitCode ?? signal}`));

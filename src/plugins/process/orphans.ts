@@ -1,0 +1,52 @@
+/**
+ * Ends the processes that a killed agent has left. They would keep their ports, so the old version would pass the checks
+ * of each later deploy. Only Linux tells a process from a later one with its id, so other systems record nothing.
+ */
+
+import * as v from "valibot";
+import { readPluginState, savePluginState } from "../files/plugin-state.ts";
+import type { PluginContext } from "../plugin.ts";
+import { bootIdentity, endSession, findProcess, isRunning } from "../system.ts";
+import type { ProcessOptions } from "./options.ts";
+
+type Context = Pick<PluginContext<ProcessOptions>, "dataDirectory" | "logger" | "options" | "signal">;
+
+const stateFileName = "processes.json";
+const identity = { pid: v.number(), started: v.string() };
+const stateSchema = v.object({
+  boot: v.string(),
+  agent: v.object(identity),
+  processes: v.array(v.object({ name: v.string(), ...identity })),
+});
+
+/** Saves which processes run, for the next start. Never rejects. */
+export async function recordProcesses(
+  context: Context,
+  programs: readonly { readonly name: string; readonly pid: number | undefined }[],
+): Promise<void> {
+  const agent = findProcess(process.pid);
+  if (agent === undefined) return;
+  const processes = programs.flatMap(({ name, pid }) => {
+    const facts = pid === undefined ? undefined : findProcess(pid);
+    return facts === undefined ? [] : { name, ...facts };
+  });
+  await savePluginState(context, stateFileName, { boot: bootIdentity(), agent, processes });
+}
+
+/** Stops the recorded processes in reverse order, as their agent would have. Together, they get `stopMsMax`. */
+export async function endOrphans(context: Context, stopMsMax: number): Promise<void> {
+  const saved = await readPluginState(context, stateFileName, stateSchema);
+  // Several running agents can share a directory of plugins.
+  if (saved?.boot !== bootIdentity() || isRunning(saved.agent)) return;
+  const untilMs = performance.now() + stopMsMax;
+  for (const orphan of saved.processes.toReversed()) {
+    if (!isRunning(orphan)) continue;
+    const { name, pid } = orphan;
+    context.logger.warn(`${name}: stopping process ${pid}, which a killed agent has left`);
+    const options = context.options.programs.find((program) => program.name === name);
+    const graceMs = Math.min(options?.stopTimeoutMs ?? stopMsMax, untilMs - performance.now());
+    const hasEnded = await endSession(pid, graceMs, context.signal, options?.stopSignal);
+    if (!hasEnded)
+      throw new Error(`${name}: cannot stop process ${pid}, which a killed agent has left. End it as root`);
+  }
+}

@@ -5,7 +5,7 @@ export const rpcOptions = {
   rpcAddress: {
     type: text(),
     default: "",
-    doc: "Address of the agent's RPC server: host:port or unix:///path. The default is SERF_RPC_ADDR, or else 127.0.0.1:7373 and then unix:///var/lib/serf/rpc.sock. While that socket is in use, commands ignore another user's agent at 127.0.0.1:7373.",
+    doc: "Address of the agent's RPC server: host:port or unix:///path. The default is SERF_RPC_ADDR, or else 127.0.0.1:7373 and then unix:///var/lib/serf/rpc.sock. If agents listen at both, and the first belongs to another user, commands choose the socket.",
     flag: "rpc-addr",
     valueName: "address",
   },

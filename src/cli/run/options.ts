@@ -93,14 +93,14 @@ export const runOptions = {
   drainTimeoutMs: {
     type: durationMs(0, runWaitMsMax),
     default: drainTimeoutMsDefault,
-    doc: "The longest wait of a drain for requests under way. If you give -drain, that time is the default.",
+    doc: "The longest wait of a drain for requests under way. If you give only -drain, its value applies here too.",
     flag: "drain-timeout",
     refusesEmpty: true,
   },
   waitRestart: {
     type: boolean(),
     default: false,
-    doc: "After each script, wait until the member's agent has started anew. This member goes last.",
+    doc: "After each script, wait until the member's agent has started anew. The member to which this command is connected goes last.",
     flag: "wait-restart",
     refusesEmpty: true,
   },
@@ -165,7 +165,7 @@ export const deployOptions = {
   drainMs: {
     ...runOptions.drainMs,
     default: deployDrainMsDefault,
-    doc: "The minimum time of each drain. With 0, no load balancer is asked. The default does not apply to a service on one member, or to a start-first deploy whose balancers confirm the drain.",
+    doc: "The minimum time of each drain. With 0, no load balancer is asked. Without this flag, a stop-first deploy does not drain a service on one member, and a start-first drain ends as soon as all balancers confirm it.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
   handler: {

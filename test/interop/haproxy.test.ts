@@ -28,6 +28,7 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     fileOptions: Readonly<Record<string, unknown>>,
     members: readonly BenchMember[] = [],
     self = "lb",
+    openPort?: number,
   ): Promise<Balanced> {
     const templates = await createPluginBench(template, { members, self }).start();
     cleanups.push(() => templates.stop());
@@ -38,6 +39,7 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
       time: "real",
       members,
       self,
+      ...(openPort !== undefined && { connect: (_, probed) => (probed === openPort ? "accepted" : "refused") }),
       uses: { template: { render: (given: unknown) => templates.call("render", given) } },
     });
     cleanups.push(() => bench.stop());
@@ -154,6 +156,27 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     await load.stop();
     expect(load.failures).toEqual([]);
     expect(await balanced.reloads()).toBe(3);
+  });
+
+  test("a reload keeps servers down that still refuse connections, and brings back one that has recovered", async () => {
+    const [recovered, one] = await startWeb("web1");
+    const [, two] = await startWeb("web2");
+    const members = [one];
+    // These would use up all attempts of a request.
+    for (const name of ["web3", "web4", "web5", "web6"])
+      members.push({ ...one, name, tags: { role: "web", port: String(await sandbox.port()) } });
+    // HAProxy's command "add server" refuses init-addr.
+    const balanced = await startBench({ server_options: "init-addr none inter 1h" }, members, "lb", recovered.port);
+    const masterSocket = join(await balanced.path(), "../master.sock");
+    for (const { name } of members) await askSocket(masterSocket, `@1 set server web/${name} health down`);
+    await expect(ask(balanced.port)).rejects.toThrow("503");
+
+    balanced.bench.setMember(two);
+    await waitFor(() => balanced.bench.status.startsWith("6 servers"), { what: "the reload" });
+    expect(await balanced.reloads()).toBe(1);
+    const answers = new Set();
+    for (let count = 0; count < 12; count++) answers.add(await ask(balanced.port));
+    expect(answers).toEqual(new Set(["web1", "web2"]));
   });
 
   test("the haproxy plugin reports HAProxy's error, and follows the members with the last good template", async () => {

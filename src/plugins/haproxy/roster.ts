@@ -5,8 +5,8 @@
  * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
  * so that its next process can tell such a server from one that an operator has drained, also after a crash.
  *
- * If HAProxy had a server down when it left, the plugin tests a connection to it when it returns. If that fails, the
- * server stays down until HAProxy's own check passes. A restart of the plugin forgets which deleted servers were down.
+ * HAProxy takes a server for up when it returns, and after a reload. If it was down, the plugin first tests a connection.
+ * If that fails, it stays down until HAProxy's own check passes. A restart of the plugin forgets which deleted ones were down.
  *
  * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
  * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
@@ -191,7 +191,8 @@ export class Roster {
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
     const states = await this.readStates();
-    const unreachable = await this.findUnreachable(wanted, states);
+    const takenOut = [...states].filter(([key, state]) => this.owns(key, state, false));
+    const unreachable = await this.findUnreachable(wanted, new Map(takenOut));
     for (const [key, server] of wanted.servers) {
       const state = states.get(key);
       const before = loaded.servers.get(key);
@@ -248,11 +249,10 @@ export class Roster {
     );
   }
 
-  /** Returns the returning servers that must stay down until HAProxy's own check passes. */
-  private async findUnreachable(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>) {
+  /** Returns the servers that must stay down until HAProxy's own check passes. `starting` would otherwise come up. */
+  private async findUnreachable(wanted: ConfigText, starting: ReadonlyMap<string, WorkerServer>) {
     const doubted = [...wanted.servers].filter(([key, server]) => {
-      const state = states.get(key);
-      const wasDown = this.leftDown.has(key) || (state?.down !== undefined && this.owns(key, state, false));
+      const wasDown = this.leftDown.has(key) || starting.get(key)?.down !== undefined;
       return wasDown && hasSetting(server, "check");
     });
     const accepted = await Promise.all(doubted.map(([, server]) => this.options.accepts(server)));

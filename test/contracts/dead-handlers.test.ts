@@ -17,7 +17,7 @@ describe.skipIf(requirePeer("ssh-keygen") === undefined)("signed handlers", () =
   const onLoopback = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" };
   let folder: string;
   const keygen = (...args: string[]) =>
-    execFileSync("ssh-keygen", ["-q", ...args], { cwd: folder, input: "order", encoding: "utf8", stdio: "pipe" });
+    execFileSync("ssh-keygen", ["-q", ...args], { cwd: folder, encoding: "utf8", stdio: "pipe" });
   const handler = (more = {}) =>
     JSON.stringify({ events: "run:deploy", script: "true", signers: `${folder}/signers`, ...more });
 
@@ -42,7 +42,12 @@ describe.skipIf(requirePeer("ssh-keygen") === undefined)("signed handlers", () =
   }
 
   async function acceptsOrder(): Promise<boolean> {
-    const sign = (key: string) => keygen("-Y", "sign", "-f", key, "-n", signatureNamespace);
+    const sign = (key: string) =>
+      execFileSync("ssh-keygen", ["-q", "-Y", "sign", "-f", key, "-n", signatureNamespace], {
+        cwd: folder,
+        input: "order",
+        encoding: "utf8",
+      });
     const results = ["KEY", "KEY-cert.pub"].map((key) => verifySignature(`${folder}/signers`, "order", sign(key)));
     return (await Promise.all(results)).some((result) => "signer" in result);
   }

@@ -143,9 +143,9 @@ export class Cutover {
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
       down: this.instances.filter(({ verdict }) => verdict === "down").map(instanceKey),
-      formerFronts: versions.frontendsOf(service).flatMap((front) => {
-        const address = serf.member(front.member)?.address;
-        return address === undefined ? [] : { ...front, address };
+      formerFronts: versions.frontendsOf(service).flatMap((frontend) => {
+        const address = serf.member(frontend.member)?.address;
+        return address === undefined ? [] : { ...frontend, address };
       }),
       problem,
       isRecalled: this.isRecalled,

@@ -239,9 +239,10 @@ export class CalledCutover {
 
   private async take(Step: CutoverStep): Promise<CutoverStatus> {
     const { id: ID, newIds = [], services = [] } = this.options;
-    const fronts = new Map<string, number>();
-    for (const { member, servers } of this.pools) for (const { front } of servers) if (front) fronts.set(member, front);
-    const Fronts = [...fronts].map(([Member, Port]) => ({ Member, Port }));
+    const frontendPorts = new Map<string, number>();
+    for (const { member, servers } of this.pools)
+      for (const { front } of servers) if (front) frontendPorts.set(member, front);
+    const Fronts = [...frontendPorts].map(([Member, Port]) => ({ Member, Port }));
     const request = {
       Fronts,
       ID,

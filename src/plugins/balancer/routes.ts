@@ -119,18 +119,18 @@ export function needsProbes(pool: PoolChoice): boolean {
 
 /** Adds where each pool takes its clients, and the weights of the servers. */
 export function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
-  const fronts = new Map<string, Pick<Route, "front" | "host">>();
+  const frontends = new Map<string, Pick<Route, "front" | "host">>();
   const weights = new Map<string, number>();
   for (const { bind, host: hosts, name, servers } of pools) {
     const front = Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1]);
     const host = hosts.join(", ").slice(0, textLengthMax);
-    fronts.set(name, { ...(front > 0 && { front }), ...(host !== "" && { host }) });
+    frontends.set(name, { ...(front > 0 && { front }), ...(host !== "" && { host }) });
     for (const { endpoint, weight } of servers)
       weights.set(`${name} ${endpoint}`, Math.max(weight, weights.get(`${name} ${endpoint}`) ?? 0));
   }
   return routes.map((route) => {
     const weight = weights.get(`${route.pool} ${route.endpoint}`);
-    return { ...route, ...fronts.get(route.pool), ...(weight !== undefined && { weight }) };
+    return { ...route, ...frontends.get(route.pool), ...(weight !== undefined && { weight }) };
   });
 }
 

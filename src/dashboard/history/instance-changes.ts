@@ -39,12 +39,9 @@ export class InstanceChanges {
       ),
     ];
     // A new container often fails its first checks. Many of these must not push real failures out of the history.
-    const [ofNew, ofProven] = [true, false].map((is) =>
-      compareVerdicts(
-        old,
-        now.filter((one) => isNew(one) === is),
-      ),
-    );
+    const ofNew = compareVerdicts(old, now.filter(isNew));
+    const proven = now.filter((one) => !isNew(one));
+    const ofProven = compareVerdicts(old, proven);
     const maintenance = compareMaintenance(before, now);
     const changes: (Change | false | undefined)[] = [
       comings.length > 0 && ["instances", { changes: comings }],

@@ -179,6 +179,26 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     expect(answers).toEqual(new Set(["web1", "web2"]));
   });
 
+  test.each([
+    { title: "down while another is up", down: ["web1"], serving: ["web2", "web3"] },
+    { title: "in use if all were down", down: ["web1", "web2"], serving: ["web1", "web3"] },
+  ])("after a reload, a server that has failed its HTTP check is $title", async ({ down, serving }) => {
+    const [failing, one] = await startWeb("web1");
+    const [, two] = await startWeb("web2");
+    const [, three] = await startWeb("web3");
+    const options = { server_options: "init-addr none inter 1h", check_path: "/" };
+    const balanced = await startBench(options, [one, two], "lb", failing.port);
+    const masterSocket = join(await balanced.path(), "../master.sock");
+    for (const name of down) await askSocket(masterSocket, `@1 set server web/${name} health down`);
+
+    balanced.bench.setMember(three);
+    await waitFor(() => balanced.bench.status.startsWith("3 servers"), { what: "the reload" });
+    expect(await balanced.reloads()).toBe(1);
+    const answers = new Set();
+    for (let count = 0; count < 12; count++) answers.add(await ask(balanced.port));
+    expect(answers).toEqual(new Set(serving));
+  });
+
   test("the haproxy plugin reports HAProxy's error, and follows the members with the last good template", async () => {
     const [, one] = await startWeb("web1");
     const refused = startBench({ server_options: "chek" }, [one]);

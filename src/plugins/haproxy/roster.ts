@@ -86,6 +86,23 @@ interface WorkerServer extends ServerState {
   readonly down: Downtime | undefined;
 }
 
+/**
+ * Returns the servers that fail a check which a connection cannot stand in for. A backend without a working server gets
+ * all of them back, because the reload may correct its check.
+ */
+function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>): string[] {
+  if (!wanted.hasDeepChecks) return [];
+  const working = new Set<string>();
+  const failing: WorkerServer[] = [];
+  for (const [key, server] of wanted.servers) {
+    const state = states.get(key);
+    if (state?.admin !== "ready") continue;
+    if (state.down === undefined && server.weight > 0) working.add(state.backend);
+    if (state.down !== undefined && hasSetting(server, "check")) failing.push(state);
+  }
+  return failing.filter(({ backend }) => working.has(backend)).map(({ backend, name }) => serverKey(backend, name));
+}
+
 /** A server that is out of its pool, but still in the worker. */
 interface Leaving {
   /** When its connections are closed, if its member is gone. */
@@ -155,7 +172,8 @@ export class Roster {
     const states = await this.readStates().catch(() => new Map<string, WorkerServer>());
     const unreachable = await this.findUnreachable(wanted, states);
     await load();
-    for (const key of unreachable) await this.options.ask(`set server ${key} health down`);
+    for (const key of new Set([...unreachable, ...findFailing(wanted, states)]))
+      await this.options.ask(`set server ${key} health down`);
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;

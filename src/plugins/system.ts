@@ -4,7 +4,14 @@ export { replaceFile } from "../host/files/replace-file.ts";
 export { requestHttp } from "../host/network/http-request.ts";
 export { readConnections } from "../host/network/socket-user.ts";
 export { LineReader } from "../host/processes/line-reader.ts";
-export { bootIdentity, endSession, findProcess, isRunning } from "../host/processes/processes.ts";
+export {
+  bootIdentity,
+  endSession,
+  findProcess,
+  isRunning,
+  listProcesses,
+  signalProcess,
+} from "../host/processes/processes.ts";
 export { Programs } from "../host/processes/programs.ts";
 export { system } from "../host/system.ts";
 export { setTimeLimit } from "../host/time-limit.ts";

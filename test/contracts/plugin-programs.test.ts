@@ -88,6 +88,16 @@ describe("long-running programs", () => {
     clearInterval(draining);
   });
 
+  test("a child that outlives its program and ignores SIGTERM is killed before the end is reported", async () => {
+    const lines: string[] = [];
+    const ending = await new Promise((ended) => {
+      const command = ["/bin/sh", "-c", "trap '' TERM; sleep 60 & echo $!; exit 3"];
+      void open().start(1, command, {}, { lines: async (read) => void lines.push(...read), ended });
+    });
+    expect(ending).toEqual({ exitCode: 3, signal: null });
+    expect(lines.map((pid) => isAlive(Number(pid)))).toEqual([false]);
+  }, 30_000);
+
   test("endAll kills a program and its children, even if they ignore SIGTERM", async () => {
     const programs = open(200);
     const lines: string[] = [];

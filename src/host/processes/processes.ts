@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 export interface ProcessFacts {
   readonly pid: number;
   readonly parent: number;
+  readonly group: number;
   readonly session: number;
   /** In ticks since the boot. With the id, it tells a process from a later one. */
   readonly started: string;
@@ -20,11 +21,11 @@ const killedMs = 2_000;
 /** Reads a line of /proc/PID/stat. Returns undefined for another text, and for a process that has ended. */
 export function parseProcess(stat: string): ProcessFacts | undefined {
   const [, pid, rest = ""] = /^(\d+) \(.*\) ([^ZX] .*)/s.exec(stat) ?? [];
-  const [, parent, , session, ...others] = rest.split(" ");
+  const [, parent, group, session, ...others] = rest.split(" ");
   const started = others[15];
   return started === undefined
     ? undefined
-    : { pid: Number(pid), parent: Number(parent), session: Number(session), started };
+    : { pid: Number(pid), parent: Number(parent), group: Number(group), session: Number(session), started };
 }
 
 /** Returns "" if the process has ended, or hides that file. */

@@ -12,6 +12,7 @@ import { system } from "../system.ts";
 import { setTimeLimit } from "../time-limit.ts";
 import { LineReader } from "./line-reader.ts";
 import { type OpenableStdio, openStdio } from "./openable-stdio.ts";
+import { groupEndsIn } from "./process-group.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */
@@ -27,16 +28,19 @@ const timeoutMsDefault = 30_000;
 const graceMsDefault = 5_000;
 /** How long to wait for the end of the output after the program has exited. Child processes may keep it open. */
 const lingerMs = 500;
+/** How long a group may outlive its leader. It covers the longest `stop_timeout` of the plugin `process`. */
+const groupGraceMs = 8_000;
+const stopSignals: readonly string[] = ["SIGTERM", "SIGINT", "SIGQUIT"];
 
 export class Programs {
   private readonly graceMs: number;
-  /** The running programs. Each process leads its process group. */
+  /** The running programs. Each process leads its process group. A program of `start` runs until that is empty. */
   private readonly running = new Map<
     ChildProcess,
     { readonly id: number | undefined; readonly exited: Promise<void> }
   >();
-  /** Process groups that outlived their leader. */
-  private readonly orphaned = new Set<ChildProcess>();
+  /** The programs whose group has been sent one of the `stopSignals`. */
+  private readonly stopping = new WeakSet<ChildProcess>();
   private closed = false;
 
   constructor({ graceMs = graceMsDefault }: { readonly graceMs?: number } = {}) {
@@ -77,6 +81,7 @@ export class Programs {
       options.toStandardOutput ? copyToStandardOutput(stream) : forwardLines(stream, listener),
     );
     void exitOf(child).then(async ([exitCode, signal]) => {
+      await this.running.get(child)?.exited;
       await outputEnded([child.stdout, child.stderr]);
       await Promise.all(read);
       listener.ended({ exitCode, signal });
@@ -89,7 +94,7 @@ export class Programs {
    * an unknown signal.
    */
   signal(id: number, signal: string): void {
-    for (const [child, known] of this.running) if (known.id === id) signalGroup(child, signal as NodeJS.Signals);
+    for (const [child, known] of this.running) if (known.id === id) this.send(child, signal as NodeJS.Signals);
   }
 
   /**
@@ -99,19 +104,17 @@ export class Programs {
   async endAll(): Promise<void> {
     this.closed = true;
     await Promise.all([...this.running.keys()].map((child) => this.end(child)));
-    for (const child of this.orphaned) signalGroup(child, "SIGKILL");
-    this.orphaned.clear();
   }
 
   /** Kills all programs at once, because the agent's process is about to exit. */
   killAll(): void {
     this.closed = true;
-    for (const child of [...this.running.keys(), ...this.orphaned]) signalGroup(child, "SIGKILL");
+    for (const child of this.running.keys()) signalGroup(child, "SIGKILL");
   }
 
   private async end(child: ChildProcess): Promise<void> {
     const exited = this.running.get(child)?.exited;
-    signalGroup(child, "SIGTERM");
+    this.send(child, "SIGTERM");
     const timer = setTimeout(() => signalGroup(child, "SIGKILL"), this.graceMs);
     await exited;
     clearTimeout(timer);
@@ -153,7 +156,11 @@ export class Programs {
     } catch (error) {
       throw notStarted(file, messageOf(error));
     }
-    const exited = exitOf(child).then(() => this.forget(child));
+    const exited = exitOf(child).then(async () => {
+      // A program of `run` may leave a service behind, for instance after a reload.
+      if (id !== undefined) await this.endGroup(child);
+      this.running.delete(child);
+    });
     // Register it at once, so that `endAll` also ends a program that is just starting.
     this.running.set(child, { id, exited });
     await new Promise<void>((resolve, reject) => {
@@ -166,14 +173,18 @@ export class Programs {
     return child;
   }
 
-  private forget(child: ChildProcess): void {
-    const known = this.running.get(child);
-    this.running.delete(child);
-    // A program of `run` may leave a service behind, for instance after a reload. A program of `start` must end with
-    // its whole process group.
-    if (known?.id === undefined || !signalGroup(child, "SIGTERM")) return;
-    if (this.closed) signalGroup(child, "SIGKILL");
-    else this.orphaned.add(child);
+  /** Ends the processes that are left in the group of a program after its own exit. */
+  private async endGroup(child: ChildProcess): Promise<void> {
+    // Many servers take a second signal as an order to skip their shutdown.
+    if (!this.stopping.has(child)) this.send(child, "SIGTERM");
+    if (await groupEndsIn(child, groupGraceMs)) return;
+    signalGroup(child, "SIGKILL");
+    await groupEndsIn(child, lingerMs);
+  }
+
+  private send(child: ChildProcess, signal: NodeJS.Signals): void {
+    signalGroup(child, signal);
+    if (stopSignals.includes(signal)) this.stopping.add(child);
   }
 }
 
@@ -194,10 +205,9 @@ function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return { ...env, PATH: [...new Set([...folders, "/usr/local/sbin", "/usr/sbin", "/sbin"])].join(":") };
 }
 
-/** Returns whether the process group still exists. */
-function signalGroup(child: ChildProcess, signal: NodeJS.Signals): boolean {
+function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   try {
-    return system.signalGroup(child, signal);
+    system.signalGroup(child, signal);
   } catch (error) {
     throw new SerfError("INVALID_OPTION", messageOf(error), { cause: error });
   }

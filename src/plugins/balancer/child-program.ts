@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PluginContext, StartedProcess } from "../plugin.ts";
+import { signalProcess } from "../system.ts";
 import type { BalancerProcess } from "./program.ts";
 
 const startMsMax = 15_000;
@@ -16,7 +17,7 @@ export interface ChildOptions {
   /** The name in messages, such as "HAProxy". */
   readonly title: string;
   /** The signal that stops the program after its last client. */
-  readonly stopSignal: string;
+  readonly stopSignal: NodeJS.Signals;
   /** Returns the error messages among the last lines of output, joined into one line. */
   explain(lines: readonly string[]): string;
   log(line: string): void;
@@ -99,7 +100,7 @@ export class ChildProgram implements BalancerProcess {
     const { process: child } = this;
     if (child === undefined) return;
     // Only signal the master process. It stops each worker after its last client.
-    process.kill(child.pid, this.options.stopSignal);
+    signalProcess(child.pid, this.options.stopSignal);
     const patience = new Promise((resolve) => setTimeout(resolve, stopMsMax).unref());
     await Promise.race([child.ended, patience]);
   }

@@ -74,7 +74,7 @@ export interface StartedProcess {
   readonly pid: number;
   /** Sends a signal. Default: SIGTERM. */
   kill(signal?: string): void;
-  /** Resolves when the program has ended. */
+  /** Resolves when the program and its child processes have ended. Those that outlive it by 8 seconds are killed. */
   readonly ended: Promise<{ readonly exitCode: number | null; readonly signal: string | null }>;
 }
 

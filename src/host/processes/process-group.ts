@@ -1,0 +1,26 @@
+/** Waits for the processes that outlive the leader of their group, as a server outlives `npm start` after SIGTERM. */
+
+import type { ChildProcess } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { system } from "../system.ts";
+import { listProcesses, signalProcess } from "./processes.ts";
+
+const pollMs = 100;
+
+/** Resolves to whether the group has ended within that time. Call it after the leader's exit. */
+export async function groupEndsIn({ pid }: ChildProcess, timeoutMs: number): Promise<boolean> {
+  if (pid === undefined || !system.isUnix) return true;
+  const untilMs = performance.now() + timeoutMs;
+  while (hasProcesses(pid)) {
+    if (performance.now() >= untilMs) return false;
+    await sleep(pollMs);
+  }
+  return true;
+}
+
+function hasProcesses(group: number): boolean {
+  if (!signalProcess(-group, 0)) return false;
+  // Signals also reach zombies, which stay in a container without an init. Only Linux has the list, which omits them.
+  const all = listProcesses();
+  return all.length === 0 || all.some((one) => one.group === group);
+}

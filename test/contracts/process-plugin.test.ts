@@ -118,6 +118,56 @@ describe("process plugin", () => {
     await waitFor(() => !isRunning(Number(child[1])), { what: "the child to be gone" });
   });
 
+  /** A shell that ends at the first signal, as `npm start` does, and a Node program as its child. */
+  async function startWrapped(source: string, options = {}) {
+    const script = `${source}; console.log("child", process.pid); setTimeout(() => {}, 60_000)`;
+    const command = ["sh", "-c", '"$0" -e "$1"; true', process.execPath, script];
+    const bench = await benchOf({ ...sleeper, name: "web", command, env: { FORCE_COLOR: "0" }, ...options }).start();
+    const child = await waitFor(() => /child (\d+)/.exec(bench.log.join("\n")) ?? false, { what: "the child" });
+    return { bench, child: Number(child[1]) };
+  }
+
+  const endings = {
+    restart: (bench: PluginBench) => bench.action("restart", "web"),
+    stop: (bench: PluginBench) => bench.stop(),
+    crash: async (bench: PluginBench) => {
+      process.kill((await statusOf(bench))[0]!.pid!, "SIGKILL");
+      await waitFor(async () => (await statusOf(bench))[0]!.starts === 2, { what: "the second start" });
+    },
+  };
+
+  test.each([
+    ["restart", "SIGTERM"],
+    ["restart", "SIGQUIT"],
+    ["stop", "SIGTERM"],
+    ["crash", "SIGTERM"],
+  ] as const)("at a %s, the child of a wrapper gets one %s, and time to end", async (ending, signal) => {
+    const save = `process.once("${signal}", () => setTimeout(() => process.exit(console.log("saved")), 900))`;
+    const { bench, child } = await startWrapped(save, { stop_signal: signal, cwd: tmpdir() });
+    await endings[ending](bench);
+    expect(bench.log).toContain("INFO web: saved");
+    expect(isRunning(child)).toBe(false);
+  });
+
+  test("a restart kills the child of a wrapper after stop_timeout", async () => {
+    const { bench, child } = await startWrapped('process.on("SIGTERM", () => {})', { stop_timeout: "700ms" });
+    await bench.action("restart", "web");
+    expect(bench.log).toContain("WARN web: has not ended 700ms after SIGTERM: SIGKILL");
+    expect(isRunning(child)).toBe(false);
+  });
+
+  test("a restart fails while another process has the port and passes the check, and succeeds afterwards", async () => {
+    const other = createServer((_, response) => response.end());
+    const port = await listenAtRefusedPort(other);
+    cleanups.push(() => other.close());
+    const command = [process.execPath, "-e", `net.createServer().listen(${port}, "127.0.0.1")`];
+    const bench = await benchOf({ name: "web", command, check_tcp: String(port), restart_min: "1m" }).start();
+    await until(bench, "ended");
+    await expect(bench.action("restart", "web")).rejects.toThrow("web: ended with 1 again");
+    other.close();
+    expect(await bench.action("restart", "web")).toBe("web is started again");
+  });
+
   test("the process plugin forwards signals, and passes arguments without shell expansion", async () => {
     const output = join(tmpdir(), `serf-ts-output-${process.pid}`);
     cleanups.push(() => rm(output, { force: true }));

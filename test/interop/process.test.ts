@@ -5,6 +5,7 @@ import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { findProcess } from "../../src/host/processes/processes.ts";
 import type { Agent } from "../support/agents/agent.ts";
 import { loopback } from "../support/network/loopback.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
@@ -135,4 +136,22 @@ test("the process plugin ends the processes of a killed agent before it starts i
   expect(readFileSync(log, "utf8")).toBe("start\nend\nstart\n");
   await start("web2");
   expect(readFileSync(log, "utf8")).toBe("start\nend\nstart\nstart\n");
+});
+
+test("the process plugin ends a killed agent's worker whose master has died", async () => {
+  // The master dies when it prints to the killed agent.
+  const script = "sleep 100 & echo pids $$ $!; while sleep 0.2; do echo alive; done";
+  const image = await imageOf(sandbox, { name: "web", command: ["sh", "-c", script] });
+  const start = async () => {
+    const agent = await sandbox.startAgent({ kind: "ours", name: "web1", args: [`-config-dir=${image}`] });
+    await waitFor(() => /web: is ready.*web: alive.*web: alive/s.test(agent.log), { what: "the program to work" });
+    return agent;
+  };
+  const killed = await start();
+  const [, master, worker] = /web: pids (\d+) (\d+)/.exec(killed.log)!;
+  process.kill(killed.process.pid, "SIGKILL");
+  await waitFor(() => findProcess(master!) === undefined, { what: "the master to die" });
+  expect(findProcess(worker!)).toBeDefined();
+  await start();
+  expect(findProcess(worker!)).toBeUndefined();
 });

@@ -48,7 +48,6 @@ class ProgramGroup implements RunningPlugin {
         throw new Error(`there is no program ${JSON.stringify(name)}; there are: ${this.names(() => true)}`);
       if (program.state === "waiting") throw new Error(`${name} waits for the one before it to be ready`);
       await program.restart();
-      if (program.problem !== undefined) throw new Error(`${name}: ${program.problem}`);
       return `${name} is started again`;
     },
   };
@@ -67,7 +66,7 @@ class ProgramGroup implements RunningPlugin {
       (options) =>
         new SupervisedProgram(options, {
           ...context,
-          started: () => this.record(),
+          hasNewProcesses: () => this.record(),
           changed: () => this.update(),
           finished: (how) => this.leave(how),
         }),

@@ -6,7 +6,7 @@
 import * as v from "valibot";
 import { readPluginState, savePluginState } from "../files/plugin-state.ts";
 import type { PluginContext } from "../plugin.ts";
-import { bootIdentity, endSession, findProcess, isRunning } from "../system.ts";
+import { bootIdentity, endSession, findProcess, isRunning, listProcesses } from "../system.ts";
 import type { ProcessOptions } from "./options.ts";
 
 type Context = Pick<PluginContext<ProcessOptions>, "dataDirectory" | "logger" | "options" | "signal">;
@@ -16,20 +16,20 @@ const identity = { pid: v.number(), started: v.string() };
 const stateSchema = v.object({
   boot: v.string(),
   agent: v.object(identity),
-  processes: v.array(v.object({ name: v.string(), ...identity })),
+  processes: v.array(v.object({ name: v.string(), session: v.number(), ...identity })),
 });
 
-/** Saves which processes run, for the next start. Never rejects. */
+/** Saves all processes of the programs for the next start, because a worker can outlive its master. Never rejects. */
 export async function recordProcesses(
   context: Context,
   programs: readonly { readonly name: string; readonly pid: number | undefined }[],
 ): Promise<void> {
   const agent = findProcess(process.pid);
   if (agent === undefined) return;
-  const processes = programs.flatMap(({ name, pid }) => {
-    const facts = pid === undefined ? undefined : findProcess(pid);
-    return facts === undefined ? [] : { name, ...facts };
-  });
+  const all = listProcesses();
+  const processes = programs.flatMap(({ name, pid }) =>
+    all.filter(({ session }) => session === pid).map((facts) => ({ name, ...facts })),
+  );
   await savePluginState(context, stateFileName, { boot: bootIdentity(), agent, processes });
 }
 
@@ -40,12 +40,13 @@ export async function endOrphans(context: Context, stopMsMax: number): Promise<v
   if (saved?.boot !== bootIdentity() || isRunning(saved.agent)) return;
   const untilMs = performance.now() + stopMsMax;
   for (const orphan of saved.processes.toReversed()) {
-    if (!isRunning(orphan)) continue;
-    const { name, pid } = orphan;
+    const { name, pid, session } = orphan;
+    // Only a known process in the session proves that its id has not been used again.
+    if (!isRunning(orphan) || findProcess(pid)?.session !== session) continue;
     context.logger.warn(`${name}: stopping process ${pid}, which a killed agent has left`);
     const options = context.options.programs.find((program) => program.name === name);
     const graceMs = Math.min(options?.stopTimeoutMs ?? stopMsMax, untilMs - performance.now());
-    const hasEnded = await endSession(pid, graceMs, context.signal, options?.stopSignal);
+    const hasEnded = await endSession(session, graceMs, context.signal, options?.stopSignal);
     if (!hasEnded)
       throw new Error(`${name}: cannot stop process ${pid}, which a killed agent has left. End it as root`);
   }

@@ -56,7 +56,7 @@ function supervise(options: Partial<ProgramOptions> = {}) {
       processes,
       scheduler,
       logger,
-      started: () => undefined,
+      hasNewProcesses: () => undefined,
       changed: () =>
         states.push(program.problem === undefined ? program.state : `${program.state}: ${program.problem}`),
       finished: (how) => finished.push(how),

@@ -24,8 +24,8 @@ export interface ProgramDeps {
   readonly processes: Pick<PluginProcesses, "start" | "shell">;
   readonly scheduler: PluginScheduler;
   readonly logger: PluginLogger;
-  /** Called when the program has a new process. */
-  readonly started: () => void;
+  /** Called at each start, and when the program is ready, because it then has its workers. */
+  readonly hasNewProcesses: () => void;
   /** Called after each change of state. */
   readonly changed: () => void;
   /** Called when the program ends without a request, and the node must therefore leave. */
@@ -40,6 +40,8 @@ const steadyAfterMs = 60_000;
 const firstCheckEveryMs = 1000;
 /** The time to wait for the end after SIGKILL. Child processes may keep the output open. */
 const killedMsMax = 500;
+/** A crash within this time after the start counts as a failed start. A restart watches at most this long. */
+const startMsMax = 10_000;
 
 export class SupervisedProgram {
   readonly name: string;
@@ -53,6 +55,8 @@ export class SupervisedProgram {
   private process: StartedProcess | undefined;
   private readonly backoff: Backoff;
   private failures = 0;
+  /** How long the last failed start has run. Undefined once a later start has lasted. */
+  private crashedAfterMs: number | undefined;
   private cancelWait: (() => void) | undefined;
   /** Whether a stop was requested, so that the end of the program has no consequences. */
   private stopRequested = false;
@@ -83,12 +87,20 @@ export class SupervisedProgram {
     });
     this.starts += 1;
     this.process = process;
-    this.deps.started();
+    const startedMs = performance.now();
+    this.deps.hasNewProcesses();
     // A stop was requested during the start.
     if (this.stopRequested) process.kill("SIGKILL");
-    void process.ended.then(({ exitCode, signal }) => this.hasEnded(process, `ended with ${exitCode ?? signal}`));
+    void process.ended.then(({ exitCode, signal }) => {
+      const ranMs = performance.now() - startedMs;
+      if (this.runs(process)) this.crashedAfterMs = exitCode !== 0 && ranMs < startMsMax ? ranMs : undefined;
+      this.hasEnded(process, `ended with ${exitCode ?? signal}`);
+    });
     this.deps.logger.info(`${this.name}: runs as process ${process.pid}`);
     this.become("starting");
+    this.after(startMsMax, process, () => {
+      this.crashedAfterMs = undefined;
+    });
     this.after(steadyAfterMs, process, () => this.backoff.reset());
     if (this.check === undefined) this.after(readyAfterMs, process, () => this.become("ready"));
     else this.after(0, process, () => this.runCheck(process));
@@ -127,10 +139,22 @@ export class SupervisedProgram {
     this.deps.scheduler.after(0, () => this.startOrWait());
   }
 
+  /**
+   * Rejects if the program cannot be started, or if it has crashed at its last start and does so again. Checks cannot
+   * show that, because another process may have its port.
+   */
   async restart(): Promise<void> {
     await this.stop();
     this.backoff.reset();
     await this.startOrWait();
+    if (this.process === undefined) throw new Error(`${this.name}: ${this.problem}`);
+    if (this.crashedAfterMs === undefined) return;
+    const watchMs = Math.min(2 * this.crashedAfterMs + readyAfterMs, startMsMax);
+    const hasEnded = await endsIn(this.process, watchMs);
+    if (hasEnded && !this.stopRequested && this.crashedAfterMs !== undefined)
+      throw new Error(
+        `${this.name}: ${this.problem} again. Read its output, and see whether another process has its port`,
+      );
   }
 
   /** Starts the program. A failed start counts as an end, so that it is retried. */
@@ -174,7 +198,10 @@ export class SupervisedProgram {
 
   private become(state: ProgramState, problem?: string): void {
     if (this.state === state && this.problem === problem) return;
-    if (state === "ready" && this.state !== "ready") this.deps.logger.info(`${this.name}: is ready`);
+    if (state === "ready" && this.state !== "ready") {
+      this.deps.logger.info(`${this.name}: is ready`);
+      this.deps.hasNewProcesses();
+    }
     this.state = state;
     this.problem = problem;
     this.deps.changed();

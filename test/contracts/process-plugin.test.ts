@@ -149,6 +149,15 @@ describe("process plugin", () => {
     expect(isRunning(child)).toBe(false);
   });
 
+  test.each(["SIGINT", "SIGQUIT"])("a script's background job, which ignores %s, gets SIGTERM", async (signal) => {
+    const job = "trap 'echo saved; exit' TERM; echo up; while :; do sleep 0.05; done";
+    const command = ["sh", "-c", 'ulimit -c 0; sh -c "$0" & exec sleep 100', job];
+    const bench = await benchOf({ ...sleeper, name: "web", command, stop_signal: signal }).start();
+    await waitFor(() => bench.log.includes("INFO web: up"), { what: "the job" });
+    await bench.stop();
+    expect(bench.log).toContain("INFO web: saved");
+  });
+
   test("a restart kills the child of a wrapper after stop_timeout", async () => {
     const { bench, child } = await startWrapped('process.on("SIGTERM", () => {})', { stop_timeout: "700ms" });
     await bench.action("restart", "web");

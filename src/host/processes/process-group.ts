@@ -1,9 +1,10 @@
-/** Waits for the processes that outlive the leader of their group, as a server outlives `npm start` after SIGTERM. */
+/** Deals with the processes that outlive the leader of their group, as a server outlives `npm start` after SIGTERM. */
 
 import type { ChildProcess } from "node:child_process";
+import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { system } from "../system.ts";
-import { listProcesses, signalProcess } from "./processes.ts";
+import { listProcesses, readOfProcess, signalProcess } from "./processes.ts";
 
 const pollMs = 100;
 
@@ -16,6 +17,15 @@ export async function groupEndsIn({ pid }: ChildProcess, timeoutMs: number): Pro
     await sleep(pollMs);
   }
   return true;
+}
+
+/** On Linux, sends SIGTERM to the group's processes that ignore `signal`, as a shell's background jobs do with SIGINT. */
+export function terminateIgnoring(leader: ChildProcess, signal: NodeJS.Signals): void {
+  const signalBit = 1n << BigInt(constants.signals[signal] - 1);
+  for (const { pid } of listProcesses().filter(({ group }) => group === leader.pid)) {
+    const [, ignored = "0"] = /^SigIgn:\t([\da-f]+)$/m.exec(readOfProcess(pid, "status")) ?? [];
+    if ((BigInt(`0x${ignored}`) & signalBit) !== 0n) signalProcess(pid, "SIGTERM");
+  }
 }
 
 function hasProcesses(group: number): boolean {

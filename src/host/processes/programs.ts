@@ -12,7 +12,7 @@ import { system } from "../system.ts";
 import { setTimeLimit } from "../time-limit.ts";
 import { LineReader } from "./line-reader.ts";
 import { type OpenableStdio, openStdio } from "./openable-stdio.ts";
-import { groupEndsIn } from "./process-group.ts";
+import { groupEndsIn, terminateIgnoring } from "./process-group.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */
@@ -39,8 +39,8 @@ export class Programs {
     ChildProcess,
     { readonly id: number | undefined; readonly exited: Promise<void> }
   >();
-  /** The programs whose group has been sent one of the `stopSignals`. */
-  private readonly stopping = new WeakSet<ChildProcess>();
+  /** The last of the `stopSignals` that each program's group has been sent. */
+  private readonly sentStopSignals = new WeakMap<ChildProcess, NodeJS.Signals>();
   private closed = false;
 
   constructor({ graceMs = graceMsDefault }: { readonly graceMs?: number } = {}) {
@@ -176,7 +176,9 @@ export class Programs {
   /** Ends the processes that are left in the group of a program after its own exit. */
   private async endGroup(child: ChildProcess): Promise<void> {
     // Many servers take a second signal as an order to skip their shutdown.
-    if (!this.stopping.has(child)) this.send(child, "SIGTERM");
+    const sent = this.sentStopSignals.get(child);
+    if (sent === undefined) this.send(child, "SIGTERM");
+    else terminateIgnoring(child, sent);
     if (await groupEndsIn(child, groupGraceMs)) return;
     signalGroup(child, "SIGKILL");
     await groupEndsIn(child, lingerMs);
@@ -184,7 +186,7 @@ export class Programs {
 
   private send(child: ChildProcess, signal: NodeJS.Signals): void {
     signalGroup(child, signal);
-    if (stopSignals.includes(signal)) this.stopping.add(child);
+    if (stopSignals.includes(signal)) this.sentStopSignals.set(child, signal);
   }
 }
 

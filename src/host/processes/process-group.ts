@@ -19,10 +19,13 @@ export async function groupEndsIn({ pid }: ChildProcess, timeoutMs: number): Pro
   return true;
 }
 
-/** On Linux, sends SIGTERM to the group's processes that ignore `signal`, as a shell's background jobs do with SIGINT. */
+/** Sends SIGTERM to the group's processes that ignore `signal`, as a shell's background jobs do with SIGINT. */
 export function terminateIgnoring(leader: ChildProcess, signal: NodeJS.Signals): void {
+  const all = listProcesses();
+  // Only Linux shows which signals a process ignores. Elsewhere, any process of the group may be a background job.
+  if (all.length === 0 && (signal === "SIGINT" || signal === "SIGQUIT")) system.signalGroup(leader, "SIGTERM");
   const signalBit = 1n << BigInt(constants.signals[signal] - 1);
-  for (const { pid } of listProcesses().filter(({ group }) => group === leader.pid)) {
+  for (const { pid } of all.filter(({ group }) => group === leader.pid)) {
     const [, ignored = "0"] = /^SigIgn:\t([\da-f]+)$/m.exec(readOfProcess(pid, "status")) ?? [];
     if ((BigInt(`0x${ignored}`) & signalBit) !== 0n) signalProcess(pid, "SIGTERM");
   }

@@ -13,6 +13,7 @@ test.each([true, false])(
     const memberlist = {
       fastFailure: false,
       fastFailureStreams: false,
+      fastFailureIntervalMs: 16_000,
       fastFailureConfirmations: 3,
       fastFailureTruceMs: 14_000,
       fastFailureDwellMs: 15_000,

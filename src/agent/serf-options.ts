@@ -61,6 +61,7 @@ export function createSerfOptions(
       confirmDeaths: config.confirmDeaths,
       fastFailure: config.fastFailure,
       fastFailureStreams: config.fastFailureStreams,
+      fastFailureIntervalMs: config.fastFailureIntervalMs,
       fastFailureConfirmations: config.fastFailureConfirmations,
       fastFailureTruceMs: config.fastFailureTruceMs,
       ...fastFailureDwell(config),

@@ -1,4 +1,7 @@
-/** Takes the second tries out of a release's tests, and mends races that they also have with their own build. */
+/**
+ * Takes the second tries out of a release's tests, and mends races that they also have with their own build. Two tests
+ * of 0.1.0 get the options that restore its timing.
+ */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -92,6 +95,12 @@ const races: readonly Change[] = [
     "interop/coalescing.test.ts",
     /const args = .*;(?=[\s\S]*quick succession the script sees the last", tries)/,
     '$& if (newcomerKind === "ours") args.push("-coalesce=trailing");',
+  ],
+  // Since 0.2.0, the pings of 0.1.0 need this option. Without it, the random order of probes decides the test's time.
+  [
+    "interop/fast-failure.test.ts",
+    /profile: "lan",(?=[\s\S]*fastMsMax)/,
+    '$& env: { SERF_FAST_FAILURE_INTERVAL: "750ms" },',
   ],
   // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
   ["interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],

@@ -114,6 +114,43 @@ describe("watch streams", () => {
   });
 });
 
+describe("fastFailureIntervalMs", () => {
+  const pinging = { fastFailureIntervalMs: 750, fastFailureStreams: false, pushPullIntervalMs: 0 };
+
+  it("lets all members detect the crash of one without a watch stream within 2.8 s", () => {
+    for (let seed = 1; seed <= 40; seed++) {
+      const cluster = grown(5, seed, pinging);
+      for (const { memberlist } of cluster.nodes.slice(3)) memberlist.setFastFailure(false);
+      cluster.nodes.at(-1)!.host.crash();
+      expect(detectionMs(cluster).allMs).toBeLessThan(2_800);
+    }
+  });
+
+  it("leaves a stopped process to the ordinary timers", () => {
+    for (const seed of seeds) {
+      const cluster = grown(5, seed, pinging);
+      cluster.nodes.at(-1)!.host.pause();
+      expect(detectionMs(cluster).firstMs).toBeGreaterThan(suspicionMsMin);
+    }
+  });
+
+  it.each([
+    [2_000, 2_000],
+    [1, 50],
+  ])("of %i sends a ping every %i ms, until fast failure detection is turned off", (given, intervalMs) => {
+    const cluster = grown(5, 1, { ...pinging, fastFailureIntervalMs: given });
+    for (const node of cluster.nodes) expect(streamsOf(node)).toBe(0);
+    const pingsAndAcks = (2 * watchers * 1_000) / intervalMs;
+    expect(packetsPerNodeSecond(cluster) / (2 + pingsAndAcks)).toBeCloseTo(1, 1);
+    for (const { memberlist } of cluster.nodes) memberlist.setFastFailure(false);
+    expect(packetsPerNodeSecond(cluster)).toBeLessThan(2.1);
+  });
+
+  it("sends no pings to members that keep a watch stream", () => {
+    expect(packetsPerNodeSecond(grown(12, 1, { fastFailureIntervalMs: 750 }))).toBeLessThan(2.05);
+  });
+});
+
 describe("a closed watch stream is not a failure", () => {
   it("a watch stream to a live process is reopened after a reset, without a suspicion", () => {
     for (const seed of seeds) {

@@ -189,6 +189,7 @@ describe("configuration", () => {
       "mdnsDisableIpv6",
       "fastFailure",
       "fastFailureStreams",
+      "fastFailureIntervalMs",
       "fastFailureDwellMs",
       "fastFailureConfirmations",
       "fastFailureTruceMs",

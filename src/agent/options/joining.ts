@@ -117,6 +117,10 @@ export const joiningOptions = {
     ...memberlistOptions.fastFailureStreams,
     key: "fast_failure_streams",
   },
+  fastFailureIntervalMs: {
+    ...memberlistOptions.fastFailureIntervalMs,
+    key: "fast_failure_interval",
+  },
   fastFailureDwellMs: {
     type: durationMs(0, minuteMs * 10),
     default: 0,

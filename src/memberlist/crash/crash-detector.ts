@@ -54,7 +54,8 @@ export class CrashDetector {
    */
   review(): void {
     const { membership, options, table } = this.deps;
-    if (!this.enabled || !options.streamPings || !options.fastFailureStreams) return;
+    const canWatch = options.fastFailureStreams || options.fastFailureIntervalMs > 0;
+    if (!this.enabled || !options.streamPings || !canWatch) return;
     if (table.changeCount === this.changeCount) return;
     this.changeCount = table.changeCount;
     const count = membership.livingCount < livingMin ? 0 : options.fastFailureWatchers;

@@ -10,9 +10,9 @@ export const fastFailureOptions = {
     "Marks a member as failed about 1 second after its process ended, if its host refuses connections. Other members must confirm that they cannot reach it. Requires probes, and pings over TCP.",
   ),
   fastFailureIntervalMs: option(
-    durationMs(50, minuteMs),
-    750,
-    "Has no effect. It is accepted because existing configurations can contain it.",
+    durationMs(0, minuteMs),
+    0,
+    "Time between pings to each watched member that keeps no TCP connection, such as a HashiCorp agent. With 0, there are no such pings, and the next regular probe detects that its process ended. Other values below 50ms count as 50ms.",
   ),
   fastFailureWatchers: option(
     integer(0, 32),
@@ -22,7 +22,7 @@ export const fastFailureOptions = {
   fastFailureStreams: option(
     boolean(),
     true,
-    "Keeps a TCP connection to each watched member. Its kernel closes the connection when the process ends. If it is off, the next regular probe detects this.",
+    "Keeps a TCP connection to each watched member. Its kernel closes the connection when the process ends. If it is off, the next ping detects this.",
   ),
   fastFailureDwellMs: option(
     durationMs(1_000, 10 * minuteMs),

@@ -19,10 +19,13 @@ const endToEndMinMs = 10_000;
 const retryMs = 300_000;
 /** A member that did not answer in time may only be slow for a while. The wait doubles up to `retryMs`. */
 const retryAfterTimeoutMs = 30_000;
+const pingIntervalMinMs = 50;
 
 /**
  * A member that this node watches by means of a stream that both keep open. When the member's process dies, its kernel
  * ends the stream at once. Then this node connects again, and calls `refused` if no process listens there any more.
+ *
+ * With `fastFailureIntervalMs`, a member that keeps no stream is pinged, and a missing ack leads to the new connection.
  */
 export class WatchedPeer {
   private readonly deps: Deps;
@@ -31,6 +34,7 @@ export class WatchedPeer {
   private readonly timeouts = new Backoff(retryAfterTimeoutMs, retryMs);
   private stream: StreamConversation | undefined;
   private timer: Timer | undefined;
+  private pingSequence: number | undefined;
   private lastEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Deps, member: Member, refused: () => void) {
@@ -47,13 +51,15 @@ export class WatchedPeer {
   stop(): void {
     this.timer?.cancel();
     this.stream?.abandon();
+    if (this.pingSequence !== undefined) this.deps.acks.forget(this.pingSequence);
   }
 
   private open(): void {
     const { address, name, port } = this.member;
+    const hold = this.deps.options.fastFailureStreams ? true : undefined;
     this.stream = new StreamConversation(this.deps, {
       to: { address, port },
-      compose: () => encodePing(this.deps, streamSequence, name, true),
+      compose: () => encodePing(this.deps, streamSequence, name, hold),
       answered: true,
       staysOpen: (reply) => reply.kind === "ack" && reply.payload[0] === heldPayload[0],
       limitMs: this.deps.options.probeTimeoutMs,
@@ -62,7 +68,11 @@ export class WatchedPeer {
   }
 
   private handleEnd(outcome: StreamOutcome): void {
-    const { clock, random, timers } = this.deps;
+    const { clock, options, random, timers } = this.deps;
+    if (outcome.kind === "reply" && options.fastFailureIntervalMs > 0) {
+      this.schedulePing();
+      return;
+    }
     const nowMs = clock.monotonicMs();
     const hasEnded = outcome.kind === "closed" && nowMs - this.lastEndMs >= endToEndMinMs;
     if (hasEnded) this.lastEndMs = nowMs;
@@ -71,5 +81,18 @@ export class WatchedPeer {
     const delayMs = hasEnded ? endToRetryMs + endToRetrySpreadMs * random.fraction() : restMs;
     this.timer = timers.after(delayMs, () => this.open());
     if (isRefused(outcome)) this.refused();
+  }
+
+  private schedulePing(): void {
+    const { options, timers } = this.deps;
+    this.timer = timers.after(Math.max(options.fastFailureIntervalMs, pingIntervalMinMs), () => this.ping());
+  }
+
+  private ping(): void {
+    const { acks, options, packets } = this.deps;
+    const { name } = this.member;
+    const waiter = { ack: () => this.schedulePing(), expired: () => this.open() };
+    this.pingSequence = acks.expect(options.probeTimeoutMs, waiter);
+    packets.send(this.member, name, [encodePing(this.deps, this.pingSequence, name)]);
   }
 }

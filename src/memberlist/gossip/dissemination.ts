@@ -223,7 +223,8 @@ export class Dissemination {
   }
 
   /**
-   * Members take turns, so that the copies of one broadcast reach different members: in a small cluster all of them.
+   * Members take turns, so that the copies of one broadcast reach different members. Only where one turn ends and the next
+   * begins can a member get two copies, and another one none.
    */
   private choose(count: number): readonly Member[] {
     const { peers } = this.deps;

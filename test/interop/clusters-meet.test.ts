@@ -51,7 +51,7 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
       );
     };
     await grow(west, "west", [direction.founder, "ours", "debian"]);
-    await grow(east, "east", [direction.newcomer, "debian", "ours"]);
+    await grow(east, "east", [direction.newcomer, "ours", "debian"]);
     for (let count = 1; count <= 5; count++) await west[1]!.command(["event", `west-${count}`]);
     await east[1]!.command(["event", "-coalesce=false", "east-1"]);
     await waitForEvent(west, "west-5");
@@ -101,6 +101,16 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
       expect((await agent.command(["keys", "-list"])).stdout).toContain("[5/5]");
     }
     for (const agent of agents) expect(agent.log.match(/EventMemberFailed: (?!east-3)/g)).toBeNull();
+  });
+
+  // Its gossip can miss a member. A push/pull repairs that for an event, but nothing does for a query.
+  test.sequential("events, queries and key requests of a HashiCorp agent reach the other cluster", async () => {
+    const sender = west[2]!;
+    await sender.command(["event", "-coalesce=false", "across"]);
+    await waitForEvent([...west, ...east.slice(0, 2)], "across", 75_000);
+    const { stdout } = await sender.command(["query", "-format=json", "-timeout=5s", "anybody"]);
+    expect((JSON.parse(stdout) as { Acks: string[] }).Acks.length).toBeGreaterThan(west.length);
+    expect((await sender.command(["keys", "-list"])).stdout).toMatch(/\[5\/5\]|4\/5 nodes reported success/);
   });
 });
 

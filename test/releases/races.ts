@@ -102,6 +102,12 @@ const races: readonly Change[] = [
     /profile: "lan",(?=[\s\S]*fastMsMax)/,
     '$& env: { SERF_FAST_FAILURE_INTERVAL: "750ms" },',
   ],
+  // The test breaks a plugin's file, which the agent reads only a moment after its start message.
+  [
+    "interop/plugins.test.ts",
+    'await write("other", 7);',
+    'await waitFor(async () => (await pluginsOf(agent))[0]?.state === "running", { what: "the counter to run" }); $&',
+  ],
   // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
   ["interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],
   [
@@ -111,10 +117,15 @@ const races: readonly Change[] = [
   ],
 ];
 
+const racesOfAllReleases: readonly Change[] = [
+  // The second agent's queries must reach all members. Those of HashiCorp's agent can miss one, and it does not ask again.
+  ["interop/clusters-meet.test.ts", '[direction.newcomer, "debian", "ours"]', '[direction.newcomer, "ours", "debian"]'],
+];
+
 export function mendRaces(folder: string, version: string): void {
   // The tests of later releases have these changes already.
-  if (isAtLeast(version, "0.5.0")) return;
-  for (const [file, released, mended] of [...secondTries, ...races]) {
+  const early = isAtLeast(version, "0.5.0") ? [] : [...secondTries, ...races];
+  for (const [file, released, mended] of [...early, ...racesOfAllReleases]) {
     // Before 0.4.0, some of the tests with real processes were in `e2e`.
     const path = [file, file.replace(/^interop/, "e2e")].map((name) => join(folder, "test", name)).find(existsSync);
     if (path !== undefined) writeFileSync(path, readFileSync(path, "utf8").replace(released, mended));

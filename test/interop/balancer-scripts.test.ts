@@ -16,6 +16,8 @@ const seed = 20;
 const names = ["web1", "web2", "web3", "web4", "web5"];
 /** The server with long connections: reloading takes longer after it left. */
 const [busy] = names;
+/** Their leaves must arrive, so they run serf-ts. That of HashiCorp's agent can miss the balancer. */
+const lastToLeave = ["web1", "web2"];
 
 interface Demo {
   /** What the scripts do with a member's `$name` and `$address`. */
@@ -80,7 +82,7 @@ describe("load balancer lists maintained by handler scripts", () => {
   const running = new Map<string, Agent>();
   const ending = new Map<string, Promise<unknown>>();
   const places = new Map<string, AgentPlace>();
-  const kind = requirePeer("serf") === undefined ? "ours" : "debian";
+  const hasDebian = requirePeer("serf") !== undefined;
   let balancer: Agent;
 
   async function start(name: string): Promise<void> {
@@ -89,6 +91,7 @@ describe("load balancer lists maintained by handler scripts", () => {
     places.set(name, place);
     // Again and again: on a busy machine a join may take too long.
     const args = [`-retry-join=${balancer.address}`, "-retry-interval=1s"];
+    const kind = hasDebian && !lastToLeave.includes(name) ? "debian" : "ours";
     running.set(name, await sandbox.startAgent({ kind, name, args, place }));
   }
 
@@ -126,10 +129,10 @@ describe("load balancer lists maintained by handler scripts", () => {
       else await start(name);
       await sleep(random.below(300));
     }
-    for (const name of ["web1", "web2"]) if (!running.has(name)) await start(name);
+    for (const name of lastToLeave) if (!running.has(name)) await start(name);
     await settled();
     // The scripts for web2's leave have to wait for those of web1's, and the scripts for its return for both.
-    for (const name of ["web1", "web2"]) {
+    for (const name of lastToLeave) {
       const before = leaves();
       end(name, "leave");
       await waitFor(() => leaves() > before, { what: `${name} to leave`, intervalMs: 10, witnesses: [balancer] });

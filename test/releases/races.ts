@@ -120,6 +120,8 @@ const races: readonly Change[] = [
 const racesOfAllReleases: readonly Change[] = [
   // The second agent's queries must reach all members. Those of HashiCorp's agent can miss one, and it does not ask again.
   ["interop/clusters-meet.test.ts", '[direction.newcomer, "debian", "ours"]', '[direction.newcomer, "ours", "debian"]'],
+  // The leaves of web1 and web2 must arrive. That of HashiCorp's agent can miss the balancer, which then sees a failure.
+  ["interop/balancer-scripts.test.ts", "{ kind, name,", '{ kind: /^web[12]$/.test(name) ? "ours" : kind, name,'],
 ];
 
 export function mendRaces(folder: string, version: string): void {

@@ -122,6 +122,15 @@ const racesOfAllReleases: readonly Change[] = [
   ["interop/clusters-meet.test.ts", '[direction.newcomer, "debian", "ours"]', '[direction.newcomer, "ours", "debian"]'],
   // The leaves of web1 and web2 must arrive. That of HashiCorp's agent can miss the balancer, which then sees a failure.
   ["interop/balancer-scripts.test.ts", "{ kind, name,", '{ kind: /^web[12]$/.test(name) ? "ours" : kind, name,'],
+  // The plugin can run the reload script while the test rewrites it. An empty script succeeds without a reload.
+  [
+    "interop/nginx-routes.test.ts",
+    /const setReload = \(command: string\) => writeFile.*/,
+    `const setReload = async (command: string) => {
+      await writeFile(folder + "/reload.new", command);
+      await (await import("node:fs/promises")).rename(folder + "/reload.new", folder + "/reload");
+    };`,
+  ],
 ];
 
 export function mendRaces(folder: string, version: string): void {

@@ -1,2 +1,2 @@
 /** The version of package.json. A test keeps them equal. */
-export const version = "0.7.0";
+export const version = "0.8.0";

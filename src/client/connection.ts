@@ -274,3 +274,11 @@ export class RpcConnection implements AgentLink {
 export function connectionClosed(): SerfError {
   return new SerfError("CONNECTION_CLOSED", "client closed");
 }
+
+/** @internal Repeats a call once if its connection has closed. The call must then use the next connection. */
+export function againIfClosed<T>(call: () => Promise<T>): Promise<T> {
+  return call().catch((error: unknown) => {
+    if (error instanceof SerfError && error.code === "CONNECTION_CLOSED") return call();
+    throw error;
+  });
+}

@@ -2,6 +2,9 @@
 
 import * as v from "valibot";
 
+/** The end of the error for a member that is too old, or is not an agent. Released agents send this text. */
+export const checksUnsupported = "does not report its checks to other members";
+
 /** One health check of a node. */
 export interface CheckView {
   readonly name: string;

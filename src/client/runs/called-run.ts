@@ -4,17 +4,16 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf, noProblem } from "../../base/errors.ts";
-import { readChecks } from "../../rpc/checks.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
-import { askForRoutes } from "../instances.ts";
 import { agentLost } from "./ask-member.ts";
 import { Balancers } from "./balancers.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { MemberPoll } from "./member-poll.ts";
+import { askConsumers, askForChecks } from "./questions.ts";
 import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
@@ -91,7 +90,7 @@ export class CalledRun {
       askForRoutes: (question, members) => {
         // After a stop, such as by a restart of the local agent, the scripts that have run still need their proof.
         const { signal } = this.stop.signal.aborted ? this.left : this.stop;
-        const ask = () => toConsumers.use((link) => askForRoutes(link, question, members));
+        const ask = () => toConsumers.use((link) => askConsumers(link, question, members));
         return untilAborted(signal, ask).catch(() => undefined);
       },
       services: spec.deploy ? [spec.deploy.Service] : [],
@@ -249,8 +248,7 @@ export class CalledRun {
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use((link) => poll.read(link)),
-      checks: async (Node) =>
-        (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
+      checks: (node) => side.use((link) => askForChecks(link, node)),
       lookAtPools: this.spec.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
       needsProof: this.spec.deploy !== undefined && this.spec.options.waitHealthy === true,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),

@@ -2,15 +2,14 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { messageOf, noProblem, SerfError } from "../../base/errors.ts";
+import { messageOf, noProblem } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { probePort } from "../../host/network/probe-port.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
-import { describePool, type Pool, whyNotTaken } from "../../services/consumers/pools.ts";
+import { describePool, type Pool, type PoolsView, whyNotTaken } from "../../services/consumers/pools.ts";
 import { instanceKey } from "../../services/instances.ts";
-import type { AgentLink } from "../connection.ts";
-import { askForRoutes } from "../instances.ts";
+import { type AgentLink, againIfClosed } from "../connection.ts";
 import { Balancers } from "./balancers.ts";
 import {
   describeObstacle,
@@ -19,8 +18,10 @@ import {
   isUnreachable,
   type Obstacle,
   obstacleOf,
+  pauseAfterLook,
   takes,
 } from "./pool-rules.ts";
+import { askConsumers } from "./questions.ts";
 import { watchWork } from "./watch-work.ts";
 
 const pollMs = 50;
@@ -28,6 +29,8 @@ const watchMs = 200;
 /** The interval at which a drain asks for the pools. Each time, every balancer connects to the new instances. */
 const watchPoolsMs = 1_000;
 const connectMsMax = 2_000;
+/** The time for which the last question before the end of a cutover is repeated. */
+const answerMsMax = 10_000;
 /** The command reports only waits above this time. */
 const quietMs = 3_000;
 
@@ -121,19 +124,21 @@ export class CalledCutover {
   }
 
   private async awaitPools(shared: CutoverStatus, balancers: Balancers): Promise<void> {
-    await this.until(shared, async (status) => {
+    const whyWait = async (status: CutoverStatus) => {
       const { fresh, hasFailed, node, old, problem } = status;
       if (hasFailed) throw new Failure(problem);
       const view = await balancers.look([...old, ...fresh], node);
       this.pools = view.pools;
       return obstacleOf([...(this.isRepair(status) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
-    });
+    };
+    await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
   }
 
   /**
    * Drains the old instances. Fails if a new one goes down meanwhile, by its own check or in a pool that had taken it.
    */
-  private async drainOld({ fresh, node, old }: CutoverStatus, balancers: Balancers, minimumMs: number) {
+  private async drainOld(status: CutoverStatus, balancers: Balancers, minimumMs: number) {
+    const { fresh, node, old } = status;
     // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
     const instances = { drained, others: fresh, isDown: this.isDown };
@@ -146,21 +151,31 @@ export class CalledCutover {
         const { hasFailed, problem } = await this.take("look");
         if (hasFailed) return problem;
         if (performance.now() - lookedMs < watchPoolsMs) return undefined;
-        const why = await this.whyDropped(fresh, node, balancers);
+        const why = this.whyDropped(await balancers.look(fresh, node));
         lookedMs = performance.now();
         return why;
       },
     );
-    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyDropped(fresh, node, balancers)));
+    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyUnconfirmed(status, balancers)));
     if (why !== undefined) throw new Failure(why);
   }
 
-  private async whyDropped(fresh: readonly ListedInstance[], node: string, balancers: Balancers) {
+  /** The last look before the old instances may stop. Each balancer must answer it, except in a repair. */
+  private async whyUnconfirmed(status: CutoverStatus, balancers: Balancers): Promise<string | undefined> {
+    for (const beganMs = performance.now(); ; await sleep(pauseAfterLook(performance.now() - beganMs, pollMs))) {
+      const view = await balancers.look(status.fresh, status.node);
+      const silence = this.isRepair(status) ? undefined : obstacleOf(findStranded(view));
+      if (silence === undefined) return this.whyDropped(view);
+      if (performance.now() - beganMs >= answerMsMax) return describeObstacle(silence);
+    }
+  }
+
+  private whyDropped({ pools }: PoolsView): string | undefined {
     const keyOf = (pool: Pool, endpoint: string) => `${endpoint} ${describePool(pool)}`;
     const taken = new Set(
       this.pools.flatMap((pool) => pool.servers.filter(takes).map((one) => keyOf(pool, one.endpoint))),
     );
-    const notes = (await balancers.look(fresh, node)).pools.flatMap((pool) => {
+    const notes = pools.flatMap((pool) => {
       const dropped = pool.servers.filter((one) => isUnreachable(one) && taken.has(keyOf(pool, one.endpoint)));
       return whyNotTaken(pool, dropped) ?? [];
     });
@@ -190,7 +205,12 @@ export class CalledCutover {
   }
 
   /** Resolves when `whyWait` has no reason any more. All waits together have the time of `-health-timeout`. */
-  private async until(first: CutoverStatus, whyWait: (status: CutoverStatus) => Promise<Obstacle | undefined>) {
+  private async until(
+    first: CutoverStatus,
+    whyWait: (status: CutoverStatus) => Promise<Obstacle | undefined>,
+    pauseMs = (_waitedMs: number) => pollMs,
+  ) {
+    const firstMs = performance.now();
     for (let status = first; ; status = await this.take("look")) {
       this.failIfAborted();
       if (status.isRecalled) throw new Failure(status.problem);
@@ -204,7 +224,7 @@ export class CalledCutover {
         this.noted = reason;
         this.options.say(`Waiting: ${reason}`);
       }
-      await sleep(pollMs);
+      await sleep(pauseMs(performance.now() - firstMs));
     }
   }
 
@@ -227,7 +247,7 @@ export class CalledCutover {
   private balancersOf({ fresh, service }: CutoverStatus, { minimumMs, requestsMs }: CutoverTimes): Balancers {
     return new Balancers({
       askForRoutes: (question, members) =>
-        again(() => askForRoutes(this.link, question, members)).catch(() => undefined),
+        againIfClosed(() => askConsumers(this.link, question, members)).catch(() => undefined),
       services: [...new Set([service, ...fresh.map((one) => one.service)])],
       plan: planDrain("start-first", { drainMs: minimumMs || undefined, drainTimeoutMs: requestsMs }),
       notify: (notice) => {
@@ -252,7 +272,7 @@ export class CalledCutover {
       Step,
       Token: this.options.token,
     };
-    const status: CutoverStatus = JSON.parse((await again(() => this.link.call("cutover", request))).Output);
+    const status: CutoverStatus = JSON.parse((await againIfClosed(() => this.link.call("cutover", request))).Output);
     this.down = status.down ?? [];
     return status;
   }
@@ -274,12 +294,4 @@ async function refuseUnannounced({ formerFronts }: CutoverStatus, { consumers }:
 
 function doneWith({ old, service }: CutoverStatus): CutoverResult {
   return { kind: "done", oldIds: old.flatMap((one) => (one.service === service ? one.id : [])) };
-}
-
-/** Repeats a call once if its connection has closed. The link then waits for the next one. */
-function again<T>(call: () => Promise<T>): Promise<T> {
-  return call().catch((error: unknown) => {
-    if (error instanceof SerfError && error.code === "CONNECTION_CLOSED") return call();
-    throw error;
-  });
 }

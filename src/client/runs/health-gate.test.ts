@@ -282,3 +282,31 @@ test.each([
     expect(String(await gate.choose(["a"], 1, never))).toMatch(expected);
   },
 );
+
+test("a deployed member is asked for its checks again if the question has failed", async () => {
+  const answers = [undefined, [failed]];
+  const { fallen, gate } = setUp({ a: up }, ["a"], { checks: async () => answers.shift() });
+  await gate.conclude(never);
+  expect(fallen).toEqual(["a"]);
+});
+
+test("a member that is no target is asked for its checks twice, and then counts by its tags", async () => {
+  const checks = vi.fn(async () => undefined);
+  const { gate } = setUp({ a: up, b: up }, [], { checks });
+  expect([await gate.choose(["a"], 1, never), checks.mock.calls]).toEqual([["a"], [["b"], ["b"]]]);
+});
+
+const noPools = { pools: [], unknown: [], behind: [] };
+
+test("a run with a drain chooses no batch while its question about the pools fails", async () => {
+  const unknown = [{ member: "", reader: "", kind: "stranded", reason: "does not answer" } as const];
+  const { gate } = setUp({ a: up, b: up }, [], { drains: true, lookAtPools: async () => ({ ...noPools, unknown }) });
+  expect(await gate.choose(["a"], 1, never)).toMatch(/^stopped after waiting 1s: the local agent does not answer/);
+});
+
+test("a run that waits looks at the pools about once a second, and stops exactly at its limit", async () => {
+  const lookAtPools = vi.fn(async () => noPools);
+  const { gate, nowMs } = setUp({ a: up, b: down }, [], { limitMs: 60_000, lookAtPools });
+  await gate.choose(["a"], 1, never);
+  expect([lookAtPools.mock.calls.length, nowMs()]).toEqual([65, 60_000]);
+});

@@ -9,7 +9,15 @@ import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
 import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { chooseBatch } from "./next-batch.ts";
-import { describeObstacle, findStranded, findUnserved, type Obstacle, obstacleOf } from "./pool-rules.ts";
+import {
+  describeObstacle,
+  findFailedQuestion,
+  findStranded,
+  findUnserved,
+  type Obstacle,
+  obstacleOf,
+  pauseAfterLook,
+} from "./pool-rules.ts";
 import {
   countedIn,
   observe,
@@ -32,8 +40,8 @@ export interface GateDeps extends Plan {
   sleep(ms: number): Promise<void>;
   /** Lists all members with their instances. Resolves to undefined if the local agent does not answer. */
   members(): Promise<readonly ServiceProvider[] | undefined>;
-  /** Asks a member for its checks, which can be newer than its tags. The list is empty if it does not answer. */
-  checks(node: string): Promise<readonly CheckView[]>;
+  /** Asks a member for its checks, which can be newer than its tags. Resolves to undefined if that fails. */
+  checks(node: string): Promise<readonly CheckView[] | undefined>;
   /** See `Balancers.look`. Absent if the run asks no balancers. */
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
   /** A deployed member is ok only when the balancers take it. */
@@ -177,12 +185,13 @@ export class HealthGate {
 
   /**
    * Finds a balancer that cannot follow the members. It stops a deploy, unless the batch only repairs instances that
-   * are down.
+   * are down. No run goes on without the answer of its own agent.
    */
   private whyStranded(batch: readonly string[]): Obstacle | undefined {
+    if (this.view === undefined) return undefined;
     const replaced = this.instances.filter(({ node }) => batch.includes(node));
     const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
-    return this.deps.isDeploy && this.view && !isRepair ? obstacleOf(findStranded(this.view)) : undefined;
+    return obstacleOf(this.deps.isDeploy && !isRepair ? findStranded(this.view) : findFailedQuestion(this.view));
   }
 
   /** Updates the view of pools. An instance that a balancer lacks or cannot reach does not count as available. */
@@ -212,7 +221,7 @@ export class HealthGate {
     );
     let hasFound = false;
     await forEachTarget(lacking, async (node) => {
-      const role = (await this.deps.checks(node)).find((check) => check.role !== undefined)?.role;
+      const role = (await this.checksOfBystander(node)).find((check) => check.role !== undefined)?.role;
       if (role !== undefined) this.tracked.set(node, withLostRole(this.tracked.get(node)!, role));
       hasFound ||= role !== undefined;
     });
@@ -225,7 +234,7 @@ export class HealthGate {
   private async findUnchecked(names: readonly string[]): Promise<string | undefined> {
     for (const name of names) {
       if (Object.hasOwn(this.tracked.get(name)!.member.tags, healthTag)) continue;
-      const checks = await this.deps.checks(name);
+      const checks = await this.checksOfBystander(name);
       if (checks.some(({ service, state }) => service === "" && state === "starting")) this.awaitedResults.add(name);
       else if (this.awaitedResults.delete(name)) await this.deps.sleep(pausePollMs);
       else continue;
@@ -234,11 +243,18 @@ export class HealthGate {
     return undefined;
   }
 
+  /** A run needs no connection to a member that is not a target. So after a second failure, only its tags count. */
+  private async checksOfBystander(node: string): Promise<readonly CheckView[]> {
+    return (await this.deps.checks(node)) ?? (await this.deps.checks(node)) ?? [];
+  }
+
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
   private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
-    const { limitMs, reportWait, nowMs, sleep } = this.deps;
+    const { limitMs, lookAtPools, reportWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
-    for (let noted = ""; ; await sleep(pollMs)) {
+    const pause = (waitedMs: number) =>
+      lookAtPools ? Math.min(pauseAfterLook(waitedMs, pollMs), Math.max(0, limitMs - waitedMs)) : pollMs;
+    for (let noted = ""; ; await sleep(pause(nowMs() - beganMs))) {
       const isLate = nowMs() - beganMs >= limitMs;
       const doubt = await this.look(isLate);
       const obstacle = doubt === undefined ? await whyWait() : { reason: doubt };
@@ -272,12 +288,13 @@ export class HealthGate {
     const tags = JSON.stringify(one.member.tags);
     const isKnown = this.askedTags.get(name) === tags || maintenanceOf(one.member) !== undefined;
     if (why === undefined && isKnown) return this.prove(one, isLate);
-    this.askedTags.set(name, tags);
     const { isDeploy, service } = this.deps;
     const checks = status === "alive" ? await this.deps.checks(name) : [];
-    const failed = checks.find((check) => check.state === "down" && (!isDeploy || check.service === service));
-    const failure = failed ? `${failed.name} is down: ${failed.result}` : isLate ? why : undefined;
-    if (failure === undefined) return why ? `${name} has been deployed, but: ${why}` : this.prove(one, isLate);
+    if (checks !== undefined) this.askedTags.set(name, tags);
+    const doubt = why ?? (checks === undefined ? "it does not report its checks" : undefined);
+    const failed = checks?.find((check) => check.state === "down" && (!isDeploy || check.service === service));
+    const failure = failed ? `${failed.name} is down: ${failed.result}` : isLate ? doubt : undefined;
+    if (failure === undefined) return doubt ? `${name} has been deployed, but: ${doubt}` : this.prove(one, isLate);
     this.deps.fall(name, `down again after its script: ${failure}`);
     return undefined;
   }

@@ -52,6 +52,8 @@ test.each<[string, MemberRoutes, string]>([
 interface Deploy extends Pick<Partial<GateDeps>, "minAvailable"> {
   readonly cluster?: ReturnType<typeof member>[];
   readonly before: MemberRoutes[];
+  /** The number of questions that fail first. */
+  readonly lost?: number;
   /** Further targets, which are ok when the script of web-1 has ended. */
   readonly finished?: string[];
   /** The answers from each second after the script on. */
@@ -64,6 +66,7 @@ async function deploy({
   before,
   after = {},
   finished = [],
+  lost = 0,
   minAvailable,
 }: Deploy) {
   let nowMs = 0;
@@ -71,6 +74,7 @@ async function deploy({
   const lines: string[] = [];
   const balancers = new Balancers({
     askForRoutes: async ({ endpoints }) => {
+      if (lost-- > 0) return undefined;
       const later = Object.entries(after).findLast(([second]) => deployed.length > 0 && Number(second) * 1000 <= nowMs);
       const asked = (one: Consumer) => ({ ...one, routes: one.routes.filter((it) => endpoints.includes(it.endpoint)) });
       return (later?.[1] ?? before).map((one) =>
@@ -153,16 +157,21 @@ test.each<[string, Deploy, RegExp]>([
   [
     "repairs an instance that fails the balancer's check, beside a dead machine",
     { cluster: [member(1), member(2, "up", "failed")], before: [lb([down(1)])], after: { 4: [lb([up(1)])] } },
-    /ended at 4$/,
+    /ended at 4.6$/,
   ],
   [
     "waits until the pool takes the instance again",
     { before: [both], after: { 0: [lb([down(1), up(2)])], 9: [both] } },
-    /^ended at 9$/,
+    /^ended at 9.6$/,
   ],
   [
     "fails if the pool never does",
     { before: [both], after: { 0: [lb([down(1), up(2)])] } },
+    /^failed: its checks pass, but haproxy on lb cannot reach/,
+  ],
+  [
+    "fails if the pool never does, also after a lost question",
+    { before: [both], after: { 0: [lb([down(1), up(2)])] }, finished: ["web-2"], lost: 1 },
     /^failed: its checks pass, but haproxy on lb cannot reach/,
   ],
   [
@@ -202,7 +211,7 @@ test.each<[string, Deploy, RegExp]>([
     { before: [both, lb([down(3)], { name: "west" })] },
     /^empty: .* on west . ended at 0$/,
   ],
-  ["lets the new version leave a pool", { before: [both], after: { 0: [lb([up(2)])] } }, /^ended at 5$/],
+  ["lets the new version leave a pool", { before: [both], after: { 0: [lb([up(2)])] } }, /^ended at 5.6$/],
   [
     "names a pool that reaches nothing",
     { before: [both, lb([down(1), down(2)], { name: "far" })] },

@@ -19,6 +19,15 @@ import { instanceKey } from "../../services/instances.ts";
 
 /** The most consumers in a line of the terminal. */
 const namedMax = 3;
+const lookEveryMsMax = 1_000;
+
+/**
+ * Returns the pause between two looks at the pools. It grows with the wait, because each look makes the balancers
+ * connect to the instances.
+ */
+export function pauseAfterLook(waitedMs: number, pauseMsMin: number): number {
+  return Math.min(Math.max(waitedMs, pauseMsMin), lookEveryMsMax);
+}
 
 export function takes({ use }: PoolServer): boolean {
   return use === "takes";
@@ -39,6 +48,11 @@ export function serversOf({ servers }: Pool, node: string): PoolServer[] {
 
 export function findStranded({ unknown }: PoolsView): ConsumerNote[] {
   return unknown.filter(({ kind }) => kind === "stranded");
+}
+
+/** Returns a note if the question has not reached the local agent. The view then has no pools. */
+export function findFailedQuestion(view: PoolsView): ConsumerNote[] {
+  return findStranded(view).filter(({ member }) => member === "");
 }
 
 /** Whether the pools of the view are all the ways that requests take, apart from those through dead machines. */

@@ -1,5 +1,5 @@
 import { type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
-import type { RpcConnection } from "../connection.ts";
+import { againIfClosed, type RpcConnection } from "../connection.ts";
 import { agentLost, askMember } from "./ask-member.ts";
 
 export type Connect = (signal?: AbortSignal) => Promise<RpcConnection>;
@@ -17,15 +17,21 @@ export class SideLink {
     this.connect = connect;
   }
 
-  /** Resolves to undefined if the agent does not answer, or refuses. */
-  async use<T>(work: (connection: RpcConnection) => Promise<T>): Promise<T | undefined> {
-    this.connection ??= this.open();
-    const connection = await this.connection;
-    return connection && work(connection).catch(() => undefined);
+  /** Repeats the work once if its connection is lost. Resolves to undefined if the agent does not answer, or refuses. */
+  use<T>(work: (connection: RpcConnection) => Promise<T>): Promise<T | undefined> {
+    const attempt = async () => {
+      this.connection ??= this.open();
+      const connection = await this.connection;
+      return connection && work(connection);
+    };
+    return againIfClosed(attempt).catch(() => undefined);
   }
 
+  /** As `use`, for a step of a run. */
   async ask(request: RunRequest): Promise<RunRecord> {
-    return (await this.use((connection) => askMember(connection, request))) ?? resultRecord("unknown", agentLost);
+    const attempt = () => this.use((connection) => askMember(connection, request));
+    const first = await attempt();
+    return (first?.Reason === agentLost ? await attempt() : first) ?? resultRecord("unknown", agentLost);
   }
 
   close(): void {

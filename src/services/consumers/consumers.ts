@@ -16,11 +16,14 @@ import {
 } from "./pools.ts";
 import { type Consumer, type MemberRoutes, programConsumer, type Route, type RouteQuestion } from "./routes.ts";
 
-/** Without `members`, it asks all. Resolves to undefined if the local agent does not answer, or cannot ask. */
+/**
+ * Without `members`, it asks all. Resolves to "unsupported" if the local agent is too old, which is final. Resolves to
+ * undefined if the question has failed.
+ */
 export type AskForRoutes = (
   question: RouteQuestion,
   members?: readonly string[],
-) => Promise<readonly MemberRoutes[] | undefined>;
+) => Promise<readonly MemberRoutes[] | "unsupported" | undefined>;
 
 /** What one round of answers says about a drain. */
 export interface DrainStatus {
@@ -43,9 +46,11 @@ const localAgent = { member: "", reader: "" };
 
 export class Consumers {
   private readonly askForRoutes: AskForRoutes;
-  /** The members that have consumers. Undefined before the first round. */
-  private members: readonly string[] | undefined;
-  /** The members that did not answer in the first round, and are not asked again. */
+  /** The members that each round asks. Undefined until a round has reached the local agent. */
+  private members: Set<string> | undefined;
+  /** The members that were silent in the first round. Only one more round asks them, because each costs a time limit. */
+  private silent: readonly string[] = [];
+  /** The other members that have not answered. */
   private unasked: readonly UnknownConsumer[] = [];
   /** By member and consumer, for those that have ever known their routes: whether it may have the services. */
   private readonly sighted = new Map<string, Map<string, boolean>>();
@@ -129,21 +134,27 @@ export class Consumers {
     return state === "blind" && sighted.has(name) ? { ...consumer, state: "silent" } : consumer;
   }
 
+  /** Resolves to the answers of the members that can have consumers, or to undefined if the question has failed. */
   private async ask(question: RouteQuestion): Promise<readonly MemberRoutes[] | undefined> {
-    if (this.members === undefined) return this.askAll(question);
-    return this.members.length === 0 ? [] : this.askForRoutes(question, this.members);
-  }
-
-  private async askAll(question: RouteQuestion): Promise<readonly MemberRoutes[]> {
-    const answers = await this.askForRoutes(question);
-    const ofConsumers = answers?.filter(hasConsumers) ?? [];
-    const others = answers?.filter((answer) => !hasConsumers(answer));
-    this.members = ofConsumers.map(({ member }) => member);
-    this.unasked = others
-      ? viewPools(others, []).unknown
-      : [{ ...localAgent, kind: "unasked", reason: "cannot ask the members. It needs serf-ts 0.6.0" }];
-    for (const answer of answers ?? []) if ("balancer" in answer) this.announced.add(answer.member);
-    return ofConsumers;
+    const asked = this.members && [...this.members, ...this.silent];
+    if (asked?.length === 0) return [];
+    const answers = await this.askForRoutes(question, asked);
+    if (answers === undefined) return undefined;
+    this.members ??= new Set();
+    if (answers === "unsupported") {
+      this.unasked = [{ ...localAgent, kind: "unasked", reason: "cannot ask the members. It needs serf-ts 0.6.0" }];
+      return [];
+    }
+    const { members } = this;
+    for (const answer of answers) {
+      if (needsEachRound(answer)) members.add(answer.member);
+      if ("balancer" in answer) this.announced.add(answer.member);
+    }
+    const others = answers.filter(({ member }) => !members.has(member));
+    const earlier = this.unasked.filter(({ member }) => !asked?.includes(member));
+    this.unasked = [...earlier, ...viewPools(others, []).unknown];
+    this.silent = asked === undefined ? others.filter(isSilent).map(({ member }) => member) : [];
+    return answers.filter(({ member }) => members.has(member));
   }
 }
 
@@ -152,8 +163,14 @@ export function concernsServices(service: string, services: readonly string[]): 
   return services.length === 0 || service === "" || services.includes(service);
 }
 
-function hasConsumers(answer: MemberRoutes): boolean {
-  return "readers" in answer ? answer.readers.length > 0 : answer.balancer === "runs" || answer.balancer === "off";
+/** An unrelated balancer can become related, if a floating address returns to it. */
+function needsEachRound(answer: MemberRoutes): boolean {
+  if ("readers" in answer) return answer.readers.length > 0;
+  return answer.balancer === "unrelated" ? !isSilent(answer) : answer.balancer !== undefined;
+}
+
+function isSilent(answer: MemberRoutes): boolean {
+  return "absence" in answer && answer.absence === "silent";
 }
 
 function judgePool(

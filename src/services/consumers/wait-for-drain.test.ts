@@ -29,14 +29,17 @@ const absent = (
   ...(balancer && { balancer }),
 });
 
+type Answers = Record<number, MemberRoutes | "unsupported" | undefined>;
+
 /** The balancer gives each answer from its second on. Returns the ending with its second, and who was asked. */
-async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Partial<DrainTimes> = {}) {
+async function drain(answers: Answers, plan: Partial<DrainTimes> = {}) {
   let nowMs = 0;
   const asked = new Set<string>();
   const consumers = new Consumers(async (_, members) => {
     asked.add(String(members ?? "all"));
     const answer = Object.entries(answers).findLast(([second]) => Number(second) * 1000 <= nowMs)![1];
-    return answer && [answer, ...(members ? [] : [{ member: "web", isBehind: false, readers: [] }])];
+    if (answer === undefined || answer === "unsupported") return answer;
+    return [answer, ...(members ? [] : [{ member: "web", isBehind: false, readers: [] }])];
   });
   const outcome = await waitForDrain(
     { minimumMs: 1_000, requestsMs: 30_000, ...plan },
@@ -60,7 +63,7 @@ async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Pa
   return { asked, ending: [`${outcome.kind} at ${nowMs / 1000}`, ...cut, ...notes.map(describeNote)].join(", ") };
 }
 
-test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
+test.each<[string, Answers, string]>([
   ["has dropped the server", { 0: has() }, "over at 1"],
   ["lets go late", { 0: has(route("routed")), 20: has() }, "over at 20"],
   ["is about to add the server", { 0: has(route("missing")), 3: has() }, "over at 3"],
@@ -114,6 +117,17 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   ["is a program that fails", { 0: program, 8: absent("failed") }, "over at 8, lb is marked as failed"],
   ["is a program that leaves", { 0: program, 8: absent("left") }, "over at 8"],
   ["was never reached", { 0: absent("silent") }, "over at 1, lb was not reached"],
+  [
+    "is behind an agent that misses the first question",
+    { 0: undefined, 2: has(route("routed")), 5: has() },
+    "over at 5",
+  ],
+  ["misses the first question", { 0: absent("silent"), 1: has(route("routed")), 5: has() }, "over at 5"],
+  [
+    "gets its floating address back while its agent is away",
+    { 0: absent("left", "unrelated"), 1: absent("left", "runs") },
+    "stuck at 30, lb has left, but its balancer keeps its old servers",
+  ],
   ["is older", { 0: absent("older") }, "over at 1, lb is HashiCorp Serf or serf-ts before 0.6.0"],
   [
     "cannot know",
@@ -138,7 +152,7 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   ],
   [
     "is behind an older agent",
-    { 0: undefined },
+    { 0: "unsupported" },
     "over at 1, the local agent cannot ask the members. It needs serf-ts 0.6.0",
   ],
 ])("a drain whose balancer %s", async (_, answers, ending) => {
@@ -167,4 +181,15 @@ test("a program, whose plan has no time for requests, waits 10 seconds for an ol
 
 test("after the first round, a drain asks only the members that have readers", async () => {
   expect([...(await drain({ 0: has(route("routed")), 2: has() })).asked]).toEqual(["all", "lb"]);
+});
+
+test("a member that stays silent is asked twice, and remains unconfirmed", async () => {
+  let questions = 0;
+  const consumers = new Consumers(async () => {
+    questions += 1;
+    return [absent("silent")];
+  });
+  for (const _ of [1, 2, 3]) await consumers.look(question);
+  const { unknown } = await consumers.look(question);
+  expect([questions, unknown.map(describeNote)]).toEqual([2, ["lb was not reached"]]);
 });

@@ -1,0 +1,28 @@
+/** The questions of a run that older agents do not know. "Too old" is an answer. Any other failure rejects. */
+
+import { messageOf } from "../../base/errors.ts";
+import { type CheckView, checksUnsupported, readChecks } from "../../rpc/checks.ts";
+import { rpcErrors } from "../../rpc/commands.ts";
+import type { RouteQuestion } from "../../services/consumers/routes.ts";
+import type { AgentLink } from "../connection.ts";
+import { askForRoutes } from "../instances.ts";
+
+export async function askConsumers(link: AgentLink, question: RouteQuestion, members?: readonly string[]) {
+  try {
+    return await askForRoutes(link, question, members);
+  } catch (error) {
+    if (messageOf(error) === rpcErrors.unsupportedCommand) return "unsupported";
+    throw error;
+  }
+}
+
+/** A member that cannot report its checks has none. Resolves to undefined if the answer is invalid. */
+export async function askForChecks(link: AgentLink, Node: string): Promise<readonly CheckView[] | undefined> {
+  try {
+    return readChecks((await link.call("checks", { Node })).Checks);
+  } catch (error) {
+    const message = messageOf(error);
+    if (message === rpcErrors.unsupportedCommand || message.endsWith(checksUnsupported)) return [];
+    throw error;
+  }
+}

@@ -30,6 +30,7 @@ const file = {
           port: v.number(),
           isConfigured: v.boolean(),
           fronts: v.optional(v.array(v.object({ member: v.string(), port: v.number() }))),
+          formerPools: v.optional(v.array(v.object({ name: v.string(), member: v.string(), standbys: ids }))),
           beside: v.optional(v.object({ version: v.string(), oldIds: ids, keptIds: ids })),
         }),
       ),

@@ -1,5 +1,6 @@
 /** What a target is asked, and what it answers. `wire-answers` translates these to and from the released records. */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
@@ -47,6 +48,8 @@ export type Rejection =
 /** What the caller of a deploy learns in advance: the version that runs, and whether a new one survives a restart. */
 export interface FormerVersion {
   readonly version: string;
+  /** See `Deployed`. */
+  readonly formerPools: readonly FormerPool[];
   readonly isSaved: boolean;
   /** The deploy needs no drain before its script. */
   readonly startsFirst: boolean;

@@ -5,6 +5,7 @@
  *     running ──► restarting ──► checking ──► done
  */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
@@ -42,7 +43,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
 }
 
 type Start =
-  | ({ readonly kind: "new" } & ScriptRequest)
+  | ({ readonly kind: "new"; readonly formerPools?: readonly FormerPool[] } & ScriptRequest)
   /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
   | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
@@ -90,7 +91,7 @@ export class LocalRun {
 
     // Before the script: save the record, and make the version unknown.
     let outcome = start.kind === "new" ? await this.saveFirstRecord() : ok;
-    if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare());
+    if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare(start.formerPools));
 
     // The script, and the restart of the agent if the run waits for one.
     if (outcome === ok) outcome = await (start.kind === "new" ? this.runScript(start) : this.adoptScript(start));
@@ -151,9 +152,9 @@ export class LocalRun {
     return this.cancellation("skipped") ?? ok;
   }
 
-  private prepare(): void {
-    const { cutover, id } = this.record;
-    this.deps.versions.doubt(this.record, { sparesOld: cutover !== undefined });
+  private prepare(formerPools: readonly FormerPool[] | undefined): void {
+    const { cutover, deploy, id } = this.record;
+    this.deps.versions.doubt(this.record, { sparesOld: cutover !== undefined, ...(deploy && { formerPools }) });
     if (cutover) this.deps.drains.restore(id, scopeOfCutover(cutover));
   }
 

@@ -12,6 +12,7 @@ import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverStatus } from "../../rpc/cutover.ts";
+import { decodeFormerPools } from "../../rpc/former-pools.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
@@ -183,7 +184,8 @@ export class RunTarget {
     const withPayload = payload.length > 0 ? ` with a payload of ${payload.length} bytes` : "";
     this.log.about(record, "INFO", `started '${handler.script}'${withPayload}`);
     const run = new LocalRun(record, this.deps, report);
-    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload, token }));
+    const formerPools = decodeFormerPools(request);
+    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload, token, formerPools }));
     return { kind: "started", run, result: ended.then(() => ({ kind: "run", run: record, isHeld: false })) };
   }
 
@@ -191,7 +193,7 @@ export class RunTarget {
   release(request: ReceivedRequest): Answer {
     const { drains, records, versions } = this.deps;
     if (!this.check.isOfCaller(request) || request.Nonce === "") return refused({ kind: "other-caller" });
-    const { Problem = noProblem, Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
+    const { Problem = noProblem, Proved = false, Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
     const reservation = this.reservations.get(request.ID);
     const hasMissedItsTurn = records.get(request.ID) === undefined && reservation?.blocks === true && Status !== "";
     const record = hasMissedItsTurn
@@ -209,6 +211,7 @@ export class RunTarget {
     if (Succeeded && record.status === "ok") record.hasRunSucceeded = true;
     if (hasFallen || Problem !== noProblem || record.hasRunSucceeded) void records.save(record);
     if (hasFallen) versions.doubt(record);
+    if (Proved && record.deploy && record.status === "ok") versions.forgetFormerPools(record.deploy.service);
     return { kind: "released" };
   }
 
@@ -282,7 +285,8 @@ export class RunTarget {
     const { records, versions } = this.deps;
     if (request.Deploy === undefined) return undefined;
     const version = versions.lastKnown(request.Deploy.Service);
-    return { version, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
+    const formerPools = versions.formerPoolsOf(request.Deploy.Service);
+    return { version, formerPools, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
   }
 
   private startsFirst({ Deploy, Name }: ReceivedRequest): boolean {

@@ -3,6 +3,7 @@
  * "skipped" also means reserved, renewed, draining and released. Callers of every version tell them apart by the reason.
  */
 
+import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
 import type { Answer, FormerVersion, Progress, Refusal, Step } from "./answers.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
@@ -80,7 +81,12 @@ function readinessOf({ hasVersion }: { readonly hasVersion: boolean }): string {
 function deployedField(former: FormerVersion | undefined): Partial<RunRecord> {
   if (former === undefined) return {};
   return {
-    Deployed: { Saved: former.isSaved, ...(former.startsFirst && { StartsFirst: true }), Version: former.version },
+    Deployed: {
+      ...encodeFormerPools(former.formerPools),
+      Saved: former.isSaved,
+      ...(former.startsFirst && { StartsFirst: true }),
+      Version: former.version,
+    },
   };
 }
 

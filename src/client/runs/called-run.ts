@@ -5,11 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf, noProblem } from "../../base/errors.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
+import { decodeFormerPools } from "../../rpc/former-pools.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { agentLost } from "./ask-member.ts";
 import { Balancers } from "./balancers.ts";
+import type { DeployProof } from "./deploy-proof.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { MemberPoll } from "./member-poll.ts";
@@ -58,6 +60,7 @@ export class CalledRun {
   private readonly left = new AbortController();
   private request: RunRequest;
   private problem: string;
+  private proof: DeployProof | undefined;
   /** The results of members that came to match during the run. */
   private latecomers: readonly RunResult[] = [];
   /** The number of targets that were ok, and have failed since. */
@@ -155,10 +158,11 @@ export class CalledRun {
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
     const gate = batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined;
+    this.proof = gate?.proof;
     const problem = await rollOut(alive, options, {
       try: (node) => this.warnOfOutage(node, this.target(node).try()),
       reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
-      run: (node) => this.target(node).run(),
+      run: (node) => this.target(node).run(this.proof?.formerPoolsOf(node)),
       hasFailed: this.spec.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
       pause: async () => void (await wait(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
@@ -245,6 +249,7 @@ export class CalledRun {
       targets: new Set(this.targets.keys()),
       isDeploy: this.spec.deploy !== undefined,
       keepsServing: (node) => this.targets.get(node)?.startsFirst === true,
+      inheritedPools: (node) => decodeFormerPools(this.targets.get(node)?.former),
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use((link) => poll.read(link)),
@@ -276,9 +281,16 @@ export class CalledRun {
   }
 
   /** Returns the verdict for a target's record. A caller that has stopped waiting reports only failures. */
-  private verdictOf({ result }: Target, Problem: string, hasSucceeded: boolean): RunRequest["Verdict"] {
+  private verdictOf({ node, result }: Target, Problem: string, hasSucceeded: boolean): RunRequest["Verdict"] {
     if (result === undefined || (this.left.signal.aborted && result.status !== "failed")) return undefined;
-    return { Problem, Reason: result.reason, Status: result.status, ...(hasSucceeded && { Succeeded: true }) };
+    const isProved = this.spec.deploy && result.status === "ok" && (this.proof?.isProved(node) ?? true);
+    return {
+      Problem,
+      Reason: result.reason,
+      Status: result.status,
+      ...(isProved && { Proved: true }),
+      ...(hasSucceeded && { Succeeded: true }),
+    };
   }
 
   /** Names the members whose records cannot show that the run is incomplete. */

@@ -1,5 +1,6 @@
 /** Decides whether the balancers take what a deploy has started. A member's own checks do not show that. */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { noProblem } from "../../base/errors.ts";
 import {
@@ -14,7 +15,16 @@ import {
   withCause,
 } from "../../services/consumers/pools.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
-import { describeNotes, findStranded, isPending, type Obstacle, obstacleOf, serversOf, takes } from "./pool-rules.ts";
+import {
+  describeNotes,
+  findStranded,
+  isPending,
+  isUnreachable,
+  type Obstacle,
+  obstacleOf,
+  serversOf,
+  takes,
+} from "./pool-rules.ts";
 
 /** The time that a pool gets to add an instance, if it may rightly leave it out. */
 const followMsMax = 5_000;
@@ -26,20 +36,21 @@ interface ProofDeps {
   nowMs(): number;
   /** See `Balancers.look`. */
   lookAtPools(instances: readonly ListedInstance[], owner?: string): Promise<PoolsView>;
+  /** The instances of all members that count in the deploy. */
+  instances(): readonly ListedInstance[];
   keepsServing?(node: string): boolean;
+  /** The pools that have not taken a target again since an earlier deploy. */
+  inheritedPools?(node: string): readonly FormerPool[];
   warn(text: string): void;
-}
-
-interface Unproved {
-  /** The pools that took the member before its script, by `describePool`. */
-  readonly formerPools: ReadonlyMap<string, Pool>;
-  /** When its own checks were first known to pass again. */
-  healthyMs?: number;
 }
 
 export class DeployProof {
   private readonly deps: ProofDeps;
-  private readonly unproved = new Map<string, Unproved>();
+  /** By member: the pools that took it before its script. */
+  private readonly expected = new Map<string, readonly FormerPool[]>();
+  /** By member: when its own checks were first known to pass again. */
+  private readonly healthyMs = new Map<string, number>();
+  private readonly proved = new Set<string>();
 
   constructor(deps: ProofDeps) {
     this.deps = deps;
@@ -48,34 +59,47 @@ export class DeployProof {
   /** Records the pools that use a member. Call it before the member's script. */
   expect(node: string, { pools }: PoolsView): void {
     const former = pools.filter((pool) => serversOf(pool, node).some(getsRequests));
-    this.unproved.set(node, { formerPools: new Map(former.map((pool) => [describePool(pool), pool])) });
+    this.expected.set(node, former.map(toFormerPool));
+  }
+
+  /** A pool that has rejected the last attempt does not use the member any more, and must still take it again. */
+  formerPoolsOf(node: string): FormerPool[] {
+    const pools = [...(this.deps.inheritedPools?.(node) ?? []), ...(this.expected.get(node) ?? [])];
+    return [...new Map(pools.map((pool) => [pool.name, pool])).values()];
+  }
+
+  /** A member that already had the version needs a proof only if the deploy of that version has left none. */
+  isProved(node: string): boolean {
+    return this.proved.has(node) || (!this.expected.has(node) && this.formerPoolsOf(node).length === 0);
   }
 
   /** Resolves to undefined once each pool that used the healthy member has taken it again. */
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
     const { keepsServing, limitMs, lookAtPools, nowMs } = this.deps;
-    const open = this.unproved.get(node);
-    if (open === undefined) return undefined;
+    if (this.isProved(node)) return undefined;
     if (instances.some(({ reason }) => isServiceDrain(reason))) return { reason: "its drain has not ended" };
-    open.healthyMs ??= nowMs();
-    const ageMs = nowMs() - open.healthyMs;
+    if (!this.healthyMs.has(node)) this.healthyMs.set(node, nowMs());
+    const ageMs = nowMs() - this.healthyMs.get(node)!;
     // Waits that only give the balancers time must end before the limit.
     const isWithin = (ms: number) => ageMs < Math.min(ms, limitMs / 2);
+    const serving = instances.filter((one) => one.serving);
+    const view = serving.length > 0 ? await lookAtPools(serving, node) : { behind: [], pools: [], unknown: [] };
+    const formerPools = this.formerPoolsOf(node);
+    const owed = keepsServing?.(node) ? formerPools : await this.withoutNewLeaders(formerPools, view);
     const whyNotIn = (pool: Pool): ConsumerNote | undefined => {
       const { kind, member, name, problem, reader, servers } = pool;
       // In place, the last result of the balancer's check can still be that of the former version.
       const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
       if (mayBeStale && !keepsServing?.(node)) return { member, reader, reason: "waits for its own check" };
       if (isWithin(followMsMax) && servers.some(isPending)) return whyNotTaken(pool, servers);
-      if (!open.formerPools.has(describePool(pool)) || pool.isStopped || servers.some(takes)) return undefined;
+      const isOwed = owed.some((one) => one.name === describePool(pool));
+      if (!isOwed || pool.isStopped || servers.some(takes)) return undefined;
       if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
       // The new version may belong in another pool. With an own template, only a problem of the plugin shows a lack.
       const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== noProblem);
       return mayLack ? { member, reader, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
-    const serving = instances.filter((one) => one.serving);
-    const view = serving.length > 0 ? await lookAtPools(serving, node) : { behind: [], pools: [], unknown: [] };
-    const formerMembers = [...open.formerPools.values()].map(({ member }) => member);
+    const formerMembers = formerPools.map(({ member }) => member);
     const silent = findStranded(view).filter(({ member }) => member === "" || formerMembers.includes(member));
     const unheard = view.behind
       .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
@@ -83,9 +107,21 @@ export class DeployProof {
     const obstacle =
       obstacleOf([...silent, ...unheard]) ?? obstacleOf(view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
     if (obstacle !== undefined) return obstacle;
-    this.unproved.delete(node);
+    this.proved.add(node);
     this.warnIfShutOut(node, view);
     return undefined;
+  }
+
+  /** Leaves out the pools that reject the member of the view, and in which a standby has begun to work in its place. */
+  private async withoutNewLeaders(formerPools: readonly FormerPool[], { pools }: PoolsView) {
+    const rejecting = new Set(pools.filter(({ servers }) => servers.some(isUnreachable)).map(describePool));
+    const standbys = new Set(formerPools.flatMap((one) => (rejecting.has(one.name) ? one.standbys : [])));
+    const instances = this.deps.instances().filter(({ node, serving }) => serving && standbys.has(node));
+    if (instances.length === 0) return formerPools;
+    const now = new Map((await this.deps.lookAtPools(instances)).pools.map((pool) => [describePool(pool), pool]));
+    const hasNewLeader = ({ name, standbys }: FormerPool) =>
+      rejecting.has(name) && now.has(name) && standbys.some((node) => serversOf(now.get(name)!, node).some(takes));
+    return formerPools.filter((one) => !hasNewLeader(one));
   }
 
   /** Warns of a deployed member that no pool sends requests to. Its `ok` does not show that the version works. */
@@ -94,6 +130,14 @@ export class DeployProof {
     if (notes.length > 0 && !pools.some(({ servers }) => servers.some(getsRequests)))
       this.deps.warn(`${node} has the version, but gets no requests: ${describeNotes(notes)}`);
   }
+}
+
+function toFormerPool(pool: Pool): FormerPool {
+  const nodesOf = (servers: readonly PoolServer[]) =>
+    servers.flatMap(({ instances }) => instances.map(({ node }) => node));
+  const working = new Set(nodesOf(pool.servers.filter(getsRequests)));
+  const standbys = new Set(nodesOf(pool.servers.filter(isUnreachable)).filter((node) => !working.has(node)));
+  return { name: describePool(pool), member: pool.member, standbys: [...standbys] };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
@@ -46,6 +47,8 @@ export interface GateDeps extends Plan {
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
   /** A deployed member is ok only when the balancers take it. */
   readonly needsProof?: boolean;
+  /** See `DeployProof`. */
+  inheritedPools?(node: string): readonly FormerPool[];
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   /** Changes the result of a target from ok to failed. */
@@ -58,6 +61,8 @@ export interface GateDeps extends Plan {
 }
 
 export class HealthGate {
+  /** Only for a deploy whose members are ok when the balancers take them. */
+  readonly proof: DeployProof | undefined;
   private readonly deps: GateDeps;
   private readonly tracked = new Map<string, Tracked>();
   /** By deployed member: the tags that it had when its checks were last asked for. */
@@ -67,14 +72,14 @@ export class HealthGate {
   /** What the balancers said when the last batch was chosen. */
   private view: PoolsView | undefined;
   private whyUnserved: WhyUnserved | undefined;
-  private readonly proof: DeployProof | undefined;
   /** The deployed members that have been seen healthy. A later "down" is not old gossip. */
   private readonly seenHealthy = new Set<string>();
 
   constructor(deps: GateDeps) {
     const { lookAtPools, needsProof } = deps;
     this.deps = deps;
-    this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, lookAtPools }) : undefined;
+    const instances = () => this.instances;
+    this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, instances, lookAtPools }) : undefined;
   }
 
   /** The instances that count in this run, as of the last look. */

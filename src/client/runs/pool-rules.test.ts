@@ -49,7 +49,7 @@ test.each<[string, MemberRoutes, string]>([
   expect(describeNotes(notes)).toBe(reason && `haproxy on lb ${reason}`);
 });
 
-interface Deploy extends Pick<Partial<GateDeps>, "minAvailable"> {
+interface Deploy extends Pick<Partial<GateDeps>, "inheritedPools" | "keepsServing" | "minAvailable"> {
   readonly cluster?: ReturnType<typeof member>[];
   readonly before: MemberRoutes[];
   /** The number of questions that fail first. */
@@ -68,6 +68,7 @@ async function deploy({
   finished = [],
   lost = 0,
   minAvailable,
+  ...more
 }: Deploy) {
   let nowMs = 0;
   let deployed: string[] = [];
@@ -103,6 +104,7 @@ async function deploy({
     reportWait: () => undefined,
     warn: (text) => lines.push(text),
     warnOfEmpty: (pools) => lines.push(`empty: ${pools}`),
+    ...more,
   });
   const batch = await gate.choose(["web-1"], 1, () => false);
   if (typeof batch === "string") return `no script: ${batch}`;
@@ -115,6 +117,9 @@ async function deploy({
 const both = lb([up(1), up(2)]);
 const west = lb([down(1), down(2), up(3), up(4)], { name: "west" });
 const dns = { ...lb([], { state: "blind", pools: [] }), member: "dns" };
+const shopPool = { name: "the pool shop of haproxy on lb", member: "lb", standbys: [] };
+const leader = { before: [lb([up(1), down(2)])], minAvailable: 0, finished: ["web-2"] };
+const rejected = /failed: its checks pass, but haproxy on lb cannot reach 10.0.0.1:80/;
 const atOnce = /^ended at 0$/;
 const notServed = /the members have the version, but clients may not get it: haproxy on lb cannot reach 10.0.0.1:80/;
 
@@ -173,6 +178,31 @@ test.each<[string, Deploy, RegExp]>([
     "fails if the pool never does, also after a lost question",
     { before: [both], after: { 0: [lb([down(1), up(2)])] }, finished: ["web-2"], lost: 1 },
     /^failed: its checks pass, but haproxy on lb cannot reach/,
+  ],
+  [
+    "lets a standby work in the place of the leader",
+    { ...leader, after: { 0: [lb([down(1), down(2)])], 3: [lb([down(1), up(2)])] } },
+    /web-1 has the version, but gets no requests.* ended at 3.6$/,
+  ],
+  ["fails if no standby takes over", { ...leader, after: { 0: [lb([down(1), down(2)])] } }, rejected],
+  [
+    "does not count a standby in a start-first deploy",
+    { ...leader, after: { 0: [lb([down(1), up(2)])] }, keepsServing: () => true },
+    rejected,
+  ],
+  [
+    "fails again at a pool that has rejected the last attempt",
+    {
+      before: [lb([down(1), up(2)])],
+      finished: ["web-2"],
+      inheritedPools: (node) => (node === "web-1" ? [shopPool] : []),
+    },
+    rejected,
+  ],
+  [
+    "is ok once that pool takes the member again",
+    { before: [lb([down(1), up(2)])], after: { 0: [both] }, inheritedPools: () => [shopPool] },
+    atOnce,
   ],
   [
     "does not trust a check of the former version",

@@ -6,6 +6,8 @@
  *        └───── undrain ──────┘
  */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
+import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type CallerStep, kindOfReply, stepFields, whyRunStops, withTrustedKey } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, whyTooOld } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
@@ -118,10 +120,10 @@ export class Target {
   }
 
   /** Starts the script, and resolves to its result. If the target's agent restarts meanwhile, it asks the next one. */
-  async run(): Promise<RunResult> {
+  async run(formerPools: readonly FormerPool[] = []): Promise<RunResult> {
     const { node } = this;
     const { connection, hasLeft, limitMs, notify, report, side, sleep } = this.deps;
-    const request = this.requestFor("run");
+    const request = { ...this.requestFor("run"), ...encodeFormerPools(formerPools) };
     const output = new MemberOutput(request.Targets, (text) => report({ kind: "output", node, text }));
     let isSaved = false;
     let reply = await askMember(connection, request, ({ Output, Run, Type: kind }) => {

@@ -11,6 +11,15 @@ const deployRecord = v.object({
   Version: v.pipe(text, v.check(isVersion, "is not a version")),
 });
 
+export const formerPoolsMax = 32;
+export const standbysMax = 16;
+
+/** See `FormerPool`. */
+const formerPools = v.pipe(
+  v.array(v.object({ Member: text, Name: text, Standbys: v.pipe(v.array(text), v.maxLength(standbysMax)) })),
+  v.maxLength(formerPoolsMax),
+);
+
 /** The facts that a target has about a run, besides its result. */
 const runFactsRecord = v.object({
   Deploy: v.exactOptional(deployRecord),
@@ -57,6 +66,7 @@ export const run = {
       Node: text,
       Nonce: text,
       PayloadHash: text,
+      Pools: v.exactOptional(formerPools),
       RestartTimeoutMs: natural,
       Signature: text,
       Signs: flag,
@@ -65,7 +75,13 @@ export const run = {
       TimeoutMs: natural,
       User: text,
       Verdict: v.exactOptional(
-        v.object({ Problem: text, Reason: text, Status: text, Succeeded: v.exactOptional(v.boolean()) }),
+        v.object({
+          Problem: text,
+          Proved: v.exactOptional(v.boolean()),
+          Reason: text,
+          Status: text,
+          Succeeded: v.exactOptional(v.boolean()),
+        }),
       ),
     }),
   ),
@@ -73,7 +89,14 @@ export const run = {
     v.object({
       Cancelled: flag,
       Cut: flag,
-      Deployed: v.exactOptional(v.object({ Saved: flag, StartsFirst: v.exactOptional(v.boolean()), Version: text })),
+      Deployed: v.exactOptional(
+        v.object({
+          Pools: v.exactOptional(formerPools),
+          Saved: flag,
+          StartsFirst: v.exactOptional(v.boolean()),
+          Version: text,
+        }),
+      ),
       DurationMs: number,
       ExitCode: number,
       Nonce: text,

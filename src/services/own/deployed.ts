@@ -1,5 +1,6 @@
 /** What deploys have done to a node's services, and how its instances show that. Pure. */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
@@ -25,6 +26,8 @@ export interface Deployed {
   readonly beside?: Beside | undefined;
   /** The balancers that used the service at its last cutover. */
   readonly fronts?: readonly Frontend[] | undefined;
+  /** The pools that are not known to have taken the member again. The next deploy must satisfy them too. */
+  readonly formerPools?: readonly FormerPool[] | undefined;
 }
 
 /** A port at which a balancer takes its clients. It shows that the balancer runs, even if its agent does not. */

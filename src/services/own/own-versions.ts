@@ -5,6 +5,7 @@
  * script has failed since.
  */
 
+import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
 import { type Beside, type Deployed, type Frontend, judgedOf, versionsIn } from "./deployed.ts";
@@ -62,16 +63,23 @@ export class OwnVersions {
   /**
    * Makes the versions unknown that a run can change: before its script starts, and if its success is taken back. If
    * that cannot be saved for a version that is known, it throws as `confirm` does. With `sparesOld`, the instances that
-   * exist now keep their version.
+   * exist now keep their version. `formerPools` replace those of the last deploy.
    */
-  doubt(run: Run, { sparesOld = false } = {}): void {
+  doubt(run: Run, { sparesOld = false, ...pools }: { sparesOld?: boolean } & Pick<Deployed, "formerPools"> = {}): void {
     if (this.isProtectedFrom(run)) return;
     const { deploy, name: handler } = run;
     const affected = deploy ? [deploy] : this.instances.state.sources.deployed.filter((one) => one.handler === handler);
     const beside = deploy && sparesOld ? this.describeBeside(deploy) : undefined;
     for (const { service } of affected) {
       try {
-        this.record({ service, version: deploy?.former ?? "", handler, isInDoubt: true, ...(beside && { beside }) });
+        this.record({
+          service,
+          version: deploy?.former ?? "",
+          handler,
+          isInDoubt: true,
+          ...(beside && { beside }),
+          ...pools,
+        });
       } catch (error) {
         // A failed deploy that has filled the disk must not keep out the one that goes back.
         if (!this.lastDeploy(service)?.isInDoubt) throw error;
@@ -104,6 +112,20 @@ export class OwnVersions {
 
   frontendsOf(service: string): readonly Frontend[] {
     return this.lastDeploy(service)?.fronts ?? [];
+  }
+
+  formerPoolsOf(service: string): readonly FormerPool[] {
+    return this.lastDeploy(service)?.formerPools ?? [];
+  }
+
+  /** Call this when the caller of a deploy has seen the pools take the member. */
+  forgetFormerPools(service: string): void {
+    if (this.formerPoolsOf(service).length === 0) return;
+    const { sources } = this.instances.state;
+    const deployed = sources.deployed.map((one) =>
+      one.service === service ? { ...one, formerPools: undefined } : one,
+    );
+    this.instances.change({ sources: { ...sources, deployed } });
   }
 
   /** Ends the doubt after a failed deploy that has changed no instance. Throws as `confirm` does. */
@@ -140,13 +162,14 @@ export class OwnVersions {
     return this.instances.state.sources.deployed.find((one) => one.service === service);
   }
 
-  private record(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside" | "fronts">): void {
+  private record(last: Omit<Deployed, "overrides" | "port" | "isConfigured">): void {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;
-    const fronts = this.lastDeploy(last.service)?.fronts;
+    const { formerPools, fronts } = this.lastDeploy(last.service) ?? {};
     const deployed = {
       ...(fronts && { fronts }),
+      ...(formerPools && { formerPools }),
       ...last,
       overrides: versionsIn(declaredIn(sources).filter(isOwn)),
       port: instances.of(last.service)[0]?.port ?? 0,

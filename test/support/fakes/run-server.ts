@@ -24,6 +24,8 @@ const versions = {
   confirm: () => "",
   leftBy: () => [],
   frontendsOf: () => [],
+  formerPoolsOf: () => [],
+  forgetFormerPools: () => undefined,
   restore: ignore,
 };
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };

@@ -2,12 +2,14 @@
 
 import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
-import { connect } from "node:net";
+import { createServer as createHttpServer } from "node:http";
+import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses, readServersState } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
+import { viewPools } from "../../src/services/consumers/pools.ts";
 import type { Consumer } from "../../src/services/consumers/routes.ts";
 import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
@@ -23,10 +25,15 @@ interface SetUp {
   /** Further lines at the end of the section `defaults`. */
   readonly defaults?: string;
   readonly options?: object;
+  /** What the plugin's own connections find. */
+  readonly probe?: "accepted" | "refused";
 }
 
 /** Starts a pool with the server "blue". The server "green" is ready to join it. */
-async function startPool(program: string, { sockets = "both", defaults = "", options = {} }: SetUp) {
+async function startPool(
+  program: string,
+  { sockets = "both", defaults = "", options = {}, probe = "accepted" }: SetUp,
+) {
   const [folder, port] = [await sandbox.folder(), await sandbox.port()];
   const [config, base, socket, master] = [`${folder}/p.cfg`, `${folder}/b.cfg`, `${folder}/a`, `${folder}/m`];
   const [blue, green] = [await WebServer.start("blue"), await WebServer.start("green")];
@@ -61,7 +68,7 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
     instance: "web",
     time: "real",
     members: [memberOf(blue)],
-    connect: (address) => (address === "127.0.0.1" ? "accepted" : "silent"),
+    connect: (address) => (address === "127.0.0.1" ? probe : "silent"),
     uses: { template: { render: (given: unknown) => templates.call("render", given) } },
   });
   onTestFinished(async () => {
@@ -80,6 +87,11 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
   const states = async () => readServersState(await askSocket(socket, "show servers state"));
   return {
     ...{ bench, blue, green, port, socket, master, processes, stopService, routes },
+    /** Returns what a deploy makes of blue. */
+    async use() {
+      const { json } = (await bench.action("reach", `127.0.0.1:${blue.port}`)) as { json: Consumer };
+      return viewPools([{ member: "lb", isBehind: false, readers: [json] }], []).pools[0]!.servers[0]!.use;
+    },
     set: (web: WebServer, tags = {}) => bench.setMember(memberOf(web, tags)),
     takeOut: (web: WebServer) => bench.setMember(memberOf(web, { role: "none" })),
     until: (text: string) =>
@@ -111,7 +123,102 @@ async function cookieOf(port: number) {
   return { cookie: (await get(port)).headers.get("set-cookie")!.split(";")[0]! };
 }
 
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+/** Starts a pool whose health check and agent check get the answers that the test sets. */
+async function startCheckedPool(program: string, setUp: SetUp = {}) {
+  const answers = { status: 200, agent: "up ready 100%", asked: 0 };
+  const health = createHttpServer((_, response) => response.writeHead(answers.status).end());
+  const agent = createServer((socket) => {
+    answers.asked += 1;
+    socket.on("error", () => undefined).end(`${answers.agent}\n`);
+  });
+  const server_options = `port ${await listen(health)} agent-check agent-port ${await listen(agent)} agent-inter 50ms`;
+  const defaults = `option httpchk\nhttp-check disable-on-404\n${setUp.defaults ?? ""}`;
+  const pool = await startPool(program, { ...setUp, defaults, options: { check_interval: "100ms", server_options } });
+  return { ...pool, answers };
+}
+
 describeBalancer("haproxy", ({ program }) => {
+  test.each([
+    [{ status: 503 }, /^DOWN/, "unreachable"],
+    [{ status: 404 }, /^NOLB/, "unreachable"],
+    [{ agent: "down" }, /^DOWN \(agent\)/, "unreachable"],
+    [{ agent: "0%" }, /^(UP|DRAIN)/, "unreachable"],
+    [{ agent: "drain" }, /^DRAIN \(agent\)/, "missing"],
+    [{ agent: "maint" }, /^MAINT/, "missing"],
+  ])("a server whose checks answer %j gets no requests, and does not count as working", async (given, status, use) => {
+    const pool = await startCheckedPool(program);
+    await expect.poll(pool.use).toBe("takes");
+    Object.assign(pool.answers, given);
+    await expect.poll(async () => (await get(pool.port)).status).toBe(503);
+    expect([await pool.statusOfBlue(), await pool.use()]).toEqual([expect.stringMatching(status), use]);
+  });
+
+  test("a server that its agent check drains does not count as working, although sticky clients reach it", async () => {
+    const pool = await startCheckedPool(program, { defaults: cookies });
+    pool.answers.agent = "drain";
+    await expect.poll(async () => (await get(pool.port)).status).toBe(503);
+    expect(await pool.use()).toBe("unreachable");
+  });
+
+  test.each(["health down", "state drain", "state maint"])(
+    "a server does not count as working if the one that it tracks has the %s",
+    async (state) => {
+      const defaults = "backend other\nserver first BLUE check inter 1h";
+      const pool = await startPool(program, {
+        defaults,
+        options: { check: false, server_options: "track other/first" },
+      });
+      expect(await pool.use()).toBe("takes");
+      await askSocket(pool.socket, `set server other/first ${state}`);
+      expect([(await get(pool.port)).status, await pool.use()]).toEqual([503, "unreachable"]);
+    },
+  );
+
+  test.each([
+    ["", "weight 0", "takes"],
+    ["", "state drain", "missing"],
+    ["", "state maint", "missing"],
+    ["backup", "state ready", "takes"],
+    ["slowstart 1h", "state ready", "takes"],
+  ])("a server with the settings %j whose operator sets the %s counts as: %s", async (server_options, state, use) => {
+    const pool = await startPool(program, { options: { server_options } });
+    await askSocket(pool.socket, `set server web/blue ${state}`);
+    expect(await pool.use()).toBe(use);
+  });
+
+  test.each<[string, object, string]>([
+    ["has passed", { check_interval: "200ms" }, "takes"],
+    ["has passed from another source", { check_interval: "200ms", server_options: "source 127.0.0.2" }, "takes"],
+    ["has passed at another address", { check_interval: "200ms", server_options: "addr 127.0.0.1" }, "unreachable"],
+    ["is off", { check: false }, "unreachable"],
+  ])("if the plugin cannot connect, and HAProxy's check %s, its options %j give: %s", async (_, options, use) => {
+    const pool = await startPool(program, { options, probe: "refused" });
+    if ("check_interval" in options) await expect.poll(() => askSocket(pool.socket, "show stat")).toContain(",L4OK,");
+    await expect.poll(pool.use).toBe(use);
+  });
+
+  test("an agent check does not undo a drain, and runs again when the server returns", async () => {
+    const pool = await startCheckedPool(program);
+    await pool.hold();
+    pool.set(pool.green);
+    await pool.untilAnswer("green");
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+    const names = new Set<string>();
+    for (const end = pool.answers.asked + 20; pool.answers.asked < end; ) names.add(await ask(pool.port));
+    expect([...names]).toEqual(["green"]);
+    pool.set(pool.blue);
+    await pool.untilAnswer("blue");
+    pool.answers.agent = "down";
+    await expect.poll(pool.statusOfBlue).toBe("DOWN (agent)");
+  });
+
   test.each<[string, SetUp]>([
     ["a child", { sockets: "child" }],
     ["only socket", { sockets: "socket" }],
@@ -267,6 +374,15 @@ describeBalancer("haproxy", ({ program }) => {
 });
 
 describeBalancer("haproxy", ({ program, version }) => {
+  // HAProxy 3.3 refuses a frontend with the name of a backend.
+  const names = version === "installed" ? ["web", "3", "4"] : ["3", "4"];
+  test.each(names)("routes counts the requests of a backend beside a frontend named %s", async (name) => {
+    const pool = await startPool(program, { defaults: `frontend ${name}\nbind 127.0.0.1:${await sandbox.port()}` });
+    await pool.hold();
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+  });
+
   test.runIf(version === "installed")("routes fails if the worker hangs", async () => {
     const pool = await startPool(program, {});
     const worker = (await pool.processes()).workers[0]!;

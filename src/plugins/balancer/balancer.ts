@@ -3,13 +3,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
-import { type Consumer, surveyWord } from "../../services/consumers/routes.ts";
+import { type PluginRoutes, type Route, surveyWord } from "../../services/consumers/routes.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
+import { readConfigFile } from "./config-file.ts";
 import { ownerOf, poolsOf, serverName } from "./pools.ts";
-import type { BalancerKind, CommonOptions, Departures } from "./program.ts";
+import type { BalancerKind, CommonOptions, Departures, RunningServer } from "./program.ts";
 import {
   announcementOf,
   asIfServing,
@@ -18,6 +19,7 @@ import {
   routesOf,
   routesReport,
   summarizePools,
+  withOwnChecks,
   withReachability,
   withSettings,
 } from "./routes.ts";
@@ -49,6 +51,8 @@ export class Balancer<O extends CommonOptions> {
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
   private sweepIsSet = false;
+  /** The running program has servers that its file will get only with the next update. */
+  private isFileBehind = false;
 
   static async load<O extends CommonOptions>(kind: BalancerKind<O>, context: PluginContext<O>) {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
@@ -89,7 +93,7 @@ export class Balancer<O extends CommonOptions> {
     renderer.silent.onChange(follow);
     scheduler.every(watchMs, () => this.inTurn(() => this.watch()));
     const render = async () => renderer.render(await renderer.readInputs(), undefined, true);
-    const routes = (words: readonly string[]) => this.findRoutes(words, true).then(routesReport);
+    const routes = (words: readonly string[]) => this.findRoutes(words, true).then(({ found }) => routesReport(found));
     const reach = (words: readonly string[]) => this.testRoutes(words).then(routesReport);
     const actions = { render, routes, reach, template: () => this.kind.template };
     return { actions, stop: (ending) => this.stop(ending) };
@@ -121,6 +125,7 @@ export class Balancer<O extends CommonOptions> {
 
   private async update(cause?: StartCause): Promise<void> {
     const { program } = this.kind;
+    this.isFileBehind = false;
     try {
       const report = await this.updater.update(cause);
       this.show({ ...report, whyNotServing: await program.whyNotServing(this.updater.reconciler.running) });
@@ -151,6 +156,7 @@ export class Balancer<O extends CommonOptions> {
     // The servers that replace others must come at the same time.
     if (gone.length > 0 && (hasNew || program.drain === undefined)) return this.update();
     const addsNow = hasNew && program.drain !== undefined && model.pools.some(({ service }) => service !== "");
+    this.isFileBehind ||= addsNow || gone.length > 0;
     if (addsNow && (await reconciler.addServers(() => renderer.render(applied, model)))) this.show({ model });
     if (gone.length === 0) return;
     // If this fails, the following update reports the reason.
@@ -173,25 +179,34 @@ export class Balancer<O extends CommonOptions> {
     context.pools!.announce(announcementOf(poolsOf(options, context.instance), setUp));
   }
 
-  private async testRoutes(words: readonly string[]): Promise<Omit<Consumer, "name">> {
+  private async testRoutes(words: readonly string[]): Promise<PluginRoutes> {
     const { appliedOptions: options, context, kind, known } = this;
     const isSurvey = words.includes(surveyWord);
     const wanted = this.updater.renderer.model(options);
-    const found = await this.findRoutes(isSurvey ? [...words, ...wanted.servers.values()] : words, false);
+    const { found, servers = [] } = await this.findRoutes(
+      isSurvey ? [...words, ...wanted.servers.values()] : words,
+      false,
+    );
     if (found.state === "blind")
       return { ...found, files: isSurvey ? [] : await withReachability(found.files ?? [], context) };
     const probed = new Set(wanted.pools.filter(needsProbes).map(({ name }) => name));
-    const routes = await withReachability(found.routes, context, (pool) => !isSurvey || probed.has(pool));
+    const tested = await withReachability(found.routes, context, (pool) => !isSurvey || probed.has(pool));
+    const routes = withOwnChecks(tested, servers);
     const pools = summarizePools(routes, wanted, kind.model(known.list().map(asIfServing), options));
     return { ...found, routes: withSettings(routes, wanted), pools };
   }
 
-  private async findRoutes(words: readonly string[], isDrain: boolean): Promise<Omit<Consumer, "name">> {
+  private async findRoutes(
+    words: readonly string[],
+    isDrain: boolean,
+  ): Promise<{ readonly found: PluginRoutes; readonly servers?: readonly RunningServer[] }> {
     const { kind, known } = this;
     const { reconciler, renderer } = this.updater;
     const { applied } = reconciler.state;
     const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, this.appliedOptions));
     const fixed = applied ? await renderer.renderFixed(applied) : "";
+    // A deploy must learn whether the file can follow, before it relies on the servers of the running program.
+    void this.inTurn(async () => this.isFileBehind && this.update());
     // An update under way may have been rendered from an earlier member list, and could still add a server.
     const isLate = Promise.race([this.turn.then(() => false), sleep(turnMsMax, true, { ref: false })]);
     const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running, fixed));
@@ -199,18 +214,29 @@ export class Balancer<O extends CommonOptions> {
     const found = await finding;
     if (found === undefined) throw new Error("the plugin is stopping");
     if (found.kind === "stopped")
-      return { state: "known", problem: `${kind.program.title} does not run`, routes: [], isStopped: true };
+      return { found: { state: "known", problem: `${kind.program.title} does not run`, routes: [], isStopped: true } };
     const wanted = renderer.model(this.appliedOptions);
     if (found.kind === "blind") {
       const { failure, whyNotServing } = this.report;
       const text = applied ? await renderer.render(applied, wanted).catch(() => "") : "";
       const file = { path: kind.config, loaded: reconciler.running, wanted: text };
       const files = whyNotServing === undefined ? fileRoutes(file, endpoints, isDrain) : [];
-      return { state: "blind", problem: (files.length > 0 && failure) || found.why, routes: [], files };
+      return { found: { state: "blind", problem: (files.length > 0 && failure) || found.why, routes: [], files } };
     }
     const routes = routesOf(endpoints, found.servers, wanted, this.appliedOptions.template !== "");
     const problem = this.report.failure ?? (found.kind === "partial" ? found.why : "");
-    return { state: found.kind, problem, routes };
+    const staleFile = await this.findInStaleFile(endpoints, isDrain);
+    return { found: { state: found.kind, problem, routes, ...(staleFile && { staleFile }) }, servers: found.servers };
+  }
+
+  /** Returns undefined unless the file lacks a change of these endpoints that the program has taken over its socket. */
+  private async findInStaleFile(endpoints: ReadonlySet<string>, isDrain: boolean): Promise<Route[] | undefined> {
+    const { kind, report, updater } = this;
+    if (report.failure === undefined || kind.program.drain === undefined) return undefined;
+    const loaded = await readConfigFile(kind);
+    if (loaded === undefined) return undefined;
+    const routes = fileRoutes({ path: kind.config, loaded, wanted: updater.reconciler.running }, endpoints, isDrain);
+    return routes.some(({ state }) => isDrain || state === "missing") ? routes : undefined;
   }
 
   private async watch(): Promise<void> {

@@ -68,8 +68,10 @@ export interface RunningServer {
   readonly endpoint: string;
   /** See `RouteState`. A server that the program's own check has taken down is still "routed", as it can return. */
   readonly state: "routed" | "doubtful" | "out";
-  /** Set if the program's own check of the server fails. */
+  /** Set if the program's own check keeps new requests from the server. */
   readonly isDown?: boolean;
+  /** Set if that check tests this endpoint, and has not failed last. It is "awaited" before its first result, and while it runs. */
+  readonly ownCheck?: { readonly result: "passed" | "awaited"; readonly intervalMs: number } | undefined;
   /** See `Route`. */
   readonly checkMs?: number;
   readonly isChecking?: boolean;

@@ -4,8 +4,8 @@ import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
 import {
-  type Consumer,
   isEndpoint,
+  type PluginRoutes,
   type PoolSummary,
   type Route,
   textLengthMax,
@@ -62,7 +62,7 @@ export function routesOf(
 ): Route[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
   const routes = new Map<string, Route>();
-  for (const { checkMs, isChecking, isDown, isFixed, oldConnections, ...server } of running) {
+  for (const { checkMs, isChecking, isDown, isFixed, oldConnections, ownCheck: _, ...server } of running) {
     routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
       ...server,
       service: services.get(server.pool) ?? "",
@@ -106,6 +106,24 @@ export async function withReachability(
   return routes.map((route) => {
     const isReachable = isUntested(route) ? results.get(route.endpoint) : undefined;
     return isReachable === undefined ? route : { ...route, isReachable };
+  });
+}
+
+/**
+ * Lets the balancer's own check outrank a connection that has failed, because a firewall can admit only the balancer.
+ * The route then has `checkMs`, so that a deploy in place waits for the next result.
+ */
+export function withOwnChecks(routes: readonly Route[], running: readonly RunningServer[]): Route[] {
+  const checks = new Map(running.map(({ endpoint, ownCheck, pool }) => [`${pool} ${endpoint}`, ownCheck]));
+  return routes.map((route) => {
+    const { isReachable, ...rest } = route;
+    const check = checks.get(`${route.pool} ${route.endpoint}`);
+    if (isReachable !== false || check === undefined) return route;
+    return {
+      ...rest,
+      checkMs: check.intervalMs,
+      ...(check.result === "passed" ? { isReachable: true } : { isChecking: true }),
+    };
   });
 }
 
@@ -169,7 +187,7 @@ function frontendOf(bind: string): string[] {
   return endpoint === undefined || endpoint.address === "::" ? [] : [formatEndpoint(endpoint)];
 }
 
-export function routesReport(json: Omit<Consumer, "name">) {
+export function routesReport(json: PluginRoutes) {
   const rows = (json.files ?? json.routes).map(({ pool, endpoint, state, isReachable, requests }) => {
     const reachable = isReachable === undefined ? "-" : isReachable ? "yes" : "no";
     return [pool, endpoint, state, reachable, String(requests ?? "-")];

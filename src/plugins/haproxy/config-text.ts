@@ -33,8 +33,10 @@ export interface ConfigText {
   readonly canMarkDown: boolean;
   /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
   readonly persists: boolean;
-  /** Some check needs more than a connection to the server's port, such as an HTTP answer or TLS. */
+  /** Some check needs more than a connection from this process to the server's port, such as an HTTP answer or TLS. */
   readonly hasDeepChecks: boolean;
+  /** HAProxy connects from an address of its own, which a firewall can treat differently. */
+  readonly hasSource: boolean;
 }
 
 const weightDefault = 1;
@@ -43,6 +45,7 @@ const plainSettings = /^[A-Za-z0-9_.,:/@%+=~[\]() -]*$/;
 const checkOption = /^[ \t]*option[ \t]+\S+(chk|-check)\b/m;
 /** Also matches a quote, which can hide any setting. */
 const checkSetting = /^[ \t]*(default-)?server[ \t].*(\b(ssl|port|addr|send-proxy|check-\w+)\b|")/m;
+const sourceSetting = /^[ \t]*((default-)?server\b[^#\n]*[ \t])?source[ \t]/m;
 
 /** Returns the key of a server. */
 export function serverKey(backend: string, name: string): string {
@@ -79,6 +82,7 @@ export function readConfig(text: string, base = ""): ConfigText {
     for (const suffix of suffixesOf(keyword, count)) others.add(`${key}${suffix}`);
   }
   const whole = `${base}\n${text}`;
+  const hasSource = sourceSetting.test(whole);
   return {
     rest: rest.join("\n"),
     servers,
@@ -88,7 +92,8 @@ export function readConfig(text: string, base = ""): ConfigText {
     hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
     canMarkDown: !/^[^#\n]*[ \t](on-marked-down|track)[ \t]/m.test(whole),
     persists: /^[ \t]*option[ \t]+persist\b/m.test(whole),
-    hasDeepChecks: checkOption.test(whole) || checkSetting.test(whole),
+    hasDeepChecks: checkOption.test(whole) || checkSetting.test(whole) || hasSource,
+    hasSource,
   };
 }
 

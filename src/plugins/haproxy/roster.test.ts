@@ -50,9 +50,9 @@ class Worker {
 }
 
 const one = config("a 10.0.0.1:80");
-const takeOut = "set server web/a weight 0; set server web/a state drain";
+const takeOut = "set server web/a weight 0; disable agent web/a; set server web/a state drain";
 const sticky = readConfig("backend web\n cookie S insert\n server a 10.0.0.1:80 check");
-const markDown = "disable health web/a; disable agent web/a; set server web/a health down";
+const markDown = "disable health web/a; set server web/a health down";
 
 function departures(status: "alive" | "left" | "failed", answers = false, mayBeBack = false) {
   return { statusOf: () => status, answers: async () => answers, mayBeBack: async () => mayBeBack };
@@ -138,7 +138,7 @@ describe("HAProxy roster", () => {
     worker.answers = { "set server web/a state maint": "Server still has connections attached to it" };
     worker.connections = 0;
     expect(await roster.sweep(departures("left"))).toEqual({ kind: "done" });
-    expect(worker.told.at(-1)).toBe("set server web/a state drain");
+    expect(worker.told.at(-1)).toBe("disable agent web/a; set server web/a state drain");
     worker.nowMs = 60_000;
     expect(await roster.sweep(departures("left"))).toMatchObject({ why: expect.stringContaining("is not deleted") });
   });
@@ -148,7 +148,11 @@ describe("HAProxy roster", () => {
     async (isNew) => {
       const { worker, roster } = await drained();
       await (isNew ? worker.roster() : roster).bring(one, config());
-      expect(worker.told.slice(1)).toEqual(["set server web/a weight 1", "set server web/a state ready"]);
+      expect(worker.told.slice(1)).toEqual([
+        "set server web/a weight 1",
+        "enable agent web/a",
+        "set server web/a state ready",
+      ]);
     },
   );
 
@@ -208,7 +212,7 @@ describe("HAProxy roster", () => {
     const roster = worker.roster();
     await roster.drain(["web/a"], sticky);
     await roster.sweep(departures("left"));
-    expect(worker.told.at(-1)).toBe(`set server web/a state drain; ${markDown}`);
+    expect(worker.told.at(-1)).toBe(`disable agent web/a; set server web/a state drain; ${markDown}`);
   });
 
   test.each([
@@ -245,7 +249,7 @@ describe("HAProxy roster", () => {
   test("the roster restores an HAProxy server that serf-ts 0.3.0 drained", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 8");
     await worker.roster("none").bring(one, config());
-    expect(worker.told).toEqual(["set server web/a state ready"]);
+    expect(worker.told).toEqual(["enable agent web/a", "set server web/a state ready"]);
   });
 
   test("a restarted roster remembers an operator's drain with weight 0 and the weights of deleted servers", async () => {
@@ -285,7 +289,9 @@ describe("HAProxy roster", () => {
       "backend web\n server sorry sorry.example:80 backup\n server-template row 2 row.example:80",
     );
     expect(await worker.roster().bring(same, same)).toEqual({ kind: "done" });
-    expect(worker.told).toEqual(["set server web/row3 weight 0; set server web/row3 state drain"]);
+    expect(worker.told).toEqual([
+      "set server web/row3 weight 0; disable agent web/row3; set server web/row3 state drain",
+    ]);
   });
 
   test("the roster requests an HAProxy reload if a server's settings change", async () => {

@@ -60,15 +60,18 @@ function marksDownIn({ sticky, canMarkDown }: ConfigText, backend: string): bool
   return sticky.has(backend) && canMarkDown;
 }
 
-/** Returns the commands that drain a server. A check that passes would bring a server up that is marked as down. */
+/**
+ * Returns the commands that drain a server. Its agent check could set its state and weight again. A health check that
+ * passes would bring a server up that is marked as down.
+ */
 function drainCommands(key: string, marksDown: boolean): string {
-  const markDown = `; disable health ${key}; disable agent ${key}; set server ${key} health down`;
-  return `set server ${key} state drain${marksDown ? markDown : ""}`;
+  const markDown = `; disable health ${key}; set server ${key} health down`;
+  return `disable agent ${key}; set server ${key} state drain${marksDown ? markDown : ""}`;
 }
 
-/** HAProxy skips a check that the server does not have. */
-function enableChecks(key: string): string {
-  return `enable health ${key}; enable agent ${key}`;
+/** Enables the checks that `drainCommands` has disabled. HAProxy skips one that the server does not have. */
+function enableChecks(key: string, marksDown: boolean): string {
+  return `${marksDown ? `enable health ${key}; ` : ""}enable agent ${key}`;
 }
 
 /** Returns the commands that set the state, and bring the server up until its first failed check, like a new one. */
@@ -152,7 +155,7 @@ export class Roster {
       if (state.admin !== "drain") continue;
       if (!this.owns(key, state, true)) drained.push(key);
       else if (this.leaving.get(key)?.marksDown ?? state.down === "untilCommand")
-        await this.options.ask(`${enableChecks(key)}; ${startAs(key, "drain")}`);
+        await this.options.ask(`enable health ${key}; ${startAs(key, "drain")}`);
     }
     return { drained, settings: [...this.settings] };
   }
@@ -239,14 +242,13 @@ export class Roster {
     const states = await this.readStates();
     for (const key of this.leaving.keys()) if (!states.has(key)) this.leaving.delete(key);
     const connections = new Map<string, number>();
-    for (const backend of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backend))) {
-      for (const [name, { requests }] of readStats(await ask(showStats(backend))))
-        connections.set(serverKey(backend, name), requests);
-    }
+    for (const id of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backendId)))
+      for (const [key, { requests }] of readStats(await ask(showStats(id)))) connections.set(key, requests);
     for (const [key, leaving] of [...this.leaving]) {
       const state = states.get(key)!;
       await this.hold(key, state, leaving);
-      if ((connections.get(key) ?? 0) > 0) {
+      if (!connections.has(key)) continue;
+      if (connections.get(key)! > 0) {
         if (!(await this.mustClose(state, leaving, departures))) continue;
         await ask(`shutdown sessions server ${key}`);
       }
@@ -316,7 +318,7 @@ export class Roster {
     } else if (admin === "maint" && leaving.isOwn) {
       leaving.isOwn = false;
       await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
-      if (leaving.marksDown) await ask(enableChecks(key));
+      await ask(enableChecks(key, leaving.marksDown));
     }
   }
 
@@ -387,7 +389,7 @@ export class Roster {
       const answer = await ask(`set server ${key} weight ${weight}`);
       if (answer !== "") return `server ${key} gets no other weight: ${answer}`;
     }
-    if (isOwn && (state.down === "untilCommand" || marksDownIn(loaded, state.backend))) await ask(enableChecks(key));
+    if (isOwn) await ask(enableChecks(key, state.down === "untilCommand" || marksDownIn(loaded, state.backend)));
     if (!isOwn || state.admin !== "drain") return undefined;
     const ready = `set server ${key} state ready`;
     const answer = await ask(

@@ -12,9 +12,18 @@ const state = `1
 describe("readServersState", () => {
   test("readServersState parses the name, address, weight and admin state of each HAProxy server", () => {
     expect(readServersState(state)).toEqual([
-      { backend: "web", name: "a", id: 1, address: "127.0.0.1", port: 18_081, weight: 10, admin: "ready" },
-      { backend: "web", name: "v6", id: 2, address: "::2", port: 18_090, weight: 1, admin: "drain" },
-      { backend: "web", name: "m", id: 3, address: "::3", port: 18_090, weight: 1, admin: "maint" },
+      {
+        backend: "web",
+        backendId: 3,
+        name: "a",
+        id: 1,
+        address: "127.0.0.1",
+        port: 18_081,
+        weight: 10,
+        admin: "ready",
+      },
+      { backend: "web", backendId: 3, name: "v6", id: 2, address: "::2", port: 18_090, weight: 1, admin: "drain" },
+      { backend: "web", backendId: 3, name: "m", id: 3, address: "::3", port: 18_090, weight: 1, admin: "maint" },
     ]);
   });
 
@@ -28,8 +37,8 @@ test("readStats counts the served and queued requests of each HAProxy server, an
 web,a,1,4,UP 1/3,,a1,
 web,b,0,0,DOWN,"refused, twice",,`;
   expect(Object.fromEntries(readStats(text))).toEqual({
-    a: { requests: 5, isDown: false, check: "", hasCookie: true },
-    b: { requests: 0, isDown: true, check: "", hasCookie: false },
+    "web/a": { requests: 5, isDown: false, check: "", hasCookie: true },
+    "web/b": { requests: 0, isDown: true, check: "", hasCookie: false },
   });
   expect(() => readStats("No such proxy.")).toThrow("HAProxy does not show statistics");
 });

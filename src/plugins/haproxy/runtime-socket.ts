@@ -32,6 +32,7 @@ export function askSocket(path: string, command: string, timeoutMs = answerMsMax
 /** The state of a server in a worker. */
 export interface ServerState {
   readonly backend: string;
+  readonly backendId: number;
   readonly name: string;
   /** Its number in the backend. */
   readonly id: number;
@@ -68,6 +69,7 @@ function adminStateOf(row: Row): ServerState["admin"] {
 export function readServersState(text: string): readonly ServerState[] {
   return readRows(text).map((row) => ({
     backend: row("be_name"),
+    backendId: Number(row("be_id")),
     name: row("srv_name"),
     id: Number(row("srv_id")),
     address: row("srv_addr"),
@@ -94,32 +96,57 @@ export function readDownServers(text: string): ReadonlyMap<string, Downtime> {
 export interface ServerStats {
   /** The requests, WebSockets and TCP connections that it serves or has in its queue. Idle connections do not count. */
   readonly requests: number;
+  /** Its health check, its agent check, or a server that it tracks keeps new requests from it. */
   readonly isDown: boolean;
-  /** The last result of its check, such as "L7OK", or "INI" before the first. Empty without a check. */
+  /**
+   * The last result of its health check, such as "L7OK", or "INI" before the first. It begins with "* " while the next
+   * check runs. Empty without a check.
+   */
   readonly check: string;
   readonly hasCookie: boolean;
 }
 
-/** Returns the command that shows the statistics of one server of a backend, or of all. */
-export function showStats(backend: string, id = -1): string {
-  return `show stat ${backend} 4 ${id}`;
+/**
+ * Returns the command that shows the statistics of one server of a backend, or of all. A frontend can have the
+ * backend's name. HAProxy first takes the word for a name, and no name has a plus sign.
+ */
+export function showStats(backendId: number, id = -1): string {
+  return `show stat +${backendId} 4 ${id}`;
 }
 
-/** Parses the answer to `showStats`, by the names of the servers. Throws if it is something else. */
+/** Parses the answer to `showStats`, by the keys of the servers. Throws if it is something else. */
 export function readStats(text: string): ReadonlyMap<string, ServerStats> {
   const [first = "", ...lines] = text.split("\n");
   if (!first.startsWith("# pxname,")) throw new Error(`HAProxy does not show statistics, but: ${text.slice(0, 200)}`);
-  const header = first.split(",");
-  const columns = ["svname", "scur", "qcur", "status", "cookie", "check_status"].map((name) => header.indexOf(name));
+  const columns = new Map(
+    first
+      .slice(2)
+      .split(",")
+      .map((name, index) => [name, index]),
+  );
   return new Map(
     lines.map((line) => {
       // Descriptions of checks are quoted, and can have commas.
       const fields = line.replace(/"[^"]*"/g, "").split(",");
-      const [name = "", served, queued, status = "", cookie = "", check = ""] = columns.map((index) => fields[index]);
-      const requests = Number(served) + Number(queued);
-      return [name, { requests, isDown: status.startsWith("DOWN"), check, hasCookie: cookie !== "" }];
+      const row: Row = (column) => fields[columns.get(column) ?? -1] ?? "";
+      const stats = {
+        requests: Number(row("scur")) + Number(row("qcur")),
+        isDown: isKeptOutByCheck(row),
+        check: row("check_status"),
+        hasCookie: row("cookie") !== "",
+      };
+      return [serverKey(row("pxname"), row("svname")), stats];
     }),
   );
+}
+
+/** A state or weight that an operator has set on the server itself does not count. */
+function isKeptOutByCheck(row: Row): boolean {
+  const status = row("status");
+  // NOLB: the check has asked for no new requests, as with `http-check disable-on-404`.
+  if (/^(DOWN|NOLB|DRAIN \(agent\))/.test(status)) return true;
+  if (row("tracked") !== "" && /^(DRAIN|MAINT \(via )/.test(status)) return true;
+  return row("agent_status") !== "" && row("weight") === "0";
 }
 
 /** Returns the process id of the worker from the answer to `show info`, or undefined for another answer. */

@@ -5,7 +5,7 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import { isClosed } from "../balancer/blocked-binds.ts";
 import { commandOf } from "../balancer/child-program.ts";
 import type { RunningServer, RunningServers } from "../balancer/program.ts";
-import { bindsOf, type ConfigText, checkIntervalMs, readConfig, serverKey } from "./config-text.ts";
+import { bindsOf, type ConfigServer, type ConfigText, checkIntervalMs, readConfig, serverKey } from "./config-text.ts";
 import {
   askSocket,
   readConnectionCount,
@@ -152,10 +152,10 @@ async function askWorker(
     (one) => config.backends.has(one.backend) && endpoints.has(endpointOf(one)),
   );
   const connections = isOld && matches.length > 0 ? readConnectionCount(await ask("show info")) : 0;
-  const describe = (server: ServerState, stats: ServerStats | undefined): Required<RunningServer> => {
+  const describe = (server: ServerState, stats: ServerStats): Required<RunningServer> => {
     const pool = server.backend;
-    // An operator may have deleted the server meanwhile.
-    const { requests = 0, isDown = false, check = "", hasCookie = false } = stats ?? {};
+    const { check, hasCookie, isDown, requests } = stats;
+    const written = config.servers.get(serverKey(pool, server.name));
     const isSticky = hasCookie || config.sticky.has(pool);
     const isBarred = barsStickyClients(server);
     const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
@@ -168,7 +168,8 @@ async function askWorker(
       state,
       requests,
       isDown: isDown && !isOld && !isBarred,
-      checkMs: hasDeepCheck ? checkIntervalMs(config.servers.get(serverKey(pool, server.name))) : 0,
+      ownCheck: state === "routed" && !isDown ? ownCheckOf(check, written, config) : undefined,
+      checkMs: hasDeepCheck ? checkIntervalMs(written) : 0,
       // A new server is up before its first check.
       isChecking: hasDeepCheck && !isDown && !check.includes("OK"),
       isFixed: hasServer(fixed, server),
@@ -176,12 +177,25 @@ async function askWorker(
     };
   };
   const servers: Required<RunningServer>[] = [];
-  for (const pool of new Set(matches.map(({ backend }) => backend))) {
-    const own = matches.filter(({ backend }) => backend === pool);
-    const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.id : undefined)));
-    for (const server of own) servers.push(describe(server, stats.get(server.name)));
+  for (const id of new Set(matches.map(({ backendId }) => backendId))) {
+    const own = matches.filter(({ backendId }) => backendId === id);
+    const rows = readStats(await ask(showStats(id, own.length === 1 ? own[0]!.id : undefined)));
+    for (const server of own) {
+      const key = serverKey(server.backend, server.name);
+      const stats = rows.get(key);
+      if (stats === undefined) throw new Error(`HAProxy shows no statistics of the server ${key}`);
+      servers.push(describe(server, stats));
+    }
   }
   return servers;
+}
+
+/** A check at another port or address says nothing about the endpoint. With `source`, no test by the plugin does either. */
+function ownCheckOf(check: string, server: ConfigServer | undefined, config: ConfigText): RunningServer["ownCheck"] {
+  if (/(^| )(port|addr) /.test(server?.settings ?? "") && !config.hasSource) return undefined;
+  const intervalMs = checkIntervalMs(server);
+  if (/^L[467]OK$/.test(check)) return { result: "passed", intervalMs };
+  return /^(\* )?(INI|UNK|L[467]OK)$/.test(check) ? { result: "awaited", intervalMs } : undefined;
 }
 
 function hasServer({ others, servers }: ConfigText, server: ServerState): boolean {
@@ -203,6 +217,7 @@ function combine(one: Required<RunningServer>, other: Required<RunningServer>): 
     requests: one.requests + other.requests,
     oldConnections: one.oldConnections + other.oldConnections,
     isDown: one.isDown || other.isDown,
+    ownCheck: one.isDown || other.isDown ? undefined : (one.ownCheck ?? other.ownCheck),
     isChecking: one.isChecking || other.isChecking,
   };
 }

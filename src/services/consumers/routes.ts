@@ -90,6 +90,9 @@ const consumerStates = ["known", "partial", "blind", "silent"] as const;
 /** The name of the consumer that a program with `node.service` is. */
 export const programConsumer = "program";
 
+/** The problem of the plugin `dns`, by which other members know that consumer. Released agents send this text. */
+export const dnsProblem = "clients keep its answers for their TTL";
+
 export interface Consumer {
   /** The instance of a plugin, or `programConsumer`. */
   readonly name: string;
@@ -105,6 +108,14 @@ export interface Consumer {
   readonly isStopped?: boolean;
   /** Whether a plugin is `haproxy` or `nginx`. Absent before 0.7.0. */
   readonly isBalancer?: boolean;
+  /** The frontend in the balancer's tag, if its machine lacks that address now. Absent before 0.8.0. */
+  readonly standbyAt?: string;
+}
+
+/** The result of a plugin's actions `routes` and `reach`. */
+export interface PluginRoutes extends Omit<Consumer, "name"> {
+  /** The endpoints in a balancer's file, if that differs from what the running balancer has. A reload would bring it back. */
+  readonly staleFile?: readonly Route[];
 }
 
 export interface RouteAnswer {
@@ -152,7 +163,7 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
   if (typeof isBehind !== "boolean" || !isListOf(readers, consumersMax, isConsumer)) return undefined;
   return {
     isBehind,
-    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped, isBalancer }) => ({
+    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped, isBalancer, standbyAt }) => ({
       name,
       state,
       problem,
@@ -161,6 +172,7 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
       ...(files && { files: files.map(copyRoute) }),
       ...(isStopped === true && { isStopped }),
       ...(typeof isBalancer === "boolean" && { isBalancer }),
+      ...(isText(standbyAt) && { standbyAt }),
     })),
   };
 }

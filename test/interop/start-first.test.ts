@@ -8,6 +8,7 @@ import { serfCommand } from "../support/agents/serf-command.ts";
 import { ask, askHeld, Load, WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { sleep } from "../support/wait-for.ts";
 import { askAgent } from "./ask-agent.ts";
 
@@ -207,6 +208,24 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     const beganMs = performance.now();
     context.expect(await deploy("2")).toMatch(/^ok: the drain is not confirmed, because dns on web-1 cannot/);
     context.expect(performance.now() - beganMs).toBeGreaterThan(10_000);
+  }, 60_000);
+
+  test("an HAProxy that asks DNS as in the guide fails no request", async (context) => {
+    const { deploy, folder, sandbox, serf, write } = await startSite(context);
+    const [dns, front] = [await sandbox.port(), await sandbox.port()];
+    await serf("plugin", "install", "dns", `listen=127.0.0.1:${dns}`);
+    const recipe = /^```haproxy\n(.*?)^```$/ms.exec(readFileSync("src/plugins/dns/guide.md", "utf8"))![1]!;
+    const own = `defaults\nmode http\nfrontend in\nbind 127.0.0.1:${front}\ndefault_backend web\n`;
+    write("dns.cfg", own + recipe.replace(":8600", `:${dns}`).replace("_web.", "_shop."));
+    const haproxy = new RunningProcess(requirePeer("haproxy")!, ["-db", "-f", `${folder}/dns.cfg`], {
+      title: "HAProxy",
+    });
+    sandbox.onClose(() => haproxy.kill());
+    await context.expect.poll(() => ask(front)).toBe("1");
+    const load = new Load(front, 1);
+    context.expect(await deploy("2", { drainMs: 4_000 })).toMatch(/^ok/);
+    await load.stop();
+    context.expect([load.failures, await ask(front)]).toEqual([[], "2"]);
   }, 60_000);
 
   test("a version that fails only HAProxy's own check does not replace the old one", async (context) => {

@@ -243,6 +243,7 @@ export class CalledRun {
     const poll = new MemberPoll();
     return new HealthGate({
       drains: Boolean(drainMs),
+      drainMs,
       limitMs,
       minAvailable,
       service,

@@ -7,12 +7,14 @@ import { formatDuration } from "../../base/go/duration.ts";
 import { probePort } from "../../host/network/probe-port.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
+import { deployDrainMsDefault } from "../../rpc/runs.ts";
 import { describePool, type Pool, type PoolsView, whyNotTaken } from "../../services/consumers/pools.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { type AgentLink, againIfClosed } from "../connection.ts";
 import { Balancers } from "./balancers.ts";
 import {
   describeObstacle,
+  dnsOverlapMs,
   findStranded,
   findUnready,
   isUnreachable,
@@ -68,7 +70,7 @@ export class CalledCutover {
   private readonly beganMs = performance.now();
   private noted = "";
   /** The pools as they were when old and new instances served. */
-  private pools: readonly Pool[] = [];
+  private view: PoolsView = { pools: [], unknown: [], behind: [] };
   /** See `CutoverStatus`. */
   private down: readonly string[] = [];
 
@@ -109,6 +111,7 @@ export class CalledCutover {
     if (balancers) await this.awaitFollowing(ready, balancers);
     const shared = await this.advance("share", "sharing");
     if (balancers) await this.awaitPools(shared, balancers);
+    if (shared.old.length > 0 && !this.isRepair(shared)) await this.awaitDns(times);
     const draining = await this.advance("drain", "draining");
     if (balancers && shared.old.length > 0) await this.drainOld(draining, balancers, times.minimumMs);
     return this.advance("finish", "done");
@@ -128,10 +131,21 @@ export class CalledCutover {
       const { fresh, hasFailed, node, old, problem } = status;
       if (hasFailed) throw new Failure(problem);
       const view = await balancers.look([...old, ...fresh], node);
-      this.pools = view.pools;
+      this.view = view;
       return obstacleOf([...(this.isRepair(status) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
     };
     await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
+  }
+
+  /** Keeps the old and the new instances in the zone, until the clients of DNS know both. */
+  private async awaitDns({ minimumMs }: CutoverTimes): Promise<void> {
+    const overlapMs = dnsOverlapMs(this.view, minimumMs || deployDrainMsDefault);
+    if (overlapMs >= quietMs) this.options.say("Waiting: the clients of DNS must learn of the new instances");
+    for (const endMs = performance.now() + overlapMs; performance.now() < endMs; await sleep(watchMs)) {
+      this.failIfAborted();
+      const { hasFailed, problem } = await this.take("look");
+      if (hasFailed) throw new Failure(problem);
+    }
   }
 
   /**
@@ -173,7 +187,7 @@ export class CalledCutover {
   private whyDropped({ pools }: PoolsView): string | undefined {
     const keyOf = (pool: Pool, endpoint: string) => `${endpoint} ${describePool(pool)}`;
     const taken = new Set(
-      this.pools.flatMap((pool) => pool.servers.filter(takes).map((one) => keyOf(pool, one.endpoint))),
+      this.view.pools.flatMap((pool) => pool.servers.filter(takes).map((one) => keyOf(pool, one.endpoint))),
     );
     const notes = pools.flatMap((pool) => {
       const dropped = pool.servers.filter((one) => isUnreachable(one) && taken.has(keyOf(pool, one.endpoint)));
@@ -260,7 +274,7 @@ export class CalledCutover {
   private async take(Step: CutoverStep): Promise<CutoverStatus> {
     const { id: ID, newIds = [], services = [] } = this.options;
     const frontendPorts = new Map<string, number>();
-    for (const { member, servers } of this.pools)
+    for (const { member, servers } of this.view.pools)
       for (const { front } of servers) if (front) frontendPorts.set(member, front);
     const Fronts = [...frontendPorts].map(([Member, Port]) => ({ Member, Port }));
     const request = {

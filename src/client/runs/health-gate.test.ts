@@ -310,3 +310,14 @@ test("a run that waits looks at the pools about once a second, and stops exactly
   await gate.choose(["a"], 1, never);
   expect([lookAtPools.mock.calls.length, nowMs()]).toEqual([65, 60_000]);
 });
+
+test.each([
+  ["waits until DNS has had the member that is back", { a: up, b: up }, true, 7_600],
+  ["does not wait for DNS if a third member stays", { a: up, b: up, c: up }, true, 0],
+  ["does not wait without DNS", { a: up, b: up }, false, 0],
+])("the next batch %s", async (_, tags, isDns, waitedMs) => {
+  const unknown = [{ member: "a", reader: "dns", kind: "blind", reason: "cannot confirm", isDns } as const];
+  const lookAtPools = async () => ({ ...noPools, unknown });
+  const { gate, nowMs } = setUp(tags, ["a"], { drains: true, drainMs: 10_000, limitMs: 60_000, lookAtPools });
+  expect([await gate.choose(["b"], 1, never), nowMs()]).toEqual([["b"], waitedMs]);
+});

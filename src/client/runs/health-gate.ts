@@ -9,9 +9,10 @@ import type { PoolsView } from "../../services/consumers/pools.ts";
 import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
 import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
 import { forEachTarget } from "./for-each-target.ts";
-import { chooseBatch } from "./next-batch.ts";
+import { chooseBatch, type NextBatch } from "./next-batch.ts";
 import {
   describeObstacle,
+  dnsOverlapMs,
   findFailedQuestion,
   findStranded,
   findUnserved,
@@ -36,6 +37,8 @@ const quietMs = 2_000;
 
 export interface GateDeps extends Plan {
   readonly limitMs: number;
+  /** The minimum time of a drain. */
+  readonly drainMs?: number | undefined;
   nowMs(): number;
   /** The sleep ends early if the run is interrupted. */
   sleep(ms: number): Promise<void>;
@@ -72,8 +75,8 @@ export class HealthGate {
   /** What the balancers said when the last batch was chosen. */
   private view: PoolsView | undefined;
   private whyUnserved: WhyUnserved | undefined;
-  /** The deployed members that have been seen healthy. A later "down" is not old gossip. */
-  private readonly seenHealthy = new Set<string>();
+  /** By deployed member: when it was first seen healthy. A later "down" is not old gossip. */
+  private readonly seenHealthy = new Map<string, number>();
 
   constructor(deps: GateDeps) {
     const { lookAtPools, needsProof } = deps;
@@ -112,6 +115,7 @@ export class HealthGate {
         return { reason: "a check has removed the role of another member" };
       const unsure = await this.findUnchecked(next.reliedOn);
       if (unsure !== undefined) return { reason: `the check of ${unsure} has no result yet` };
+      if (this.needsDnsOverlap(next)) return { reason: "the clients of DNS must learn of the members that are back" };
       batch = next.batch;
       this.begin(batch, next.emptied.length > 0 ? next.emptied : next.emptiedAtBalancers);
       return undefined;
@@ -197,6 +201,15 @@ export class HealthGate {
     const replaced = this.instances.filter(({ node }) => batch.includes(node));
     const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
     return obstacleOf(this.deps.isDeploy && !isRepair ? findStranded(this.view) : findFailedQuestion(this.view));
+  }
+
+  /** Whether the batch would leave only members that have just returned to the zone. */
+  private needsDnsOverlap({ batch, reliedOn }: Extract<NextBatch, { batch: unknown }>): boolean {
+    const { drainMs = 0, keepsServing, limitMs, nowMs } = this.deps;
+    if (this.view === undefined || batch.every((node) => keepsServing?.(node))) return false;
+    const overlapMs = Math.min(dnsOverlapMs(this.view, drainMs), limitMs / 2);
+    const isNew = (node: string) => nowMs() - (this.seenHealthy.get(node) ?? -Infinity) < overlapMs;
+    return reliedOn.length > 0 && reliedOn.every(isNew);
   }
 
   /** Updates the view of pools. An instance that a balancer lacks or cannot reach does not count as available. */
@@ -307,7 +320,7 @@ export class HealthGate {
   /** The rest of `judge`, for a member that is healthy by its own checks. */
   private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
     const { name } = member;
-    this.seenHealthy.add(name);
+    if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, this.deps.nowMs());
     const obstacle = await this.proof?.whyUnproved(name, countedIn(member, this.deps));
     if (obstacle === undefined) return undefined;
     if (!isLate) return `${name} has been deployed, but: ${obstacle.reason}`;

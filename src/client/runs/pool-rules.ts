@@ -20,6 +20,8 @@ import { instanceKey } from "../../services/instances.ts";
 /** The most consumers in a line of the terminal. */
 const namedMax = 3;
 const lookEveryMsMax = 1_000;
+/** The default TTL of the plugin `dns`, and two of HAProxy's intervals between questions. */
+const dnsOverlapMsMax = 7_000;
 
 /**
  * Returns the pause between two looks at the pools. It grows with the wait, because each look makes the balancers
@@ -48,6 +50,14 @@ export function serversOf({ servers }: Pool, node: string): PoolServer[] {
 
 export function findStranded({ unknown }: PoolsView): ConsumerNote[] {
   return unknown.filter(({ kind }) => kind === "stranded");
+}
+
+/**
+ * Returns the time for which the zone must have a new instance before another leaves. If one answer replaces all
+ * servers, HAProxy has none for a moment. An operator who sets a shorter drain has a shorter TTL.
+ */
+export function dnsOverlapMs({ unknown }: PoolsView, drainMs: number): number {
+  return unknown.some(({ isDns }) => isDns) ? Math.min(dnsOverlapMsMax, drainMs) : 0;
 }
 
 /** Returns a note if the question has not reached the local agent. The view then has no pools. */

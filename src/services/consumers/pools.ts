@@ -11,6 +11,7 @@ import {
   type Absence,
   type AbsentMember,
   type Consumer,
+  dnsProblem,
   type MemberRoutes,
   programConsumer,
   type Route,
@@ -71,6 +72,8 @@ export interface UnknownConsumer extends ConsumerNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
   /** The consumer is known to be HAProxy or nginx. */
   readonly isBalancer?: boolean;
+  /** The consumer is the plugin `dns`. */
+  readonly isDns?: boolean;
   /** Only the agent's data directory knows the member. */
   readonly isSaved?: boolean;
 }
@@ -102,15 +105,11 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
       continue;
     }
     for (const one of answer.readers) {
-      const { files = [], name: reader, problem, state } = one;
+      const { files = [], name: reader, state } = one;
       view.pools.push(...poolsOf(member, one, byEndpoint));
       if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, reader });
-      // In 0.6.0, only a balancer can be silent.
-      const who = { member, reader, isBalancer: one.isBalancer ?? state === "silent" };
-      if (state === "silent")
-        view.unknown.push({ ...who, kind: "stranded", reason: withCause("has stopped answering", problem) });
-      else if (state !== "known")
-        view.unknown.push({ ...who, kind: "blind", reason: withCause("cannot confirm", problem) });
+      const found = judgeConsumer(one);
+      if (found !== undefined) view.unknown.push({ member, reader, ...found });
     }
   }
   return view;
@@ -164,6 +163,15 @@ export function nameEndpoints(routes: readonly Route[]): string {
 
 export function withCause(reason: string, cause: string): string {
   return cause === "" ? reason : `${reason}: ${cause}`;
+}
+
+function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "reader"> | undefined {
+  // In 0.6.0, only a balancer can be silent.
+  const { problem, state, isBalancer = state === "silent" } = one;
+  if (state === "known") return undefined;
+  if (state === "silent") return { isBalancer, kind: "stranded", reason: withCause("has stopped answering", problem) };
+  const reason = withCause("cannot confirm", problem);
+  return { isBalancer, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
 }
 
 function judgeAbsence({

@@ -90,7 +90,7 @@ function viewsByInstance(pools: readonly Pool[]) {
 function problemsIn(answer: MemberRoutes): string[] {
   const { member } = answer;
   if ("absence" in answer) return answer.absence === "silent" ? [`${member} has not answered: ${answer.problem}`] : [];
-  return answer.readers.flatMap(({ name, problem, state }) =>
-    state !== "blind" && problem ? `${name} on ${member}: ${problem}` : [],
+  return answer.readers.flatMap(({ files, name, problem, state }) =>
+    state !== "blind" && files === undefined && problem ? `${name} on ${member}: ${problem}` : [],
   );
 }

@@ -2,18 +2,26 @@
 
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
+import * as v from "valibot";
+import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import { SerfError } from "../base/errors.ts";
 import { describeFileFailure } from "../host/files/file-failure.ts";
 import { readJsonFile } from "../host/files/json-file.ts";
 import { listJsonFiles } from "../host/files/list-json-files.ts";
 import { makePrivateDirectory, removeFile, writeFileWhole } from "../host/files/replace-file.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
+import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
 import type { PluginFolders } from "./plugin-folders.ts";
 
 /** Only the owner may read the files, because options can hold secrets. */
 const fileMode = 0o600;
 const filesMax = 256;
+const balancerSchema = v.object({
+  frontend: v.string(),
+  services: v.array(v.string()),
+  ports: v.optional(v.array(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)))),
+});
 
 /** A file that does not describe a valid instance. */
 export interface BrokenFile {
@@ -82,6 +90,21 @@ export class InstanceFiles {
     } catch {}
   }
 
+  /** Returns the balancer that the instance has announced last. A damaged file counts as none. */
+  readBalancer(name: string): AnnouncedBalancer | undefined {
+    try {
+      return readStateFile(this.balancerPathOf(name), { what: "note", schema: balancerSchema, hint: "" });
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** As `writeServed`. */
+  writeBalancer(name: string, balancer: AnnouncedBalancer | undefined): void {
+    const path = this.balancerPathOf(name);
+    if (balancer !== undefined || existsSync(path)) writeStateFile(path, balancer);
+  }
+
   /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
@@ -117,6 +140,10 @@ export class InstanceFiles {
 
   private servedPathOf(name: string): string {
     return join(this.dataFolderOf(name), "served.json");
+  }
+
+  private balancerPathOf(name: string): string {
+    return join(this.dataFolderOf(name), "serf-balancer");
   }
 
   private folderOf(name: string): string {

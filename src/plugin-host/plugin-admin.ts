@@ -170,6 +170,7 @@ export class PluginAdmin {
     const served = this.host.options.files?.readServed(config.name);
     instance.served = served;
     if (config.enabled) instance.begin();
+    else instance.announceDisabled(this.host.options.files?.readBalancer(config.name));
     if (instance.state === "disabled") return instance.setServed(undefined);
     const problem = instance.fileProblem || (await instance.settled());
     if (!served || !problem || instance.description !== undefined || instance.config !== config) return;

@@ -58,6 +58,7 @@ export class PluginHost {
       changed: () => this.review(),
       removeServices: () => void this.options.services.set(config.name, []),
       announceBalancer: (balancer) => this.options.agent.announceBalancer(config.name, balancer),
+      saveBalancer: (balancer) => this.options.files?.writeBalancer(config.name, balancer),
       saveServed: (served) => this.options.files?.writeServed(config.name, served),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });

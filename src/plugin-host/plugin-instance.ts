@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { LogBuffer } from "../agent/log/log-buffer.ts";
 import { messageOf } from "../base/errors.ts";
 import type { LogLevel } from "../base/host.ts";
@@ -28,6 +29,7 @@ export interface InstanceDeps {
   changed(): void;
   removeServices(): void;
   announceBalancer(balancer: AnnouncedBalancer | undefined): void;
+  saveBalancer(balancer: AnnouncedBalancer | undefined): void;
   saveServed(config: InstanceConfig | undefined): void;
   log(level: LogLevel, line: string): void;
 }
@@ -130,11 +132,16 @@ export class PluginInstance {
     await this.session?.stop(undefined, ending);
     if (ending !== "removed") return;
     this.deps.removeServices();
-    // The balancer of a disabled plugin stays announced if a probe can tell whether it runs.
-    if (!this.balancer?.frontend) this.announceBalancer(undefined);
+    this.announceDisabled(this.balancer);
+  }
+
+  /** The balancer of a disabled plugin stays announced if a probe can tell whether it runs. */
+  announceDisabled(balancer: AnnouncedBalancer | undefined): void {
+    this.announceBalancer(balancer?.frontend || balancer?.ports ? balancer : undefined);
   }
 
   announceBalancer(balancer: AnnouncedBalancer | undefined): void {
+    if (balancer === undefined || !isDeepStrictEqual(balancer, this.balancer)) this.deps.saveBalancer(balancer);
     this.balancer = balancer;
     this.deps.announceBalancer(balancer);
   }

@@ -2,6 +2,7 @@
 
 export { replaceFile } from "../host/files/replace-file.ts";
 export { requestHttp } from "../host/network/http-request.ts";
+export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";
 export { LineReader } from "../host/processes/line-reader.ts";
 export {

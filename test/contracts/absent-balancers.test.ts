@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { probeAbsentBalancers } from "../../src/agent/services/absent-balancers.ts";
 import { findPluginConsumers } from "../../src/agent/services/plugin-consumers.ts";
+import { programTag } from "../../src/base/cluster/services.ts";
 import { resolveOptions } from "../../src/base/options/options.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { announcementOf } from "../../src/plugins/balancer/routes.ts";
@@ -18,6 +19,8 @@ test.each([
   ["127.0.0.1:OPEN", "runs"],
   [":CLOSED/shop", "off"],
   [":CLOSED/shop+:OPEN/blog", "off"],
+  [":CLOSED/shop+:OPEN/shop", "runs"],
+  [":OPEN/shop+127.0.0.1:CLOSED/shop", "runs"],
   [":OPEN/blog", "unrelated"],
   ["/shop", "runs"],
   ["192.0.2.80:80/shop", "unrelated"],
@@ -40,6 +43,26 @@ test.each([
   const absent = { member: "lb", absence: "left", problem: "" } as const;
   expect(await probeAbsentBalancers([absent], cluster as never, ["shop"])).toEqual([{ ...absent, balancer: expected }]);
 });
+
+test.each([
+  ["an agent", "/shop", {}, "off"],
+  ["an agent", ":OPEN/shop", {}, "runs"],
+  ["a program", "/shop", { [programTag]: "lb" }, "runs"],
+])(
+  "if %s has the address and port of an absent member with the tag %s, that balancer runs only if its own address shows it",
+  async (_, tag, tags, expected) => {
+    const web = await WebServer.start("balancer");
+    onTestFinished(() => web.close());
+    const place = { address: "127.0.0.1", port: await sandbox.port() };
+    const lb = { ...place, name: "lb", status: "left", tags: { "serf.balancer": tag.replace("OPEN", `${web.port}`) } };
+    const successor = { ...place, name: "mailer", status: "alive", tags };
+    const cluster = { localMember: successor, member: () => lb, members: () => [lb, successor] };
+    const absent = { member: "lb", absence: "left", problem: "" } as const;
+    expect(await probeAbsentBalancers([absent], cluster as never, ["shop"])).toEqual([
+      { ...absent, balancer: expected },
+    ]);
+  },
+);
 
 test.each([
   [[{ bind: ["*:443 ssl"], service: "shop" }, { service: "blog" }], true, ":443/shop/blog"],
@@ -105,9 +128,11 @@ test("a disabled plugin counts while its balancer runs, unless another plugin ha
   const web = await WebServer.start("balancer");
   onTestFinished(() => web.close());
   const view = { instance: "haproxy", plugin: "haproxy", from: "", startedFor: [], state: "disabled" };
-  const statesWith = async (port: number, ...names: string[]) => {
-    const balancers = new Map(names.map((name) => [name, { frontend: `:${port}`, services: [] }]));
-    const plugins = { perform: async () => ({ plugins: [view] }) };
+  const statesWith = async (port: number, stateOfOther?: string) => {
+    const views = [view, ...(stateOfOther ? [{ ...view, instance: "other", state: stateOfOther }] : [])];
+    const balancers = new Map(views.map(({ instance }) => [instance, { frontend: `:${port}`, services: [] }]));
+    const result = { json: { state: "known", problem: "", routes: [] } };
+    const plugins = { perform: async () => ({ plugins: views, result }) };
     const ask = await findPluginConsumers(
       plugins as never,
       { self: { address: "127.0.0.1", port }, balancers },
@@ -115,7 +140,8 @@ test("a disabled plugin counts while its balancer runs, unless another plugin ha
     );
     return (await ask?.())?.map(({ state }) => state);
   };
-  expect(await statesWith(web.port, "haproxy")).toEqual(["silent"]);
-  expect(await statesWith(web.port, "haproxy", "nginx")).toBeUndefined();
-  expect(await statesWith(await sandbox.port(), "haproxy")).toBeUndefined();
+  expect(await statesWith(web.port)).toEqual(["silent"]);
+  expect(await statesWith(web.port, "running")).toEqual(["known"]);
+  expect(await statesWith(web.port, "disabled")).toEqual(["silent", "silent"]);
+  expect(await statesWith(await sandbox.port())).toBeUndefined();
 });

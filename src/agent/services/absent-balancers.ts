@@ -1,6 +1,7 @@
 /** Finds out whether a balancer still takes clients while its agent or its plugin is away. */
 
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { probePort } from "../../host/network/probe-port.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -26,14 +27,16 @@ export function probeAbsentBalancers(
 ): Promise<MemberRoutes[]> {
   const absent = new Set(answers.flatMap((answer) => ("absence" in answer ? answer.member : [])));
   const present = cluster.members().filter(({ name, status }) => status === "alive" && !absent.has(name));
-  const managed = new Set(present.flatMap((one) => readBalancerTag(one.tags).map((it) => placeOf(it, one))));
+  const managed = findManagedPlaces(present, answers);
+  const agents = new Set(present.filter((one) => !isProgram(one)).map(formatEndpoint));
   const judge = async (name: string): Promise<AbsentMember["balancer"]> => {
     const member = cluster.member(name) ?? unlisted.find((one) => one.name === name);
     const announced = readBalancerTag(member?.tags ?? {});
     if (member === undefined || announced.length === 0) return undefined;
     const related = announced.filter((one) => mayHaveService(one, services) && !managed.has(placeOf(one, member)));
     if (related.length === 0) return "unrelated";
-    const runs = await Promise.all(related.map((one) => mayRun(one, member, cluster.localMember)));
+    const isReplaced = agents.has(formatEndpoint(member));
+    const runs = await Promise.all(related.map((one) => mayRun(one, member, cluster.localMember, isReplaced)));
     return runs.includes(true) ? "runs" : "off";
   };
   return Promise.all(
@@ -46,16 +49,34 @@ export function probeAbsentBalancers(
   );
 }
 
+/** Returns the places of the balancers whose agents run. A floating address counts only on the machine that holds it. */
+function findManagedPlaces(present: readonly SerfMember[], answers: readonly MemberRoutes[]): Set<string> {
+  const standbys = new Map(
+    answers.map((one) => [one.member, "readers" in one ? one.readers.map((it) => it.standbyAt) : []]),
+  );
+  const placesOf = (member: SerfMember) =>
+    readBalancerTag(member.tags)
+      .filter(({ frontend }) => !standbys.get(member.name)?.includes(frontend))
+      .map((one) => placeOf(one, member));
+  return new Set(present.flatMap(placesOf));
+}
+
 /**
  * The balancer's own port decides. If that is unknown or hidden from this node, the balancer may run as long as its
- * machine does, which then accepts or refuses a connection to the gossip port.
+ * machine does, which then accepts or refuses a connection to the gossip port. With `isReplaced`, another agent has
+ * that address and port, so it shows nothing.
  */
-export async function mayRun(balancer: AnnouncedBalancer, member: Endpoint, self: Endpoint): Promise<boolean> {
+export async function mayRun(
+  balancer: AnnouncedBalancer,
+  member: Endpoint,
+  self: Endpoint,
+  isReplaced = false,
+): Promise<boolean> {
   if (performance.now() - (foundDeadMs.get(member) ?? -Infinity) < deadMsMin) return false;
   const frontend = frontendOf(balancer, member);
   const isInSight = frontend !== undefined && (!isLocalAddress(frontend.address) || member.address === self.address);
   const state = isInSight ? await probePort(frontend, connectMsMax) : "silent";
-  if (state !== "silent") return state === "accepted";
+  if (state !== "silent" || isReplaced) return state === "accepted";
   if ((await probePort(member, connectMsMax)) !== "silent") return true;
   foundDeadMs.set(member, performance.now());
   return false;

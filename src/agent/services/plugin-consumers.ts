@@ -1,12 +1,21 @@
 /** The plugins of this agent that send requests to instances, and what they do with some endpoints. */
 
 import { untilAborted } from "../../api/abort.ts";
-import type { Endpoint } from "../../base/address.ts";
+import { type Endpoint, parseEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
+import { areOwnPortsClosed, ownAddresses } from "../../host/network/own-ports.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
 import { type AnnouncedBalancer, mayHaveService } from "../../services/consumers/balancer-tag.ts";
 import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
-import { type Consumer, type RouteQuestion, surveyWord, textLengthMax } from "../../services/consumers/routes.ts";
+import {
+  type Consumer,
+  dnsProblem,
+  type PluginRoutes,
+  type RouteQuestion,
+  surveyWord,
+  textLengthMax,
+} from "../../services/consumers/routes.ts";
+import { isLocalAddress } from "../../services/instance-list.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
 
@@ -17,24 +26,41 @@ interface OwnBalancers {
   readonly self: Endpoint;
   /** By the instance of their plugin. */
   readonly balancers: ReadonlyMap<string, AnnouncedBalancer>;
+  /** The instances of plugins that are neither disabled nor failed. */
+  readonly running: readonly string[];
 }
 
 /** See `OwnConsumers.find`. */
 export async function findPluginConsumers(
   plugins: AgentPlugins | undefined,
-  own: OwnBalancers,
+  given: Omit<OwnBalancers, "running">,
   question: RouteQuestion,
 ) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
+  const all = listed?.plugins.filter(isConsumer) ?? [];
+  const running = all.flatMap(({ instance, state }) => (state === "disabled" || state === "failed" ? [] : instance));
+  const own = { ...given, running };
   const consumers: PluginInstanceView[] = [];
-  for (const one of listed?.plugins.filter(isConsumer) ?? [])
+  for (const one of all)
     if (one.state !== "disabled" || (await hasLeftServers(own, one.instance, question))) consumers.push(one);
   if (consumers.length === 0) return undefined;
-  const ask = async (one: PluginInstanceView): Promise<Consumer> => ({
-    ...(await askPlugin(plugins!, own, one, question)),
-    isBalancer: balancerPlugins.includes(one.plugin),
-  });
-  return () => Promise.all(consumers.map(ask));
+  const ask = async (one: PluginInstanceView): Promise<Consumer[]> => {
+    const { staleFile, ...answer } = await askPlugin(plugins!, own, one, question);
+    const { frontend = "" } = own.balancers.get(one.instance) ?? {};
+    const identity = { name: one.instance, isBalancer: balancerPlugins.includes(one.plugin) };
+    const consumer = { ...answer, ...identity, ...(isElsewhere(frontend) && { standbyAt: frontend }) };
+    // A stale file counts beside the running balancer, as a template's does.
+    return staleFile
+      ? [consumer, { ...identity, state: "known", problem: answer.problem, routes: [], files: staleFile }]
+      : [consumer];
+  };
+  return async () => (await Promise.all(consumers.map(ask))).flat();
+}
+
+/** Whether the frontend has an address that this machine lacks. */
+function isElsewhere(frontend: string): boolean {
+  const address = parseEndpoint(frontend)?.address;
+  return address !== undefined && !isLocalAddress(address) && !ownAddresses().includes(address);
 }
 
 /**
@@ -46,13 +72,21 @@ function isConsumer({ from, plugin, startedFor }: PluginInstanceView): boolean {
 }
 
 /** Whether the balancer of a plugin that does not run still takes clients. Another plugin may have taken its address. */
-async function hasLeftServers({ balancers, self }: OwnBalancers, name: string, { services }: RouteQuestion) {
-  const announced = balancers.get(name);
+async function hasLeftServers(own: OwnBalancers, name: string, { services }: RouteQuestion) {
+  const announced = own.balancers.get(name);
   if (announced === undefined || !mayHaveService(announced, services)) return false;
   const { frontend } = announced;
-  const isReplaced =
-    frontend !== "" && [...balancers].some(([other, one]) => other !== name && one.frontend === frontend);
-  return !isReplaced && mayRun(announced, self, self);
+  return !frontendsInUse(own).includes(frontend) && mayRun(announced, own.self, own.self);
+}
+
+/** Whether no program seems to read the files of a disabled template. One can still listen at a port that they lack. */
+async function seemsUnused(own: OwnBalancers, { ports }: AnnouncedBalancer): Promise<boolean> {
+  const isFree = (port: number) => !frontendsInUse(own).some((frontend) => frontend.endsWith(`:${port}`));
+  return ports !== undefined && areOwnPortsClosed(ports.filter(isFree));
+}
+
+function frontendsInUse({ balancers, running }: OwnBalancers): string[] {
+  return running.flatMap((name) => balancers.get(name)?.frontend || []);
 }
 
 /** A "silent" consumer stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
@@ -61,14 +95,19 @@ async function askPlugin(
   own: OwnBalancers,
   view: PluginInstanceView,
   question: RouteQuestion,
-): Promise<Consumer> {
+): Promise<PluginRoutes> {
   const { instance: name } = view;
-  const without = (state: Consumer["state"], problem: string) => ({ name, state, problem: cut(problem), routes: [] });
-  if (view.plugin === "dns") return without("blind", "clients keep its answers for their TTL");
+  const without = (state: Consumer["state"], problem: string) => ({ state, problem: cut(problem), routes: [] });
+  if (view.plugin === "dns") return without("blind", dnsProblem);
   const announced = own.balancers.get(name);
   const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
+  if (view.state === "disabled" && announced && (await seemsUnused(own, announced)))
+    return without("blind", "the plugin is disabled, and no program has the ports of its files");
   if (view.state === "disabled")
-    return without("silent", "the plugin is disabled, and its balancer runs. Enable the plugin, or stop the balancer");
+    return without(
+      "silent",
+      "the plugin is disabled, and its balancer runs. Enable or remove the plugin, or stop the balancer",
+    );
   if (view.state === "failed")
     return without(
       (await hasLeftServers(own, name, question)) ? "silent" : "blind",
@@ -77,8 +116,8 @@ async function askPlugin(
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(consumerAnswerMsMax);
   try {
-    const { result } = (await untilAborted(limit, call)) as { result: { json: Omit<Consumer, "name"> } };
-    return { ...result.json, name, problem: cut(result.json.problem) };
+    const { result } = (await untilAborted(limit, call)) as { result: { json: PluginRoutes } };
+    return { ...result.json, problem: cut(result.json.problem) };
   } catch (error) {
     return without(isRelated ? "silent" : "blind", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));
   }

@@ -16,6 +16,7 @@ import { system } from "../system.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
+import { findOwnPorts } from "./file-ports.ts";
 import { previewFile } from "./file-preview.ts";
 import type { FileContents } from "./file-routes.ts";
 import { OwedReloads } from "./owed-reloads.ts";
@@ -163,6 +164,16 @@ export class FileKeeper {
     return Promise.all([...this.files.values()].map(read));
   }
 
+  /** Resolves to the ports at which the programs of the files may take their clients. */
+  async readOwnPorts(): Promise<number[]> {
+    const read = async (path: string) => this.loaded.get(path) || (await readOrEmpty(path));
+    return this.ownPortsIn((await Promise.all(this.destinations.map(read))).join("\n"));
+  }
+
+  private ownPortsIn(text: string): number[] {
+    return findOwnPorts(text, new Set(listServices(this.known.list()).map(formatEndpoint)));
+  }
+
   private async updateAll(): Promise<void> {
     // Update all at once, so that a slow file does not delay the others.
     await Promise.all([...this.files.values()].map((file) => this.update(file)));
@@ -263,9 +274,8 @@ export class FileKeeper {
   private async reload(file: ManagedFile, content: string | Uint8Array): Promise<string | undefined> {
     const problem = await this.notifyProgram(file);
     const { destination } = file;
-    const instances = () => new Set(listServices(this.known.list()).map(formatEndpoint));
     const isOff =
-      problem !== undefined && (await isSwitchedOff(problem, Buffer.from(content).toString("utf8"), instances()));
+      problem !== undefined && (await isSwitchedOff(problem, this.ownPortsIn(Buffer.from(content).toString("utf8"))));
     if (isOff) this.switchedOff.add(destination);
     else this.switchedOff.delete(destination);
     if (problem === undefined) await this.owed.set(destination, false);

@@ -18,3 +18,17 @@ test("an endpoint that the template still lists holds no drain up, and one that 
   expect(statesOf(asked[0]!, asked.join(), true)).toEqual([]);
   expect(statesOf(asked[0]!, asked.join(), false)).toEqual(["routed", "missing"]);
 });
+
+test.each([
+  ["to web-1:80\nto web-2:80", "to web-2:80", true, ["routed", "routed"]],
+  ["to localhost:81", "to localhost:81\nto localhost:80", false, ["missing", "missing"]],
+  ["bind 127.0.0.1\nto localhost:80", "to localhost:80\nto localhost:81", false, ["routed", "routed"]],
+  ['{"host": "web-1", "port": 80}', "{}", true, ["routed", "routed"]],
+  ["listen 80\nto web-1:81", "listen 80", true, []],
+  ["to web-1:80", "to web-1:80", false, []],
+])(
+  "a file with host names that has %j and should have %j is judged by its ports",
+  (loaded, wanted, isDrain, states) => {
+    expect(statesOf(loaded, wanted, isDrain)).toEqual(states);
+  },
+);

@@ -1,6 +1,8 @@
 /** Finds endpoints in a file whose program cannot be asked for its servers. */
 
+import { parseEndpoint } from "../../base/address.ts";
 import { type Route, textLengthMax } from "../../services/consumers/routes.ts";
+import { countBarePorts } from "./file-ports.ts";
 
 export interface FileContents {
   readonly path: string;
@@ -17,13 +19,25 @@ export interface FileContents {
  * should lose, because a template may list an instance in any state.
  */
 export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): Route[] {
-  const loaded = endpointsInText(isDrain ? `${file.loaded}\n${file.written ?? ""}` : file.loaded);
-  const wanted = endpointsInText(file.wanted);
-  const pool = file.path.slice(-textLengthMax);
-  const counts = (one: string) => (isDrain ? loaded.has(one) && !wanted.has(one) : loaded.has(one) || wanted.has(one));
-  return [...endpoints]
-    .filter(counts)
-    .map((endpoint) => ({ pool, service: "", endpoint, state: loaded.has(endpoint) ? "routed" : "missing" }));
+  const { loaded, path, wanted, written = loaded } = file;
+  const isStale = loaded !== wanted || written !== wanted;
+  const [inLoaded, inWritten, inWanted] = [loaded, written, wanted].map((text) => mentionsIn(text, isStale));
+  const pool = path.slice(-textLengthMax);
+  return [...endpoints].flatMap((endpoint) => {
+    const [has, wants] = [inLoaded!(endpoint), inWanted!(endpoint)];
+    const counts = isDrain ? Math.max(has, inWritten!(endpoint)) > wants : has + wants > 0;
+    return counts ? { pool, service: "", endpoint, state: isDrain || has >= wants ? "routed" : "missing" } : [];
+  });
+}
+
+/**
+ * Returns a function that counts how often the text has an endpoint. A host name can stand for any address, so with
+ * `byPort` the port alone counts too. That is only a guess, and a file that is up to date needs none.
+ */
+function mentionsIn(text: string, byPort: boolean): (endpoint: string) => number {
+  const endpoints = endpointsInText(text);
+  const ports = countBarePorts(byPort ? text : "");
+  return (endpoint) => Number(endpoints.has(endpoint)) + (ports.get(parseEndpoint(endpoint)!.port) ?? 0);
 }
 
 /** The port is the next number after an address. Some programs have the two in separate fields. */

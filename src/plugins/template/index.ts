@@ -16,6 +16,7 @@ import { fileRoutes } from "../files/file-routes.ts";
 import { readText } from "../files/read-text.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
+import { ownPortsMax } from "../system.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
 import { templateVariables } from "./variables.ts";
@@ -79,7 +80,7 @@ export const plugin = definePlugin({
       add: (file, by) => templates.add(file, by),
       remove: (destination) => templates.remove(destination),
     } satisfies Offered;
-    templates.announce();
+    await templates.announceWithPorts();
     return {
       api,
       actions: {
@@ -87,7 +88,7 @@ export const plugin = definePlugin({
         routes: (words) => templates.findRoutes(words, true),
         reach: (words) => templates.findRoutes(words.includes(surveyWord) ? [] : words, false),
       },
-      stop: (ending) => known.stop(ending),
+      stop: (ending) => templates.announceWithPorts().finally(() => known.stop(ending)),
     };
   },
 });
@@ -107,6 +108,7 @@ class Templates {
   private readonly silent: SilentMembers;
   /** The services that templates have chosen members by. */
   private readonly services = new Set<string>();
+  private ports: readonly number[] | undefined;
   private readonly owners = new Map<string, string>();
   private readonly files = new Map<string, TemplateFile>();
   /** Parsed templates by their text. */
@@ -180,10 +182,16 @@ class Templates {
   }
 
   /** Files keep their servers while the agent is away. A balancer that only renders its text here announces itself. */
-  announce(): void {
-    const { options, pools } = this.context;
-    const hasServers = options.templates.length > 0 && this.services.size > 0;
-    pools!.announce(hasServers ? { frontend: "", services: [...this.services].sort() } : undefined);
+  private announce(): void {
+    const { context, ports, services } = this;
+    const hasServers = context.options.templates.length > 0 && services.size > 0;
+    context.pools!.announce(hasServers ? { frontend: "", services: [...services].sort(), ports } : undefined);
+  }
+
+  /** While this plugin does not run, the agent tests these ports to see whether a program still uses the files. */
+  async announceWithPorts(): Promise<void> {
+    this.ports = (await this.keeper.readOwnPorts()).slice(0, ownPortsMax);
+    this.announce();
   }
 
   async findRoutes(words: readonly string[], isDrain: boolean) {

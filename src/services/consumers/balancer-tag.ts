@@ -10,6 +10,8 @@ export interface AnnouncedBalancer {
   readonly frontend: string;
   /** Empty if it may have any service. */
   readonly services: readonly string[];
+  /** For a template: the ports of this machine at which its program may listen. They are not in the tag. */
+  readonly ports?: readonly number[] | undefined;
 }
 
 const lengthMax = 128;

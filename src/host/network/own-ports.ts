@@ -1,0 +1,21 @@
+/** The addresses of this machine, and whether a program listens there. */
+
+import { networkInterfaces } from "node:os";
+import { canonicalIp } from "../../base/address.ts";
+import { probePort } from "./probe-port.ts";
+
+const connectMsMax = 1_000;
+/** Callers do not test more ports than this. */
+export const ownPortsMax = 64;
+
+/** Without link-local addresses of IPv6, which need the name of their interface. */
+export function ownAddresses(): string[] {
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  return all.flatMap(({ address, scopeid }) => (scopeid ? [] : (canonicalIp(address) ?? address)));
+}
+
+/** Whether each address of this machine refuses connections at each of the ports. */
+export async function areOwnPortsClosed(ports: readonly number[]): Promise<boolean> {
+  const probes = ownAddresses().flatMap((address) => ports.map((port) => probePort({ address, port }, connectMsMax)));
+  return (await Promise.all(probes)).every((state) => state === "refused");
+}

@@ -1,0 +1,29 @@
+/** Finds ports in a file whose format is unknown. */
+
+const portPattern = /(?::|listen|port)[\s"=:]{0,8}([1-9]\d{1,4})\b(?!\.)/gi;
+const ipEndpoint = /(?:[\d.]{7,15}|\[[\da-f:]{2,39}\]):\d{1,5}/g;
+const ipWithPortField = /\b\d{1,3}(?:\.\d{1,3}){3}\D{1,80}port\w{0,6}\W{1,8}\d{1,5}/gi;
+const namedEndpoint = /[a-z][\w-]{0,63}:(\d{1,5})\b/gi;
+/** A file need not name these. */
+const webPorts = [80, 443];
+
+/** Returns how often the text has each port without an IP address before it, as in "web-1:8000". */
+export function countBarePorts(text: string): ReadonlyMap<number, number> {
+  const counts = new Map<number, number>();
+  const rest = text.replace(ipEndpoint, "").replace(ipWithPortField, "");
+  for (const port of portsIn(rest)) counts.set(port, (counts.get(port) ?? 0) + 1);
+  return counts;
+}
+
+/** Returns the ports at which the file's program may take its clients. `instances` are the endpoints of its servers. */
+export function findOwnPorts(text: string, instances: ReadonlySet<string>): number[] {
+  const ofInstances = new Set([...instances].map((endpoint) => endpoint.replace(/.*:/, "")));
+  const own = text
+    .replace(ipEndpoint, (found) => (instances.has(found) ? "" : found))
+    .replace(namedEndpoint, (found, port) => (ofInstances.has(port) ? "" : found));
+  return [...new Set([...webPorts, ...portsIn(own)])];
+}
+
+function portsIn(text: string): number[] {
+  return Array.from(text.matchAll(portPattern), ([, port]) => Number(port)).filter((port) => port <= 65_535);
+}

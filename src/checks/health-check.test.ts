@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { resolveOptions } from "../base/options/options.ts";
-import { HealthCheck } from "./health-check.ts";
+import { explainResult, HealthCheck } from "./health-check.ts";
 import { checkFields } from "./options.ts";
 import type { Finding } from "./probes.ts";
 
@@ -32,7 +32,22 @@ test.each([
 });
 
 test("a check keeps the time and the reason of its last change apart from its last result", async () => {
-  const check = checkOf("-+");
-  expect([await check.look(() => 1), check.passedMs, await check.look(() => 2)]).toEqual([true, undefined, false]);
-  expect(check).toMatchObject({ sinceMs: 1, reason: "result 1", passedMs: 2, result: "result 2", output: "output 2" });
+  const check = checkOf("--");
+  expect([await check.look(() => 1), await check.look(() => 2)]).toEqual([true, false]);
+  expect(check).toMatchObject({ sinceMs: 1, reason: "result 1", result: "result 2", output: "output 2" });
+});
+
+test("a check that passes but is still down shows its last failure, until it is up", async () => {
+  const check = checkOf("--+!+", { rise: 3 });
+  const seen: unknown[] = [];
+  for (let nowMs = 1; nowMs <= 5; nowMs++) {
+    await check.look(() => nowMs);
+    seen.push([check.state, explainResult(check), check.passedMs]);
+  }
+  expect(seen.slice(1)).toEqual([
+    ["down", "result 2 (output: output 2)", undefined],
+    ["down", "result 2, and has since passed 1 of 3 checks (output: output 2)", 3],
+    ["down", "result 2, and has since passed 2 of 3 checks (output: output 2)", 4],
+    ["up", "result 5 (output: output 5)", 5],
+  ]);
 });

@@ -19,7 +19,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
   sinceMs = 0;
   reason = "";
-  /** The last result, and its output. */
+  /** The last result, and its output. While the service is down, they are those of the last failure. */
   result = "";
   output: string | undefined;
   /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
@@ -28,6 +28,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** The passes in a row that a service needs for its first verdict. After a failure, it needs `rise`. */
   private readonly firstRise: number;
   private failuresInRow = 0;
+  private lastFailure = "";
   /** False while a check runs that began before `recount`. */
   private countsPass = true;
 
@@ -55,16 +56,26 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     this.countsPass = true;
     const finding = await this.probe();
     this.passedMs = finding.level === "failed" ? undefined : beganMs;
-    this.result = finding.text;
-    this.output = finding.output;
     if (finding.level === "failed") this.countFailure();
     else this.countPass();
+    this.recordResult(finding);
     const state = this.stateAfter(finding);
     if (state === this.state) return false;
     this.state = state;
     this.sinceMs = wallClockMs();
     this.reason = finding.text;
     return true;
+  }
+
+  /** All outputs give the result as the cause of "down", so a pass does not replace a failure until it ends that state. */
+  private recordResult({ level, output, text }: Finding): void {
+    if (level === "failed") this.lastFailure = text;
+    else if (this.isUp === false) {
+      this.result = `${this.lastFailure}, and has since passed ${this.passesInRow} of ${this.options.rise} checks`;
+      return;
+    }
+    this.result = text;
+    this.output = output;
   }
 
   private countPass(): void {

@@ -14,7 +14,7 @@ export interface CheckView {
   readonly id?: string;
   /** "starting" if it has no verdict yet. A check with a warning has passed. */
   readonly state: "starting" | "up" | "warning" | "down";
-  /** The last result, such as "HTTP 503". */
+  /** The last result, such as "HTTP 503". While the check is down, it is the last failure, and the passes since. */
   readonly result: string;
   /** The last 4 KiB of the output or HTTP body of a check that has not passed, if they say more than `result`. */
   readonly output?: string;

@@ -191,3 +191,17 @@ tests:
         expr: count by (member) (ALERTS{alertstate="firing",alertname="SerfBalancerUnknown"})
         exp_samples:
           - { labels: '{member="lb-3"}', value: 1 }
+  # A crash loop raises an alert at the first evaluation that sees it, and until its series ends.
+  - interval: 15s
+    input_series:
+      - { series: 'serf_process_crashing{member="web-1",plugin="process",program="worker"}', values: "_x4 1x4 stale" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SerfProcessCrashing
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-1, plugin: process, program: worker }
+            exp_annotations:
+              summary: "worker crashes again and again on web-1"
+              description: "`serf plugin logs process` on that member shows why."
+      - eval_time: 3m
+        alertname: SerfProcessCrashing

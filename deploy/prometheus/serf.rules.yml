@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: "A plugin of the dashboard's agent does not work"
           description: "Its pools and files may not follow the cluster. `serf plugin list` shows why."
+      - alert: SerfProcessCrashing
+        expr: serf_process_crashing > 0 # It needs three crashes, so the alert does not wait.
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.program }} crashes again and again on {{ $labels.member }}"
+          description: "`serf plugin logs {{ $labels.plugin }}` on that member shows why."
       - alert: SerfServiceUnavailable
         expr: (serf_instances_serving or serf_service_available) == 0 # Dashboards before 0.7.0 have only the second.
         for: 30s

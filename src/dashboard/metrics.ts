@@ -2,7 +2,7 @@
 
 import { Histogram } from "prom-client";
 import { whyNotJoined } from "../base/cluster/join-state.ts";
-import { isRestarting } from "../base/cluster/services.ts";
+import { crashingTagPrefix, isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
@@ -163,6 +163,7 @@ export class ClusterMetrics {
       ),
       ...serviceGauges(services),
       versionGauge(members),
+      crashGauge(members),
     ];
   }
 
@@ -243,6 +244,18 @@ function versionGauge(members: readonly Member[]): Family {
     versions.map(([version, all]) => ({ labels: { service, version }, value: all.length })),
   );
   return gauge("serf_service_version_instances", "Instances on living members by version, if any has one.", samples);
+}
+
+function crashGauge(members: readonly Member[]): Family {
+  const alive = members.filter(({ status }) => status === "alive");
+  const samples = alive.flatMap(({ name: member, tags }) =>
+    Object.entries(tags).flatMap(([key, programs]) => {
+      if (!key.startsWith(crashingTagPrefix)) return [];
+      const plugin = key.slice(crashingTagPrefix.length);
+      return programs.split(",").map((program) => ({ labels: { member, plugin, program }, value: 1 }));
+    }),
+  );
+  return gauge("serf_process_crashing", "1 for each program of the plugin process in a crash loop.", samples);
 }
 
 function numberIn(text: string | undefined): readonly Sample[] {

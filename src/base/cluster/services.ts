@@ -39,6 +39,8 @@ export const listTag = "serf.instances";
 export const programTag = "serf.program";
 /** The tag of an agent whose load balancer or file keeps its servers while the agent is away. */
 export const balancerTag = "serf.balancer";
+/** Followed by an instance of the plugin `process`. The value names its programs in a crash loop, such as "db,web". */
+export const crashingTagPrefix = "serf.crashing.";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */

@@ -1,5 +1,7 @@
 /** Runs programs next to the agent. In a container, the agent can be the entry point and run the main program. */
 
+import { crashingTagPrefix } from "../../base/cluster/services.ts";
+import { messageOf } from "../../base/errors.ts";
 import { definePlugin, type PluginContext, type RunningPlugin } from "../plugin.ts";
 import { checkProcessOptions, type ProcessOptions, processOptions } from "./options.ts";
 import { endOrphans, recordProcesses } from "./orphans.ts";
@@ -39,9 +41,18 @@ export function describeInit(pid: number): string | undefined {
     : undefined;
 }
 
+function problemOf({ isCrashing, problem }: SupervisedProgram): string | undefined {
+  if (!isCrashing) return problem;
+  return problem === undefined ? "crashes again and again" : `${problem}, and crashes again and again`;
+}
+
 class ProgramGroup implements RunningPlugin {
   readonly actions = {
-    status: () => this.programs.map(({ name, state, pid, starts, problem }) => ({ name, state, pid, starts, problem })),
+    status: () =>
+      this.programs.map((program) => {
+        const { name, state, pid, starts } = program;
+        return { name, state, pid, starts, problem: problemOf(program) };
+      }),
     restart: async ([name = ""]: readonly string[]) => {
       const program = this.programs.find((one) => one.name === name);
       if (program === undefined)
@@ -56,12 +67,15 @@ class ProgramGroup implements RunningPlugin {
   /** The latest value for the tag. */
   private tagValue: string | undefined;
   private tagUpdate: Promise<void> | undefined;
+  /** The latest value for the tag of crash loops. A killed agent may have saved one. */
+  private crashing: string;
   private leaving = false;
   /** The latest write of the state file. */
   private recording = Promise.resolve();
 
   constructor(context: PluginContext<ProcessOptions>) {
     this.context = context;
+    this.crashing = context.members.self().tags[crashingTagPrefix + context.instance] ?? "";
     this.programs = context.options.programs.map(
       (options) =>
         new SupervisedProgram(options, {
@@ -86,6 +100,7 @@ class ProgramGroup implements RunningPlugin {
   /** Removes the ready tag, and then stops the programs in reverse order. */
   async stop(): Promise<void> {
     const { readyTag } = this.context.options;
+    this.setCrashingTag("");
     if (readyTag !== "") {
       // This fails if the agent has left the cluster.
       const removed = this.context.tags.update({}, [readyTag]).catch(() => undefined);
@@ -108,9 +123,20 @@ class ProgramGroup implements RunningPlugin {
     const ready = this.names(({ state }) => state === "ready");
     const others = programs.filter(({ state }) => state !== "ready").map(({ name, state }) => `${name} ${state}`);
     context.setStatus([...(ready === "" ? [] : [`${ready} ready`]), ...others].join(", "));
-    const problems = programs.flatMap(({ name, problem }) => (problem === undefined ? [] : [`${name}: ${problem}`]));
+    const problems = programs.filter(problemOf).map((program) => `${program.name}: ${problemOf(program)}`);
     context.setProblem(problems.length === 0 ? undefined : problems.join("; "));
     this.setReadyTag(others.length === 0 ? "true" : "false").catch(context.fail);
+    this.setCrashingTag(programs.flatMap(({ isCrashing, name }) => (isCrashing ? name : [])).join(","));
+  }
+
+  /** The dashboard learns of crash loops by this tag. If it does not fit, the programs must still run. */
+  private setCrashingTag(names: string): void {
+    if (this.crashing === names) return;
+    this.crashing = names;
+    const { instance, logger, tags } = this.context;
+    const key = crashingTagPrefix + instance;
+    const updated = names === "" ? tags.update({}, [key]) : tags.update({ [key]: names });
+    updated.catch((error: unknown) => logger.warn(`cannot update the tag ${key}: ${messageOf(error)}`));
   }
 
   private names(wanted: (program: SupervisedProgram) => boolean): string {

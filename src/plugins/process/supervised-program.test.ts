@@ -98,6 +98,58 @@ describe("supervised programs", () => {
     expect(program.starts).toBe(7);
   });
 
+  /** Ends each process after eight seconds. Returns whether the program was in a loop while the next one was ready. */
+  async function endAgain({ advance, program, started }: ReturnType<typeof supervise>, exitCodes: readonly number[]) {
+    const seen: boolean[] = [];
+    for (const exitCode of exitCodes) {
+      started.at(-1)?.end(exitCode);
+      await advance(9000);
+      expect(program.state).toBe("ready");
+      seen.push(program.isCrashing);
+    }
+    return seen;
+  }
+
+  test("three crashes in a row are a loop, until the program has run for a minute", async () => {
+    const bench = supervise({ restartMaxMs: 1000 });
+    await bench.program.start();
+    expect(await endAgain(bench, [1, 1, 1, 1])).toEqual([false, false, true, true]);
+    await bench.advance(51_000);
+    expect(bench.program.isCrashing).toBe(true);
+    const changes = bench.states.length;
+    await bench.advance(1000);
+    expect([bench.program.isCrashing, bench.states.length]).toEqual([false, changes + 1]);
+    expect(await endAgain(bench, [1])).toEqual([false]);
+  });
+
+  test("a program that cannot be started again is reported as a loop", async () => {
+    const { program, started, world, states, advance } = supervise({ restartMaxMs: 1000 });
+    await program.start();
+    world.isMissing = true;
+    started[0]?.end(1);
+    await advance(1000);
+    const changes = states.length;
+    await advance(1000);
+    expect([program.isCrashing, states.length]).toEqual([true, changes + 1]);
+  });
+
+  test("a program that ends with 0 again and again is not in a crash loop", async () => {
+    const bench = supervise({ restartMaxMs: 1000 });
+    await bench.program.start();
+    expect(await endAgain(bench, [0, 0, 0, 0])).not.toContain(true);
+  });
+
+  test("an operator's restarts are no crashes, and end the report of a loop", async () => {
+    const bench = supervise({ restartMaxMs: 1000 });
+    await bench.program.start();
+    await endAgain(bench, [1, 1, 1]);
+    await bench.advance(10_000);
+    for (let n = 0; n < 4; n++) {
+      await bench.program.restart();
+      expect(bench.program.isCrashing).toBe(false);
+    }
+  });
+
   test("a failed restart of a supervised program is retried", async () => {
     const { program, started, world, states, advance } = supervise();
     await program.start();

@@ -34,8 +34,9 @@ export interface ProgramDeps {
 
 /** Without a check, a program counts as ready after this time. */
 const readyAfterMs = 1000;
-/** After this time, the restart delay returns to its minimum. */
+/** After this time, the restart delay returns to its minimum, and former crashes are forgotten. */
 const steadyAfterMs = 60_000;
+const crashesOfLoopMin = 3;
 /** The maximum interval of checks until the program is ready. */
 const firstCheckEveryMs = 1000;
 /** The time to wait for the end after SIGKILL. Child processes may keep the output open. */
@@ -55,6 +56,8 @@ export class SupervisedProgram {
   private process: StartedProcess | undefined;
   private readonly backoff: Backoff;
   private failures = 0;
+  /** The ends with an error since the program was last steady, or restarted on request. */
+  private crashes = 0;
   /** How long the last failed start has run. Undefined once a later start has lasted. */
   private crashedAfterMs: number | undefined;
   private cancelWait: (() => void) | undefined;
@@ -71,6 +74,11 @@ export class SupervisedProgram {
 
   get pid(): number | undefined {
     return this.process?.pid;
+  }
+
+  /** Whether the program is in a crash loop. Between two crashes, it can be ready. */
+  get isCrashing(): boolean {
+    return this.crashes >= crashesOfLoopMin;
   }
 
   /** Starts the program. Rejects with PROCESS_NOT_STARTED. */
@@ -94,6 +102,7 @@ export class SupervisedProgram {
     void process.ended.then(({ exitCode, signal }) => {
       const ranMs = performance.now() - startedMs;
       if (this.runs(process)) this.crashedAfterMs = exitCode !== 0 && ranMs < startMsMax ? ranMs : undefined;
+      if (this.runs(process) && exitCode !== 0) this.crashes += 1;
       this.hasEnded(process, `ended with ${exitCode ?? signal}`);
     });
     this.deps.logger.info(`${this.name}: runs as process ${process.pid}`);
@@ -101,7 +110,7 @@ export class SupervisedProgram {
     this.after(startMsMax, process, () => {
       this.crashedAfterMs = undefined;
     });
-    this.after(steadyAfterMs, process, () => this.backoff.reset());
+    this.after(steadyAfterMs, process, () => this.forgetCrashes());
     if (this.check === undefined) this.after(readyAfterMs, process, () => this.become("ready"));
     else this.after(0, process, () => this.runCheck(process));
   }
@@ -145,7 +154,7 @@ export class SupervisedProgram {
    */
   async restart(): Promise<void> {
     await this.stop();
-    this.backoff.reset();
+    this.forgetCrashes();
     await this.startOrWait();
     if (this.process === undefined) throw new Error(`${this.name}: ${this.problem}`);
     if (this.crashedAfterMs === undefined) return;
@@ -159,7 +168,19 @@ export class SupervisedProgram {
 
   /** Starts the program. A failed start counts as an end, so that it is retried. */
   private async startOrWait(): Promise<void> {
-    await this.start().catch((error: unknown) => this.hasEnded(undefined, messageOf(error)));
+    await this.start().catch((error: unknown) => {
+      this.crashes += 1;
+      this.hasEnded(undefined, messageOf(error));
+      // The state stays the same from one failed start to the next.
+      if (this.isCrashing) this.deps.changed();
+    });
+  }
+
+  private forgetCrashes(): void {
+    const wasCrashing = this.isCrashing;
+    this.backoff.reset();
+    this.crashes = 0;
+    if (wasCrashing) this.deps.changed();
   }
 
   private hasEnded(process: StartedProcess | undefined, how: string): void {

@@ -24,6 +24,11 @@ export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: s
       const samples = text.matchAll(/^serf_(?:(\w+)_serving|balancer_(unknown))\{.* (\d+)$/gm);
       return Array.from(samples, ([, serving, unknown, value]) => `${serving ?? unknown} ${value}`).join(", ");
     },
+    /** The labels and the value of each series of a metric. */
+    async series(metric: string) {
+      const lines = (await ask(`${url}/metrics`)).text.split("\n");
+      return lines.filter((line) => line.startsWith(`${metric}{`)).map((line) => line.slice(metric.length));
+    },
     /** "problem pool-empty" */
     async doctor() {
       const { findings }: Diagnosis = JSON.parse((await serf("doctor", "-format=json")).stdout);

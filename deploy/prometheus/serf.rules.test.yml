@@ -1,6 +1,6 @@
 # promtool test rules serf.rules.test.yml
 rule_files: [serf.rules.yml]
-evaluation_interval: 1m
+evaluation_interval: 15s
 tests:
   - interval: 1m
     input_series:
@@ -205,3 +205,33 @@ tests:
               description: "`serf plugin logs process` on that member shows why."
       - eval_time: 3m
         alertname: SerfProcessCrashing
+  # A balancer that freezes at 0s is in the scrape at 30s at the latest. A slow reload is in one scrape at most.
+  - interval: 15s
+    input_series:
+      - { series: 'serf_balancer_unresponsive{member="frozen",balancer="haproxy"}', values: "_x2 1x40" }
+      - { series: 'serf_balancer_unknown{member="frozen",cause="no answer"}', values: "_x2 1x40" }
+      - { series: 'serf_balancer_unresponsive{member="reloading",balancer="haproxy"}', values: "_x3 1 stale" }
+    promql_expr_test:
+      - eval_time: 45s
+        expr: count by (alertname, member) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="SerfBalancerUnresponsive",member="frozen"}', value: 1 }
+      - eval_time: 8m
+        expr: count by (alertname, member) (count_over_time(ALERTS{alertstate="firing"}[8m]))
+        exp_samples:
+          - { labels: '{alertname="SerfBalancerUnresponsive",member="frozen"}', value: 1 }
+  # The plugin of a cold standby reports a problem. That raises no alert, and hides no other plugin.
+  - interval: 1m
+    input_series:
+      - { series: 'serf_agent_plugins_failing{instance="standby"}', values: "1x10" }
+      - { series: 'serf_balancer_standby{instance="standby",member="a",balancer="nginx",local="true"}', values: "1x10" }
+      - { series: 'serf_agent_plugins_failing{instance="both"}', values: "2x10" }
+      - { series: 'serf_balancer_standby{instance="both",member="b",balancer="nginx",local="true"}', values: "1x10" }
+      - { series: 'serf_agent_plugins_failing{instance="other"}', values: "1x10" }
+      - { series: 'serf_balancer_standby{instance="other",member="a",balancer="nginx",local="false"}', values: "1x10" }
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{instance="both"}', value: 1 }
+          - { labels: '{instance="other"}', value: 1 }

@@ -52,7 +52,10 @@ groups:
           summary: "Failed members stay in pools"
           description: "Their services answer, but their agents do not. Run `serf doctor`."
       - alert: SerfPluginFailing
-        expr: serf_agent_plugins_failing > 0
+        # The plugin of a cold standby reports that its balancer is off.
+        expr: >-
+          serf_agent_plugins_failing > 0
+          unless serf_agent_plugins_failing <= sum without (member, balancer, local) (serf_balancer_standby{local="true"})
         for: 1m
         labels:
           severity: warning
@@ -88,10 +91,18 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The last load balancer, on {{ $labels.member }}, takes no connections"
+          summary: "The last load balancer of a service, on {{ $labels.member }}, takes no connections"
           description: "Start it. If it is gone for good, run `serf force-leave -prune` with its name."
+      - alert: SerfBalancerUnresponsive
+        expr: serf_balancer_unresponsive > 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.balancer }} on {{ $labels.member }} does not answer"
+          description: "Its clients may get nothing. Run `serf doctor`. If the balancer is frozen, restart it."
       - alert: SerfBalancerUnknown
-        expr: serf_balancer_unknown{cause="no answer"} > 0
+        expr: serf_balancer_unknown{cause="no answer"} > 0 unless ignoring (cause, balancer) serf_balancer_unresponsive
         for: 5m
         labels:
           severity: warning

@@ -23,9 +23,9 @@ import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
 import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
-import { announcedBalancers } from "../services/consumers/outages.ts";
+import { announcedBalancers, type SurveyAnswer } from "../services/consumers/outages.ts";
 import { askForRoutes, serveRoutes } from "../services/consumers/route-channel.ts";
-import type { MemberRoutes, RouteQuestion } from "../services/consumers/routes.ts";
+import type { RouteQuestion } from "../services/consumers/routes.ts";
 import type { AttachedPrograms } from "../services/programs/attached-programs.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
@@ -322,14 +322,15 @@ export class Agent extends ClusterNode implements ServedAgent {
   }
 
   /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. A survey includes saved balancers. */
-  async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
+  async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly SurveyAnswer[]> {
     const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
     const unlisted = this.savedBalancers?.unlisted ?? [];
     const ofSurvey = question.isSurvey ? announcedBalancers(unlisted) : [];
     for (const member of names === undefined ? unlisted.map(({ name }) => name) : ofSurvey)
       if (!names?.includes(member)) answers.push({ member, absence: "left", problem: "" });
     const probed = await probeAbsentBalancers(answers, this.serf, question.services, unlisted);
-    if (question.isSurvey) return probed;
+    if (question.isSurvey)
+      return probed.map((one) => ({ ...one, savedTags: unlisted.find(({ name }) => name === one.member)?.tags }));
     for (const one of probed)
       if ("absence" in one && one.balancer === "off") this.savedBalancers?.recordOff(one.member);
     return probed;

@@ -5,8 +5,8 @@ import { messageOf } from "../base/errors.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askBalancers } from "../client/instance-details.ts";
-import { announcedBalancers, balancerPools, unknownBalancers } from "../services/consumers/outages.ts";
-import { describeNote, describePool, isEmpty, type Pool, viewPools } from "../services/consumers/pools.ts";
+import { judgeBalancers } from "../services/consumers/outages.ts";
+import { describeNote, describePool, isEmpty, type Pool } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
 import type { Terminal } from "./command.ts";
 
@@ -35,14 +35,14 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
     for (const name of own) if (!healthy.has(name)) warnOfEnd(name);
     const asked = instances.filter((one) => healthy.has(one.service));
     const answers = await askBalancers(client, asked);
-    const view = viewPools(answers, asked);
-    for (const pool of balancerPools(view).filter(becomesEmpty)) {
+    // A member that is alive and silent may have a balancer without a tag.
+    const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
+    const { pools, unknown } = judgeBalancers(answers, members, asked, silent);
+    for (const pool of pools.filter(becomesEmpty)) {
       const name = pool.service || (pool.servers[0]?.instances[0]?.service ?? "");
       if (healthy.has(name)) warnOfEnd(name, ` in ${describePool(pool)}`);
     }
-    // A member that is alive and silent may have a balancer without a tag.
-    const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
-    const [first, ...others] = unknownBalancers(view, [...announcedBalancers(members), ...silent]);
+    const [first, ...others] = unknown;
     if (first) warnOfDoubt(`${describeNote(first)}${others.length > 0 ? ` (and ${others.length} more)` : ""}`);
   } catch (error) {
     warnOfDoubt(messageOf(error));

@@ -6,6 +6,7 @@ import { crashingTagPrefix, isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
+import type { Balancers } from "../services/consumers/outages.ts";
 import { getsRequests } from "../services/consumers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
@@ -87,7 +88,7 @@ export class ClusterMetrics {
       counter("serf_event_gaps_total", "Times at which events of the agent were lost.", counts["missed"] ?? 0),
       ...this.countMembers(),
       ...this.nameTroubles(),
-      ...poolGauges(this.balancers),
+      ...poolGauges(this.balancers.found, this.watch.selfName),
       gauge(
         "serf_check_warning",
         "1 for each check that passes with a warning. The members are asked once a minute at most.",
@@ -218,7 +219,7 @@ function serviceGauges(services: readonly Service[]): readonly Family[] {
 
 const unknownCauses = { blind: "plugin", off: "off", stranded: "no answer", unasked: "no answer" };
 
-function poolGauges({ pools, unknown }: PoolWatch): readonly Family[] {
+function poolGauges({ pools, standby, unknown, unresponsive }: Balancers, selfName: string): readonly Family[] {
   return [
     gauge(
       "serf_pool_serving",
@@ -233,6 +234,19 @@ function poolGauges({ pools, unknown }: PoolWatch): readonly Family[] {
       "Load balancers on a member whose pools are unknown.",
       unknown.map(({ kind, member }) => ({
         labels: { member, cause: unknownCauses[kind] },
+        value: 1,
+      })),
+    ),
+    gauge(
+      "serf_balancer_unresponsive",
+      "1 for each load balancer that is frozen, or whose plugin has failed.",
+      unresponsive.map(({ member, reader }) => ({ labels: { member, balancer: reader }, value: 1 })),
+    ),
+    gauge(
+      "serf_balancer_standby",
+      "1 for each load balancer that is off while others have its services.",
+      standby.map(({ member, reader }) => ({
+        labels: { member, balancer: reader, local: String(member === selfName) },
         value: 1,
       })),
     ),

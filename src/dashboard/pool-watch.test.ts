@@ -19,7 +19,7 @@ function start(size: number, balancers: Set<string>) {
   const survey = async (times: number) => {
     routes.mockClear();
     for (let i = 0; i < times; i++) await watch.survey();
-    return watch.pools.map(({ member }) => member).sort();
+    return watch.found.pools.map(({ member }) => member).sort();
   };
   return { cluster, routes, survey, watch };
 }
@@ -43,4 +43,12 @@ test("an agent that lacks the command is asked once until it restarts, and the p
   expect(watch.troubles).toEqual({ empty: [], unknown: ["m1 was not reached"] });
   cluster.connection += 1;
   expect(await survey(1)).toEqual(["m1"]);
+});
+
+test("a survey asks a known balancer with a tag only once, so that a frozen one does not delay it twice", async () => {
+  const { cluster, routes, survey } = start(2, new Set(["m1"]));
+  cluster.members[1]!.tags = { "serf.balancer": ":80/shop" };
+  await survey(1);
+  expect(await survey(1)).toEqual(["m1"]);
+  expect(routes.mock.calls.map(([, names]) => names)).toEqual([["m0"], ["m1"]]);
 });

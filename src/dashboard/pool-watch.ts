@@ -3,12 +3,12 @@ import { messageOf } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import {
   announcedBalancers,
-  balancerPools,
+  type Balancers,
   explainEmptyPool,
+  judgeBalancers,
   questionAbout,
-  unknownBalancers,
 } from "../services/consumers/outages.ts";
-import { describeNote, isEmpty, type Pool, type UnknownConsumer, viewPools } from "../services/consumers/pools.ts";
+import { describeNote, isEmpty } from "../services/consumers/pools.ts";
 import { type Consumer, type MemberRoutes, programConsumer, type RouteQuestion } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
@@ -23,8 +23,7 @@ const formerMembersMax = 8;
 
 /** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
 export class PoolWatch {
-  pools: readonly Pool[] = [];
-  unknown: readonly UnknownConsumer[] = [];
+  found: Balancers = { pools: [], standby: [], unknown: [], unresponsive: [] };
   private readonly connections: ConnectionPool;
   private readonly watch: ClusterWatch;
   /** By member. The one that was asked longest ago comes first. */
@@ -40,10 +39,12 @@ export class PoolWatch {
 
   /** Undefined if all is well. */
   get troubles(): PoolTroubles | undefined {
-    const empty = this.pools.filter(isEmpty).map((pool) => ({ name: pool.name, reason: explainEmptyPool(pool) }));
+    const empty = this.found.pools.filter(isEmpty).map((pool) => ({ name: pool.name, reason: explainEmptyPool(pool) }));
     const unknown: string[] = [];
-    for (const note of this.unknown) {
-      if (note.kind === "off") empty.push({ name: `of ${note.member}`, reason: `the member ${describeNote(note)}` });
+    for (const note of this.found.unknown) {
+      const name = `of ${note.member}`;
+      if (note.kind === "off") empty.push({ name, reason: `the member ${describeNote(note)}` });
+      else if (this.found.unresponsive.includes(note)) empty.push({ name, reason: describeNote(note) });
       else unknown.push(describeNote(note));
     }
     return empty.length + unknown.length > 0 ? { empty, unknown } : undefined;
@@ -58,9 +59,8 @@ export class PoolWatch {
     const instances = members.flatMap(servicesOf);
     const question = { ...questionAbout(instances.filter(({ serving }) => serving)), isSurvey: true };
     // The agent adds the balancers that only its data directory remembers.
-    const view = viewPools(await this.ask(question, names.length > 0 ? names : [this.watch.selfName]), instances);
-    this.pools = balancerPools(view);
-    this.unknown = unknownBalancers(view, names);
+    const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
+    this.found = judgeBalancers(answers, members, instances, names);
     this.isSurveying = false;
   }
 
@@ -68,19 +68,22 @@ export class PoolWatch {
     const { hasBalancer, watch } = this;
     const agents = [...watch.members].filter((one) => !isProgram(one));
     const alive = new Set(agents.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+    const announced = announcedBalancers(agents);
     for (const [name, has] of hasBalancer) {
       const isKept = alive.has(name) || (has && watch.members.get(name)?.status === "failed");
       if (!isKept) hasBalancer.delete(name);
     }
     const unasked = [...alive].filter((name) => !hasBalancer.has(name)).slice(0, newMembersMax);
-    const due = [...unasked, ...[...hasBalancer.keys()].slice(0, formerMembersMax)];
+    // A frozen balancer would delay the survey here, and with it the alert.
+    const former = [...hasBalancer.keys()].filter((name) => !announced.includes(name) || !hasBalancer.get(name));
+    const due = [...unasked, ...former.slice(0, formerMembersMax)];
     for (const answer of await this.ask(questionAbout([]), watch.doubt === undefined ? due : [])) {
       const has = "readers" in answer ? answer.readers.some(isBalancer) : hasBalancer.get(answer.member);
       hasBalancer.delete(answer.member);
       hasBalancer.set(answer.member, has ?? false);
     }
     const found = [...hasBalancer].flatMap(([name, has]) => (has ? name : []));
-    return [...new Set([...announcedBalancers(agents), ...found])];
+    return [...new Set([...announced, ...found])];
   }
 
   /** If the agent cannot ask the members, they count as not reached. */

@@ -130,8 +130,12 @@ export const catalog = {
     "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
   ),
   "balancer-down": problem(
-    "The last load balancer takes no connections",
+    "The last load balancer of a service takes no connections",
     "Start its machine and its agent. If it is gone for good, run serf force-leave -prune NAME.",
+  ),
+  "balancer-unresponsive": problem(
+    "A load balancer or its plugin does not answer, so its clients may get nothing",
+    "Run serf plugin logs NAME on the member. If the balancer is frozen, restart it.",
   ),
   "instance-unreachable": problem(
     "A load balancer cannot reach an instance that passes its check",
@@ -178,6 +182,10 @@ export const catalog = {
   "out-of-service": note(
     "A service or pool has no instance that takes requests",
     "Run serf services -detailed to see why. If its members have left for good, run serf force-leave -prune NAME.",
+  ),
+  "balancer-standby": note(
+    "A load balancer is off, and another one has its services",
+    "If it is not a standby, start it.",
   ),
   "weight-zero": note(
     "A service gets no requests from load balancers",

@@ -1,6 +1,8 @@
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
+import { type Balancers, judgeBalancers } from "../services/consumers/outages.ts";
 import type { MemberRoutes } from "../services/consumers/routes.ts";
+import { servicesOf } from "../services/instances.ts";
 
 /** Everything that the doctor has collected. Findings are pure functions of it. */
 export interface Facts {
@@ -44,4 +46,9 @@ export function pathsOf(facts: Facts): Path[] {
     ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),
     ...reportsOf(facts).flatMap(({ name, paths }) => paths.map((path) => ({ ...path, from: name }))),
   ];
+}
+
+export function balancersOf({ members, others = [], survey = [] }: Facts): Balancers {
+  const all = [...members, ...others];
+  return judgeBalancers(survey, all, all.flatMap(servicesOf));
 }

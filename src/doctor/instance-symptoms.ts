@@ -5,19 +5,14 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { lacksList } from "../base/cluster/services.ts";
 import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
-import {
-  announcedBalancers,
-  balancerPools,
-  explainEmptyPool,
-  unknownBalancers,
-} from "../services/consumers/outages.ts";
+import { balancerPools, explainEmptyPool } from "../services/consumers/outages.ts";
 import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/consumers/pools.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { balancersOf, type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
 
 const readingPlugins = ["haproxy", "nginx", "dns", "template", "monitoring"];
@@ -57,30 +52,26 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
 }
 
 /** If a pool's instances are merely not serving, the finding of their cause decides whether that is a problem. */
-function poolSymptoms({ members, others = [], survey = [] }: Facts): Symptom[] {
-  const all = [...members, ...others];
-  const instances = all.flatMap(servicesOf);
-  const view = viewPools(survey, instances);
-  const empty = balancerPools(view)
-    .filter(isEmpty)
-    .map((pool): Symptom => {
-      const hasInstances =
-        pool.members > 0 && (pool.service === "" || instances.some((one) => one.service === pool.service));
-      const isProblem = pool.isStopped || pool.servers.some(isFailing) || !hasInstances;
-      return {
-        id: isProblem ? "pool-empty" : "out-of-service",
-        members: [pool.member],
-        evidence: explainEmptyPool(pool),
-      };
-    });
-  const unknown = unknownBalancers(view, announcedBalancers(all)).map(
-    (note): Symptom => ({
-      id: note.kind === "off" ? "balancer-down" : "pools-unexamined",
-      members: [note.member],
-      evidence: describeNote(note),
-    }),
-  );
-  return [...empty, ...unknown];
+function poolSymptoms(facts: Facts): Symptom[] {
+  const instances = [...facts.members, ...(facts.others ?? [])].flatMap(servicesOf);
+  const { pools, standby, unknown, unresponsive } = balancersOf(facts);
+  const empty = pools.filter(isEmpty).map((pool): Symptom => {
+    const hasInstances =
+      pool.members > 0 && (pool.service === "" || instances.some((one) => one.service === pool.service));
+    const isProblem = pool.isStopped || pool.servers.some(isFailing) || !hasInstances;
+    return {
+      id: isProblem ? "pool-empty" : "out-of-service",
+      members: [pool.member],
+      evidence: explainEmptyPool(pool),
+    };
+  });
+  const unanswered = unknown.map((note): Symptom => {
+    const found = { members: [note.member], evidence: describeNote(note) };
+    if (unresponsive.includes(note)) return { id: "balancer-unresponsive", ...found };
+    return { id: note.kind === "off" ? "balancer-down" : "pools-unexamined", ...found };
+  });
+  const spare = standby.map(({ member, reader }) => [reader, member] as const);
+  return [...empty, ...unanswered, ...grouped("balancer-standby", spare)];
 }
 
 /** Includes the services whose members have all left. The weight 0 has its own finding. */

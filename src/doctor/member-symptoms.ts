@@ -4,7 +4,7 @@ import { isCutOff, isNodeHealthy, isProgram, lacksList, maintenanceOf } from "..
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { isPlaceholder } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { balancersOf, type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
 /** One lost probe can raise the score by 3, and each good one lowers it by 1. */
@@ -38,8 +38,12 @@ function cutOff({ members }: Facts): Symptom[] {
 
 function faults(facts: Facts): Symptom[] {
   const inMaintenance = new Set(facts.members.flatMap((one) => (maintenanceOf(one) === undefined ? [] : one.name)));
+  const { standby } = balancersOf(facts);
+  const waitsForStandby = (name: string, detail: string) =>
+    standby.some(({ member, reader }) => member === name && detail.startsWith(`${reader} (waiting)`));
   const all = reportsOf(facts).flatMap(({ name, faults }) =>
     faults
+      .filter(({ kind, detail }) => kind !== "plugin-failed" || !waitsForStandby(name, detail))
       .filter(({ kind }) => kind !== "check-failed" || !inMaintenance.has(name))
       .map(({ kind, detail }) => ({
         id: (Object.hasOwn(catalog, kind) ? kind : "other") as FindingId,

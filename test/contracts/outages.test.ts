@@ -88,7 +88,12 @@ const cases: Record<string, Case> = {
     detailed: noRoute,
     doctor: "note out-of-service",
   },
-  "a blocked plugin": { ...unknown, answer: reader({ state: "silent", isBalancer: true }) },
+  "a blocked plugin": {
+    ...unknown,
+    headline: "failed: The pool of lb is down",
+    doctor: "problem balancer-unresponsive",
+    answer: reader({ state: "silent", isBalancer: true }),
+  },
   "a balancer without a socket": { ...unknown, answer: reader({ state: "blind", isBalancer: true }) },
   "a balancer without its agent": {
     ...unknown,
@@ -137,7 +142,7 @@ test.each(Object.entries(cases))("commands, dashboard and metrics agree about %s
   expect(JSON.stringify(history(0))).not.toContain("serf.balancer");
 });
 
-test("the end of the last balancer still shows after a restart of the dashboard's agent", async () => {
+test("the end of a service's last balancer still shows after a restart of the dashboard's agent", async () => {
   const sandbox = new Sandbox();
   onTestFinished(() => sandbox.close());
   const start = async (options: object) => {
@@ -145,14 +150,20 @@ test("the end of the last balancer still shows after a restart of the dashboard'
     sandbox.onClose(() => agent.shutdown());
     return agent;
   };
-  const web = { nodeName: "web", dataDir: await sandbox.folder() };
+  const web = { nodeName: "web", dataDir: await sandbox.folder(), services: [{ name: "shop", port: 8000 }] };
   const former = await start(web);
   const lb = await start({ nodeName: "lb" });
   lb.announceBalancer("front", { frontend: `:${await sandbox.port()}`, services: ["shop"] });
   await former.join([`127.0.0.1:${lb.bound.port}`]);
   await lb.leaveCluster();
   await former.shutdown();
-  const { doctor, headline } = await watchSignals(sandbox, (await start(web)).rpcAddress);
+  const restarted = await start(web);
+  const ask = restarted.askForRoutes.bind(restarted);
+  const ofBlog = balancer([], { pools: [{ name: "blog", service: "blog", members: 1, unlisted: 1 }] });
+  vi.spyOn(restarted, "askForRoutes").mockImplementation(async (...question) =>
+    (await ask(...question)).map((one) => (one.member === "web" ? { member: "web", ...ofBlog } : one)),
+  );
+  const { doctor, headline } = await watchSignals(sandbox, restarted.rpcAddress);
   expect(await doctor()).toBe("problem balancer-down");
   await expect.poll(headline, { timeout: 20_000 }).toBe("failed: The pool of lb is down");
 });

@@ -1,10 +1,15 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { askMaster } from "../../src/plugins/haproxy/master.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { watchSignals } from "../support/agents/outage-signals.ts";
 import { WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 
-const soon = { timeout: 60_000, interval: 250 };
+const soon = { timeout: 20_000, interval: 250 };
 
 for (const plugin of ["haproxy", "nginx"] as const) {
   const title = `an outage behind ${plugin} shows although the instance is up, and certbot's closed port is no outage`;
@@ -42,3 +47,84 @@ for (const plugin of ["haproxy", "nginx"] as const) {
     expect(await doctor()).toBe("problem pool-empty, problem instance-unreachable");
   });
 }
+
+/** An agent with the shop and a dashboard, and an HAProxy for the shop that runs as a service. */
+async function startBalancer(sandbox: Sandbox, haproxy: string) {
+  const web = await WebServer.start("web");
+  sandbox.onClose(() => web.close());
+  const agent = await sandbox.startAgent({ kind: "ours", name: "lb", args: [`-service=shop:${web.port}`] });
+  const signals = await watchSignals(sandbox, agent.rpcAddress);
+  const folder = await sandbox.folder();
+  const [base, config, master] = [join(folder, "base.cfg"), join(folder, "serf.cfg"), join(folder, "master.sock")];
+  const lines = ["global", `stats socket ${folder}/admin.sock level admin`, "defaults", "timeout connect 5s", ""];
+  writeFileSync(base, lines.join("\n"));
+  writeFileSync(config, "");
+  const service = new RunningProcess(haproxy, ["-W", "-S", master, "-f", base, "-f", config], { title: "haproxy" });
+  sandbox.onClose(() => service.kill());
+  await expect.poll(() => askMaster(master), soon).toBeDefined();
+  const paths = [`base_config=${base}`, `config=${config}`, `master_socket=${master}`];
+  const options = ["run=service", ...paths, "service=shop", `bind=127.0.0.1:${await sandbox.port()}`];
+  expect(await signals.serf("plugin", "install", "haproxy", ...options)).toMatchObject({ code: 0 });
+  await expect.poll(signals.metrics, soon).toBe("instances 1, pool 1");
+  return { ...signals, agent, service, worker: (await askMaster(master))!.workers[0]! };
+}
+
+const haproxy = requirePeer("haproxy");
+
+test.skipIf(haproxy === undefined)(
+  "a frozen HAProxy is an outage, and a disabled plugin is not",
+  async () => {
+    const sandbox = new Sandbox();
+    onTestFinished(() => sandbox.close());
+    const { doctor, headline, metrics, serf, series, worker } = await startBalancer(sandbox, haproxy!);
+    const unresponsive = () => series("serf_balancer_unresponsive");
+    process.kill(worker, "SIGSTOP");
+    try {
+      await expect.poll(unresponsive, soon).toEqual(['{member="lb",balancer="haproxy"} 1']);
+      expect([await headline(), await doctor()]).toEqual([
+        "failed: The pool of lb is down",
+        "problem balancer-unresponsive",
+      ]);
+    } finally {
+      process.kill(worker, "SIGCONT");
+    }
+    await expect.poll(headline, soon).toBe("alive");
+
+    await serf("plugin", "disable", "haproxy");
+    await expect.poll(metrics, soon).toBe("instances 1, unknown 1");
+    expect([await unresponsive(), await doctor()]).toEqual([[], "unexamined pools-unexamined"]);
+  },
+  180_000,
+);
+
+test.skipIf(haproxy === undefined)(
+  "a cold standby is no outage while another balancer has its service",
+  async () => {
+    const sandbox = new Sandbox();
+    onTestFinished(() => sandbox.close());
+    const { agent, doctor, headline, metrics, serf, series, service } = await startBalancer(sandbox, haproxy!);
+    const active = await sandbox.startAgent({ kind: "ours", name: "active", join: [agent] });
+    const onActive = (...words: string[]) => commandHere(["plugin", ...words], { SERF_RPC_ADDR: active.rpcAddress });
+    const bind = `bind=127.0.0.1:${await sandbox.port()}`;
+    expect(await onActive("install", "haproxy", "service=shop", bind)).toMatchObject({ code: 0 });
+    await expect.poll(metrics, soon).toBe("instances 1, pool 1, pool 1");
+
+    process.kill(service.pid, "SIGTERM");
+    await expect.poll(async () => (await serf("plugin", "list")).stdout, soon).toContain("waiting");
+    await expect
+      .poll(() => series("serf_balancer_standby"), soon)
+      .toEqual(['{member="lb",balancer="haproxy",local="true"} 1']);
+    expect([await metrics(), await headline(), await doctor()]).toEqual([
+      "instances 1, pool 1",
+      "alive",
+      "note balancer-standby",
+    ]);
+    expect(await serf("doctor")).toMatchObject({ code: 0 });
+
+    await onActive("remove", "haproxy");
+    await expect.poll(metrics, soon).toBe("instances 1, pool 0");
+    expect(await doctor()).toBe("problem pool-empty");
+    expect((await serf("doctor")).stdout).toContain("lb: haproxy (waiting)");
+  },
+  180_000,
+);

@@ -4,8 +4,31 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasPort, type ServiceProvider } from "../instances.ts";
 import { readBalancerTag } from "./balancer-tag.ts";
-import { describePool, type Pool, type PoolsView, type UnknownConsumer, whyNotTaken } from "./pools.ts";
-import { endpointsMax, type RouteQuestion } from "./routes.ts";
+import { describePool, type Pool, type PoolsView, type UnknownConsumer, viewPools, whyNotTaken } from "./pools.ts";
+import { endpointsMax, type MemberRoutes, type RouteQuestion } from "./routes.ts";
+
+type Tagged = Pick<ServiceProvider, "name" | "tags">;
+type BalancerName = Pick<Pool, "member" | "reader">;
+
+/** In a survey, the agent adds the tags of a member that only its data directory knows. */
+export type SurveyAnswer = MemberRoutes & { readonly savedTags?: Tagged["tags"] | undefined };
+
+export interface Balancers {
+  /** Without the stopped pools whose service has a balancer on another member. */
+  readonly pools: readonly Pool[];
+  /** They are switched off, and each of their services has a balancer on another member. */
+  readonly standby: readonly BalancerName[];
+  /** Their pools are unknown. One that has ended with its agent counts as retired, unless it was the last of a service. */
+  readonly unknown: readonly UnknownConsumer[];
+  /** Those of `unknown` that are frozen, or whose plugin has failed. */
+  readonly unresponsive: readonly UnknownConsumer[];
+}
+
+interface RunningBalancer {
+  readonly member: string;
+  /** Empty if it may have any service. */
+  readonly services: readonly string[];
+}
 
 export function questionAbout(instances: readonly ListedInstance[]): RouteQuestion {
   const endpoints = [...new Set(instances.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
@@ -13,7 +36,7 @@ export function questionAbout(instances: readonly ListedInstance[]): RouteQuesti
 }
 
 /** Returns the names of the members whose tags show a balancer. A template has the tag too, but no address in it. */
-export function announcedBalancers(members: readonly Pick<ServiceProvider, "name" | "tags">[]): string[] {
+export function announcedBalancers(members: readonly Tagged[]): string[] {
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
 }
 
@@ -23,20 +46,84 @@ export function balancerPools({ pools }: PoolsView): Pool[] {
   return pools.filter((pool) => pool.kind === "balancer" && isInUse(pool));
 }
 
-/**
- * Returns the balancers whose pools are unknown. An absent member counts only if it is `expected` to have one. A balancer
- * that has ended with its agent counts as retired, unless it was the last.
- */
-export function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownConsumer[] {
+/** Judges the balancers for each service. An absent member counts only if it has announced one, or is `expected` to. */
+export function judgeBalancers(
+  answers: readonly SurveyAnswer[],
+  members: readonly Tagged[],
+  instances: readonly ListedInstance[],
+  expected: readonly string[] = [],
+): Balancers {
+  const view = viewPools(answers, instances);
   const pools = balancerPools(view);
-  return view.unknown.filter(({ isBalancer, isSaved, kind, member, reader }) => {
-    if (reader === "") return (isSaved || expected.includes(member)) && (kind !== "off" || pools.length === 0);
-    return isBalancer && !pools.some((pool) => pool.member === member && pool.reader === reader);
-  });
+  const saved = answers.flatMap(({ member, savedTags }) => (savedTags ? { name: member, tags: savedTags } : []));
+  const tagged = [...members, ...saved];
+  const notes = unknownBalancers(view, [...announcedBalancers(members), ...expected]);
+  const running: RunningBalancer[] = [
+    ...pools.flatMap(({ isStopped, member, service }) =>
+      isStopped ? [] : { member, services: service === "" ? [] : [service] },
+    ),
+    ...notes.filter(mayRun).map(({ member }) => ({ member, services: announcedServices(member, tagged) })),
+  ];
+  const inUse = new Set(instances.map(({ service }) => service));
+  const isReplaced = ({ member }: UnknownConsumer) => {
+    const services = announcedServices(member, tagged).filter((service) => inUse.has(service));
+    const others = running.filter((one) => one.member !== member);
+    return others.length > 0 && services.every((service) => others.some((one) => mayHave(one, service)));
+  };
+  const isSpare = ({ isStopped, member, service }: Pool) =>
+    isStopped && running.some((one) => one.member !== member && mayHave(one, service));
+  const needed = pools.filter((pool) => !isSpare(pool));
+  const spare = pools.filter((pool) => !needed.some((one) => isSameBalancer(one, pool)));
+  const off = [...spare, ...notes.filter((note) => hasNoSocket(note) && isReplaced(note))];
+  return {
+    pools: needed,
+    standby: off.filter((one, at) => off.findIndex((other) => isSameBalancer(one, other)) === at),
+    unknown: notes.filter((note) => note.kind !== "off" || !isReplaced(note)),
+    unresponsive: notes.filter(isUnresponsive),
+  };
 }
 
 /** "the pool shop of haproxy on lb-1 cannot reach 10.0.0.2:8000" */
 export function explainEmptyPool(pool: Pool): string {
   const reason = pool.isStopped ? `is off: ${pool.problem}` : whyNotTaken(pool, pool.servers)?.reason;
   return `${describePool(pool)} ${reason ?? "has no server that takes requests"}`;
+}
+
+function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownConsumer[] {
+  const pools = balancerPools(view);
+  return view.unknown.filter((note) => {
+    if (note.reader === "") return note.isSaved || expected.includes(note.member);
+    return note.isBalancer && !pools.some((pool) => isSameBalancer(pool, note));
+  });
+}
+
+function isSameBalancer(one: BalancerName, other: BalancerName): boolean {
+  return one.member === other.member && one.reader === other.reader;
+}
+
+/** Empty if its balancers may have any service. */
+function announcedServices(member: string, members: readonly Tagged[]): string[] {
+  const { tags = {} } = members.find(({ name }) => name === member) ?? {};
+  return readBalancerTag(tags).flatMap(({ frontend, services }) => (frontend ? services : []));
+}
+
+function mayHave({ services }: RunningBalancer, service: string): boolean {
+  return services.length === 0 || services.includes(service);
+}
+
+function mayRun(note: UnknownConsumer): boolean {
+  return (note.kind === "stranded" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
+}
+
+// Released agents tell the following cases apart only by the text of their problem.
+
+/** The agent answers, but its balancer does not. That is normal while the plugin starts, stops or is disabled. */
+function isUnresponsive({ kind, reader, reason }: UnknownConsumer): boolean {
+  if (kind === "blind") return reason.includes(": the plugin has failed");
+  return reader !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
+}
+
+/** A stopped HAProxy looks like this while another machine has its floating address. */
+function hasNoSocket({ kind, reason }: UnknownConsumer): boolean {
+  return kind === "blind" && reason.includes(": the plugin cannot use ");
 }

@@ -207,6 +207,18 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     expect(problem()).toBe("");
   });
 
+  test("routes fails while the workers are frozen", async () => {
+    const { routes, service } = await startSite("service");
+    const signal = (name: string) => {
+      for (const pid of workersOf([service.pid])!) process.kill(pid, name);
+    };
+    cleanups.push(() => signal("SIGCONT"));
+    signal("SIGSTOP");
+    await expect.poll(() => routes().catch(String)).toContain("a signal has stopped all workers");
+    signal("SIGCONT");
+    await expect.poll(routes).toBe("web routed 0");
+  });
+
   test("a stopped nginx routes nothing, and one that was never seen or has no upstream cannot confirm", async () => {
     const { service, routes, until, restart, folder } = await startSite("service");
     await service.stop();

@@ -77,10 +77,12 @@ export class WorkerRecords {
     }
   }
 
-  /** A server that no worker has is out, and is not listed. */
+  /** A server that no worker has is out, and is not listed. Rejects if all workers are frozen. */
   async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
     const workers = await this.record(running);
     if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
+    if (workers.length > 0 && workers.every(({ isFrozen }) => isFrozen))
+      throw new Error("a signal has stopped all workers of nginx. Send them SIGCONT, or restart nginx");
     if (workers.length === 0 && !this.isInSight()) return { kind: "blind", why: unseen };
     if (running !== "" && this.offered.length === 0 && upstreamsIn(running).length === 0)
       return { kind: "blind", why: "the file has no upstream. Put the servers of your template into upstreams" };

@@ -25,6 +25,8 @@ export interface Worker {
   readonly master: number;
   /** False if it only finishes the connections that it has. */
   readonly isAccepting: boolean;
+  /** A signal has stopped it. */
+  readonly isFrozen: boolean;
 }
 
 /** Returns the error messages in nginx's output. */
@@ -61,7 +63,7 @@ export function readWorkers(pids: Iterable<number>): Worker[] {
     try {
       const title = readFileSync(`/proc/${pid}/cmdline`, "utf8");
       const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
-      const worker = { pid, id: `${pid}:${fields[19]}`, master: Number(fields[1]) };
+      const worker = { pid, id: `${pid}:${fields[19]}`, master: Number(fields[1]), isFrozen: fields[0] === "T" };
       // An old one is a "worker process is shutting down", cut to the length of the command line.
       return title.includes(": worker process") ? { ...worker, isAccepting: !title.includes("process is") } : [];
     } catch {

@@ -8,6 +8,7 @@ import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
 import type { Channel, ChannelHandler } from "../../src/memberlist/channels/channel.ts";
+import { findOwnPorts } from "../../src/plugins/files/file-ports.ts";
 import { fileRoutes } from "../../src/plugins/files/file-routes.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
@@ -86,6 +87,13 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: ["10.0.0.80:443/shop/blog+/api", "[fd00::1]:80/shop", ":80"].map((text) => utf8Encode(text)),
     decode: (input) => readBalancerTag({ "serf.balancer": utf8Decode(input) }).flatMap(({ services }) => services),
     isRefusal: (services) => (services as unknown[]).length === 0,
+    resultBytesMax: (bytes) => 2000 + 100 * bytes,
+  },
+  "file-ports": {
+    inputBytesMax: 4_096,
+    seeds: [":8080 { to web-1:80 10.0.0.2:80 }", "listen 10.0.0.1:8443;"].map((text) => utf8Encode(text)),
+    decode: (input) => findOwnPorts(utf8Decode(input), new Set(["10.0.0.2:80"])),
+    isRefusal: (ports) => (ports as unknown[]).length === 2,
     resultBytesMax: (bytes) => 2000 + 100 * bytes,
   },
   "file-routes": {

@@ -3,7 +3,7 @@
 const portPattern = /(?::|listen|port)[\s"=:]{0,8}([1-9]\d{1,4})\b(?!\.)/gi;
 const ipEndpoint = /(?:[\d.]{7,15}|\[[\da-f:]{2,39}\]):\d{1,5}/g;
 const ipWithPortField = /\b\d{1,3}(?:\.\d{1,3}){3}\D{1,80}port\w{0,6}\W{1,8}\d{1,5}/gi;
-const namedEndpoint = /[a-z][\w-]{0,63}:(\d{1,5})\b/gi;
+const namedEndpoint = /\b[a-z][\w-]{0,63}:(\d{1,5})\b/gi;
 /** A file need not name these. */
 const webPorts = [80, 443];
 

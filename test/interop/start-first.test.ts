@@ -170,9 +170,10 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
   ] as const)(
     "a script that succeeds %s the cutover, and stops nothing, has failed",
     async ([file, why, left], context) => {
-      const { deploy, shown, write } = await startSite(context);
+      const { agent, deploy, shown, write } = await startSite(context);
       write(file, "exit 0");
       context.expect(await deploy("2")).toMatch(why);
+      context.expect(agent.process.stderr).not.toContain("MaxListenersExceededWarning");
       await context.expect.poll(shown).toBe(left);
     },
   );

@@ -317,8 +317,13 @@ export class LocalRun {
     const signals = signal === undefined ? [this.interruption.signal] : [this.interruption.signal, signal];
     return new Promise((resolve) => {
       if (signals.some(({ aborted }) => aborted)) return resolve();
-      const timer = this.deps.host.timers.after(ms, resolve);
-      for (const one of signals) one.addEventListener("abort", () => resolve(timer.cancel()), { once: true });
+      const end = (): void => {
+        timer.cancel();
+        for (const one of signals) one.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = this.deps.host.timers.after(ms, end);
+      for (const one of signals) one.addEventListener("abort", end);
     });
   }
 

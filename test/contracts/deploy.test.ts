@@ -266,6 +266,25 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     await expect(client.deploy("shop", "1", { node: "web-1" } as never)).rejects.toThrow('unknown option "node"');
   });
 
+  test("a deploy without a drain warns of -drain-timeout, and names the flags that -min-available needs", async () => {
+    const { deploy } = await startSites("true", 1);
+    const warning = "-drain-timeout has no effect";
+    const warned = { code: 0, stderr: expect.stringContaining(warning) };
+    expect(await deploy("-drain=0", "-drain-timeout=30s", "shop", "1")).toMatchObject(warned);
+    expect((await deploy("-drain-timeout=30s", "shop", "2")).stderr).not.toContain(warning);
+    const refused = { code: 1, stdout: expect.stringMatching(/^-min-available needs -wait-healthy, or a -drain/) };
+    expect(await deploy("-min-available=0", "-drain=0", "-wait-healthy=false", "shop", "3")).toMatchObject(refused);
+    for (const flag of ["-drain=0", "-wait-healthy=false"])
+      expect(await deploy("-min-available=0", "-force", flag, "shop", "3")).toMatchObject({ code: 0 });
+  });
+
+  test("serf register accepts the ID of a placeholder with a warning", async () => {
+    const { command } = await startSites("true", 1);
+    const warned = { code: 0, stderr: expect.stringContaining('The ID "crashed" marks a lost instance') };
+    expect(await command("register", "-id=crashed", "wiki:81")).toMatchObject(warned);
+    expect(await command("register", "-id=blue", "wiki:82")).toMatchObject({ code: 0, stderr: "" });
+  });
+
   test("a rolling run renews its holds without new connections", async () => {
     const { agents, client, openGate, untilFile } = await start(`touch began; ${gate}`, [{}, {}]);
     const running = client.run("job", "", { batch: 1 });

@@ -278,6 +278,11 @@ describe("configuration file errors", () => {
   });
 });
 
+test("an instance with the ID of a placeholder causes a warning", () => {
+  const services = ['{"name": "api", "port": 1, "id": "missing"}', "db:2"];
+  expect(loadConfig({ services }, "host").notices).toEqual([expect.stringMatching(/ID "missing" marks a lost.* api/)]);
+});
+
 test("a service declared twice in one list causes a warning, but one that a flag overrides does not", () => {
   expect(loadConfig({ services: ["api:1", "API:2", "db:3", "db:3"] }, "host").notices).toEqual([
     expect.stringMatching(/service api is declared more than once.*port 2/),

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options/options.ts";
 import { isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
-import { readServices, warnOfRepeats } from "../../services/own/declaration.ts";
+import { readServices, warnOfRepeats, warnOfReservedIds } from "../../services/own/declaration.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";
@@ -44,8 +44,11 @@ export function loadConfig(flags: OptionSource, hostName: string, environment: E
   const files = readConfigPaths(configPaths.filter(isNotBlank), given);
   const sources = [...files.sources, source, flags];
   const loaded = completeConfig(resolveOptions(agentOptions, mergeSources(agentOptions, sources)), hostName);
-  const repeats = sources.flatMap(({ services = [] }: Partial<AgentOptions>) => warnOfRepeats(services));
-  return { ...loaded, notices: [...notices, ...files.notices, ...repeats, ...loaded.notices] };
+  const ofServices = sources.flatMap(({ services = [] }: Partial<AgentOptions>) => [
+    ...warnOfRepeats(services),
+    ...warnOfReservedIds(services),
+  ]);
+  return { ...loaded, notices: [...notices, ...files.notices, ...ofServices, ...loaded.notices] };
 }
 
 export function completeConfig(given: AgentOptions, hostName: string): LoadedConfig {

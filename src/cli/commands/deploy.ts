@@ -1,6 +1,6 @@
 import { defineCommand, misused } from "../command.ts";
 import { stepsAfterDeploy } from "../run/next-steps.ts";
-import { deployOptions, findMistakeOfFormat } from "../run/options.ts";
+import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
 
 export const deployCommand = defineCommand({
@@ -16,15 +16,16 @@ export const deployCommand = defineCommand({
   example: "deploy shop 1.2",
   options: deployOptions,
   async run(invocation, terminal) {
-    const { args, options } = invocation;
+    const { args, given, options } = invocation;
     const { dryRun, force, handler } = options;
     const [service = "", version = ""] = args;
-    const mistake =
-      args.length === 2 ? findMistakeOfFormat(options.format) : "Give a service and a version, after all options.";
+    const mistake = findMistakeOfDeploy(invocation);
     if (mistake !== undefined) return misused(mistake, invocation, terminal);
+    if ("drainTimeoutMs" in given && options.drainMs === 0)
+      terminal.printError("Warning: -drain-timeout has no effect with -drain=0. Remove one of them.");
     return withTargets(invocation, terminal, "Nothing was deployed", async (client, targets) => {
-      const report = await follow(`deploy ${service} ${version}`, invocation, terminal, (given) =>
-        client.deploy(service, version, { ...given, ...targets, force, handler }),
+      const report = await follow(`deploy ${service} ${version}`, invocation, terminal, (shared) =>
+        client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
       return printReport(report, invocation, terminal, dryRun ? [] : stepsAfterDeploy(report, invocation));
     });

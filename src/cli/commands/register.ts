@@ -3,7 +3,7 @@ import { choice, pairs, text } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import { instanceKey, instancesOf, weightMax } from "../../services/instances.ts";
-import { type Declaration, readService, serviceToJson } from "../../services/own/declaration.ts";
+import { type Declaration, readService, serviceToJson, warnOfReservedIds } from "../../services/own/declaration.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange } from "../instance-change.ts";
@@ -68,6 +68,7 @@ export const registerCommand = defineCommand({
     });
     const read = readService(given);
     if ("problem" in read) return fail(`Invalid instance: ${read.problem}`, terminal);
+    for (const warning of warnOfReservedIds([given])) terminal.printError(warning);
     return withAgent(options, terminal, "Error registering", async (client) => {
       // An agent that has not joined yet announces it later, so a unit can register at boot.
       await awaitChange(client.register(given), client, terminal, true);

@@ -193,8 +193,15 @@ export function findMistake(invocation: RunInvocation): string | undefined {
   return findMistakeOfRun(invocation);
 }
 
-export function findMistakeOfFormat(format: string): string | undefined {
+function findMistakeOfFormat(format: string): string | undefined {
   return format === "text" || format === "json" ? undefined : `Invalid format: ${format}. Use text or json.`;
+}
+
+export function findMistakeOfDeploy({ options, given, args }: SharedInvocation): string | undefined {
+  if (args.length !== 2) return "Give a service and a version, after all options.";
+  if ("minAvailable" in given && !options.waitHealthy && options.drainMs === 0)
+    return "-min-available needs -wait-healthy, or a -drain above 0.";
+  return findMistakeOfFormat(options.format);
 }
 
 function findMistakeOfRun({ options, given, args }: RunInvocation): string | undefined {

@@ -10,6 +10,7 @@ import { type Checked, integer, option, pairs, type ResolvedOptions, text } from
 import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
 import { findInstanceProblem, instancesMax } from "../instance-list.ts";
 import { instanceKey, weightMax } from "../instances.ts";
+import { isPlaceholder } from "./deployed.ts";
 
 /** The check of an instance, with what follows from the options that the operator has set. */
 export interface InstanceCheck extends CheckOptions {
@@ -61,13 +62,27 @@ export function expectFewInstances(count: number): void {
 
 /** Returns a warning for each instance that one list declares in different ways. */
 export function warnOfRepeats(texts: readonly string[]): readonly string[] {
-  const services = texts.map(readService).flatMap((read) => ("value" in read ? read.value : []));
+  const services = readValid(texts);
   const lastOf = new Map(services.map((service) => [instanceKey(service), service]));
   const dropped = services.filter((service) => !isDeepStrictEqual(service, lastOf.get(instanceKey(service))));
   return [...new Set(dropped.map(instanceKey))].map(
     (key) =>
       `Warning: The service ${key} is declared more than once. Only the last one counts, at port ${lastOf.get(key)!.port}. Give each instance its own name or id`,
   );
+}
+
+/** Returns a warning for each instance that has the ID of a placeholder. */
+export function warnOfReservedIds(texts: readonly string[]): readonly string[] {
+  return readValid(texts)
+    .filter(isPlaceholder)
+    .map(
+      ({ id, service }) =>
+        `Warning: The ID "${id}" marks a lost instance, so deploys and the doctor can misjudge ${service}. Choose another ID`,
+    );
+}
+
+function readValid(texts: readonly string[]): Declaration[] {
+  return texts.map(readService).flatMap((read) => ("value" in read ? read.value : []));
 }
 
 export function readService(given: string): Checked<Declaration> {

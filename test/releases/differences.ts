@@ -291,4 +291,11 @@ export const differences: readonly Difference[] = [
       ],
     ],
   },
+  {
+    versions: ["0.6.0"],
+    reason: "a released break",
+    what: "`nginx` ran a failed request once. Since 0.7.0 it can repeat one beside a cache, error pages or other less common directives.",
+    // No test of 0.6.0 counts the runs of a request beside such a directive.
+    failures: [],
+  },
 ];

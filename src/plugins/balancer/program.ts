@@ -27,7 +27,7 @@ export interface BalancerKind<O> {
   readonly declarations: OptionDeclarations;
   model(members: readonly PluginMember[], options: O, further?: FurtherServers): PoolsModel;
   /** Returns the variables of the template besides the pools. With `isShown`, they must not contain secrets. */
-  variables(options: O, isShown: boolean): object | Promise<object>;
+  variables(options: O, isShown: boolean, template: string): object | Promise<object>;
   /** Removes the files that only this run needed. */
   remove(): Promise<void>;
 }

@@ -122,7 +122,8 @@ export class Renderer<O extends CommonOptions> {
     members: readonly PluginMember[],
     isShown: boolean,
   ): Promise<string> {
-    const data = { instance: this.context.instance, pools, options, ...(await this.kind.variables(options, isShown)) };
+    const variables = await this.kind.variables(options, isShown, template);
+    const data = { instance: this.context.instance, pools, options, ...variables };
     if (options.template === "") return this.renderBuiltIn(template, data);
     try {
       return await this.context.use<TemplateApi>("template").render({ text: template, data, members });

@@ -17,14 +17,16 @@ export function blocksOf(
   sites: ReturnType<typeof siteVariables>,
   around: Surroundings,
 ): Block[] {
-  const { inherited, instance } = around;
+  const { inherited, instance, maySetKeepAlive } = around;
   // Names of variables are global in nginx, and their length has a limit.
   const schemeOf = ({ name }: TemplatePool) => `$serf_${digestOf(`${instance} ${name}`).slice(0, 10)}`;
   const locationsOf = new Map(pools.map((pool) => [pool.name, new PoolLocations(pool, schemeOf(pool), around)]));
+  const unlessInherited = (name: string, value: string) =>
+    inherited.some(({ words }) => words[0] === name) ? [] : [`${name} ${value};`];
   const common = (host: string) => [
-    ...(inherited.some(({ words }) => words[0] === "large_client_header_buffers")
-      ? []
-      : ["large_client_header_buffers 4 32k;"]),
+    ...unlessInherited("large_client_header_buffers", "4 32k"),
+    // A reload spares the connections that were used within this time. Drains wait that long for the old workers.
+    ...(maySetKeepAlive ? unlessInherited("keepalive_min_timeout", "2s") : []),
     "# HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.",
     "set $serf_host $http_host;",
     `if ($serf_host = "") { set $serf_host ${host}; }`,

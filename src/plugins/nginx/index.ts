@@ -11,6 +11,7 @@ import { blocksOf } from "./blocks.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { siteVariables } from "./frontends.ts";
+import { KeepAliveSupport } from "./keep-alive.ts";
 import { Nginx, type NginxProcess } from "./nginx.ts";
 import {
   checkNginxOptions,
@@ -36,6 +37,7 @@ export const plugin = definePlugin({
   start: async (context) => {
     const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`nginx has ended: ${why}`));
+    const keepAlive = new KeepAliveSupport(context.options.program, process, context.processes);
     const balancer: Balancer<NginxOptions> = await Balancer.load(
       {
         program: new Nginx(process, context),
@@ -45,7 +47,8 @@ export const plugin = definePlugin({
         declarations: nginxOptions,
         model: (members, options, further) =>
           modelOf(members, templatePools(options, instance), serverSettings, further),
-        variables: (options) => variablesOf(options, instance, process),
+        variables: async (options, _, template) =>
+          variablesOf(options, instance, process, !mayHaveKeepAlive(template) && (await keepAlive.find())),
       },
       context,
     );
@@ -58,8 +61,13 @@ export const plugin = definePlugin({
   },
 });
 
+/** nginx refuses the directive if a block has it twice, and the plugin does not read the files that a template includes. */
+function mayHaveKeepAlive(template: string): boolean {
+  return /\b(keepalive_min_timeout|include)\s/.test(template);
+}
+
 /** Returns the variables of the template besides the pools. Only older templates use those of `siteVariables`. */
-async function variablesOf(options: NginxOptions, instance: string, process: NginxProcess) {
+async function variablesOf(options: NginxOptions, instance: string, process: NginxProcess, maySetKeepAlive: boolean) {
   const pools = templatePools(options, instance);
   const sites = siteVariables(pools);
   const hasServers = pools.some(({ bind }) => bind.length > 0);
@@ -75,7 +83,7 @@ async function variablesOf(options: NginxOptions, instance: string, process: Ngi
     // The option can contain two words, the user and the group.
     quoted: { user: options.user.split(" ").map(quoteForNginx).join(" ") },
     ...sites,
-    blocks: blocksOf(pools, sites, { inherited, instance, options }),
+    blocks: blocksOf(pools, sites, { inherited, instance, maySetKeepAlive, options }),
   };
 }
 

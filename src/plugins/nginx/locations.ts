@@ -19,6 +19,8 @@ export interface Surroundings {
   readonly options: NginxOptions;
   /** The operator's directives in the section `http`, which these blocks inherit. Empty for a child. */
   readonly inherited: readonly Directive[];
+  /** Whether nginx knows `keepalive_min_timeout`, and the operator's template leaves that to the plugin. */
+  readonly maySetKeepAlive?: boolean;
 }
 
 export interface Location {

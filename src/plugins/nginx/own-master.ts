@@ -32,7 +32,10 @@ export function ownAmong(masters: readonly Master[]): readonly Master[] {
 async function rootOf(pid: number): Promise<string> {
   const root = `/proc/${pid}/root`;
   if (await stat(`${root}/`).then(Boolean, () => false)) return root;
-  if (/^NSpid:\s+\d+\s+\d/m.test(await readFile(`/proc/${pid}/status`, "utf8")))
-    throw new Error("it is in a container");
+  if (await isInContainer(pid)) throw new Error("it is in a container");
   return "";
+}
+
+export async function isInContainer(pid: number): Promise<boolean> {
+  return /^NSpid:\s+\d+\s+\d/m.test(await readFile(`/proc/${pid}/status`, "utf8"));
 }

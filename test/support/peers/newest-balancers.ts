@@ -18,6 +18,6 @@ export function describeBalancer(
 }
 
 /** Undefined unless `newest-balancers.sh` has extracted it, as in CI. */
-function findNewest(name: string): string | undefined {
+export function findNewest(name: string): string | undefined {
   return existsSync(`${folder}/${name}`) ? `${folder}/${name}` : undefined;
 }

@@ -1,0 +1,68 @@
+/**
+ * Finds out whether nginx knows `keepalive_min_timeout`. In doubt it does not, because an nginx that meets an unknown
+ * directive refuses every reload.
+ */
+
+import type { Stats } from "node:fs";
+import { stat } from "node:fs/promises";
+import { uptime } from "node:os";
+import { basename } from "node:path";
+import { commandOf } from "../balancer/child-program.ts";
+import type { PluginProcesses } from "../plugin.ts";
+import { findProcess } from "../system.ts";
+import type { NginxProcess } from "./nginx.ts";
+import { isInContainer } from "./own-master.ts";
+
+/** freenginx has the same numbers without the directive. */
+const versionLine = /^nginx version: (?:nginx|openresty)\/([\d.]+)/m;
+const firstVersion = "1.27.4";
+/** Linux counts the start of a process in hundredths of a second. */
+const tickMs = 10;
+
+export class KeepAliveSupport {
+  private readonly program: string;
+  private readonly process: NginxProcess;
+  private readonly processes: PluginProcesses;
+  private path: string | undefined;
+  /** A package can replace the program while the plugin runs. */
+  private installed: { readonly changedMs: number; readonly isRecent: boolean } | undefined;
+  /** Stays true while nginx is stopped or upgraded, so that the file does not change for that reason. */
+  private isSupported = false;
+
+  constructor(program: string, process: NginxProcess, processes: PluginProcesses) {
+    this.program = program;
+    this.process = process;
+    this.processes = processes;
+  }
+
+  /** Never rejects. */
+  async find(): Promise<boolean> {
+    this.isSupported = await this.examine().catch(() => false);
+    return this.isSupported;
+  }
+
+  private async examine(): Promise<boolean> {
+    const { process, processes, program } = this;
+    this.path ||= (await processes.run(["sh", "-c", 'command -v "$0"', program])).stdout.trim();
+    const { path } = this;
+    const file = await stat(path);
+    if (file.ctimeMs !== this.installed?.changedMs) {
+      const [, version = ""] = versionLine.exec((await processes.run([program, "-v"])).stderr) ?? [];
+      const isRecent = version.localeCompare(firstVersion, "en", { numeric: true }) >= 0;
+      this.installed = { changedMs: file.ctimeMs, isRecent };
+    }
+    if (!this.installed.isRecent) return false;
+    if (this.isSupported) return true;
+    const masters = (await process.findMasters()) ?? [];
+    if (masters.length === 0) return process.isChild;
+    return (await Promise.all(masters.map((pid) => runsFile(pid, path, file)))).every(Boolean);
+  }
+}
+
+/** Whether a master process was started from the file as it is now. A reload does not load a newer program. */
+async function runsFile(pid: number, path: string, { ctimeMs, dev, ino }: Stats): Promise<boolean> {
+  const [, named = ""] = /master process ([^\s\0]+)/.exec(await commandOf(pid)) ?? [];
+  const started = await stat(named === basename(path) ? path : named);
+  const startedMs = Date.now() - uptime() * 1_000 + Number(findProcess(pid)?.started) * tickMs;
+  return started.dev === dev && started.ino === ino && ctimeMs < startedMs && !(await isInContainer(pid));
+}

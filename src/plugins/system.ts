@@ -11,6 +11,7 @@ export {
   findProcess,
   isRunning,
   listProcesses,
+  readOfProcess,
   signalProcess,
 } from "../host/processes/processes.ts";
 export { Programs } from "../host/processes/programs.ts";

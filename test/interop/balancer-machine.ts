@@ -15,7 +15,8 @@ import { askAgent, pluginsOf } from "./ask-agent.ts";
 
 const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] as const;
 const needs = ["test", "-r", import.meta.filename, "-a", "-x", process.execPath];
-const hasSecondUser = process.getuid?.() === 0 && spawnSync(asNobody[0], [...asNobody.slice(1), ...needs]).status === 0;
+export const hasSecondUser =
+  process.getuid?.() === 0 && spawnSync(asNobody[0], [...asNobody.slice(1), ...needs]).status === 0;
 
 export async function startMachine(
   sandbox: Sandbox,

@@ -1,18 +1,36 @@
 /** The configuration file of a load balancer. It never gets a text that the program's check refuses. */
 
 import { readFile } from "node:fs/promises";
+import { messageOf } from "../../base/errors.ts";
 import { type CheckedFile, writeFileChecked } from "../files/checked-file.ts";
+import { digestOf } from "../members/known-members.ts";
 import type { BalancerKind, Verdict } from "./program.ts";
 
-type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "mode">;
+type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "rightsFor">;
 
 export function readConfigFile({ config }: ConfigFile): Promise<string | undefined> {
   return readFile(config, "utf8").catch(() => undefined);
 }
 
+/**
+ * Gives the file the rights that its text needs, although no write is due. `digest` is the hash of the plugin's last text:
+ * any other file stays as it is. Resolves to a warning, or undefined.
+ */
+export async function protectConfigFile(file: ConfigFile, digest: string | undefined): Promise<string | undefined> {
+  const content = file.rightsFor && (await readConfigFile(file));
+  if (content === undefined || digestOf(content) !== digest) return undefined;
+  const { warning, ...rights } = await file.rightsFor!(content);
+  try {
+    if (rights.mode !== undefined) await writeFileChecked({ path: file.config, content, ...rights });
+    return warning;
+  } catch (error) {
+    return `Cannot close ${file.config} to other users: ${messageOf(error)}`;
+  }
+}
+
 /** See `Surroundings.write`. With `hasWorked`, a complaint that the live file gets too is about the other files. */
 export async function writeConfigFile(
-  { program, config, mode, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,
+  { program, config, rightsFor, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,
   content: string,
   hasWorked: boolean,
   prepare: (verdict: Verdict) => Promise<void>,
@@ -23,7 +41,8 @@ export async function writeConfigFile(
     await prepare(verdict);
     return undefined;
   };
-  const outcome = await writeFileChecked({ path: config, content, check, warn, ...(mode && { mode }) }).catch(
+  const { warning: _, ...rights } = (await rightsFor?.(content)) ?? {};
+  const outcome = await writeFileChecked({ path: config, content, check, warn, ...rights }).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.syscall !== undefined)
         error.message = `cannot write ${config}: ${error.message}. The agent needs room and rights in its folder`;

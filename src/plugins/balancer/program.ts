@@ -1,6 +1,7 @@
 /** What the common code of load balancers needs of HAProxy and nginx. */
 
 import type { OptionDeclarations } from "../../base/options/options.ts";
+import type { CheckedFile } from "../files/checked-file.ts";
 import type { Pace } from "../files/file-keeper.ts";
 import type { PluginMember } from "../plugin.ts";
 import type { FurtherServers, PoolsModel, PoolsOptions } from "./pools.ts";
@@ -15,13 +16,19 @@ export interface CommonOptions extends PoolsOptions, Pace {
   readonly keepSilent: boolean;
 }
 
+/** Without `mode` and `owner`, the file keeps its own, and a new file has 0644. */
+export interface ConfigRights extends Pick<CheckedFile, "mode" | "owner"> {
+  /** Says why the file cannot have the rights that it should have. */
+  readonly warning?: string;
+}
+
 /** The differences between the plugins for load balancers. */
 export interface BalancerKind<O> {
   readonly program: BalancerProgram;
   /** The path of the configuration file. */
   readonly config: string;
-  /** Its permissions. If undefined, they stay unchanged, and a new file has 0644. */
-  readonly mode?: number | undefined;
+  /** Returns the rights that the file needs with this text. */
+  rightsFor?(text: string): Promise<ConfigRights>;
   /** The built-in template. */
   readonly template: string;
   readonly declarations: OptionDeclarations;

@@ -13,7 +13,7 @@ import type { StateFolder } from "../files/plugin-state.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, Serving, StartCause } from "../plugin.ts";
 import { findPoolsClash, findRivalClash } from "./clashes.ts";
-import { readConfigFile, writeConfigFile } from "./config-file.ts";
+import { protectConfigFile, readConfigFile, writeConfigFile } from "./config-file.ts";
 import { guessInputs, importState, type Source } from "./importer.ts";
 import type { Candidate, Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
@@ -45,6 +45,7 @@ export class Updater<O extends CommonOptions> {
   /** The models that this update has rendered, by their options. */
   private readonly models = new Map<string, PoolsModel>();
   private retired: O | undefined;
+  private lastWarning: string | undefined;
 
   static async load<O extends CommonOptions>(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
     await known.readInstances();
@@ -109,6 +110,7 @@ export class Updater<O extends CommonOptions> {
     if (waits) wanted.outcome = "stopped";
     if (waits && cause) context.logger.info(known.whyFileStays(config));
     const { isInFile, follows } = await this.reconcile(wanted, waits, isCommand);
+    await this.protectFile();
     if (cause && !process.runs) throw wanted.error ?? new Error(`${kind.program.title} does not start with ${config}`);
     if (cause && failsCommand(cause, wanted, isInFile)) throw wanted.error;
     if (wanted.outcome === "loaded" && !renderer.written) known.wrote(config, wanted.text!);
@@ -122,6 +124,12 @@ export class Updater<O extends CommonOptions> {
     const { context, folder, config } = this.parts;
     this.retired = isRetired ? context.options : undefined;
     await saveBalancerState(folder, config, { ...this.reconciler.state, retired: this.retired });
+  }
+
+  private async protectFile(): Promise<void> {
+    const warning = await protectConfigFile(this.parts.kind, this.reconciler.state.digest);
+    if (warning !== undefined && warning !== this.lastWarning) this.parts.context.logger.warn(warning);
+    this.lastWarning = warning;
   }
 
   /** With `waits`, the file has servers that no inputs can render yet. */

@@ -22,6 +22,7 @@ import {
 } from "./options.ts";
 import { saveRosterState, takeRosterState } from "./roster-state.ts";
 import { askSocket } from "./runtime-socket.ts";
+import { rightsForService } from "./secret-file.ts";
 import { HaproxyService } from "./service.ts";
 
 /** The path of a Unix socket can have 107 bytes. HAProxy adds a suffix while it creates the socket. */
@@ -55,7 +56,8 @@ export const plugin = definePlugin({
         remove,
         template: defaultTemplate,
         // The file can contain the password of the statistics page.
-        mode: process.isChild ? 0o600 : undefined,
+        rightsFor: async (text) =>
+          process.isChild ? { mode: 0o600 } : rightsForService(text, context.options, () => program.findWorker()),
         declarations: haproxyOptions,
         model: (members, options, further) =>
           modelOf(members, templatePools(options, instance), serverSettings, further),

@@ -55,7 +55,11 @@ export const haproxyOptions = {
   },
   stats: option(line(), "", 'Address of HAProxy\'s statistics page: "127.0.0.1:8404". Default: off.'),
   statsPath: option(line(), "/", "Path of the statistics page."),
-  statsAuth: option(secret(line()), "", 'User and password for the statistics page: "USER:PASSWORD".'),
+  statsAuth: option(
+    secret(line()),
+    "",
+    'User and password for the statistics page: "USER:PASSWORD". The plugin closes `config` to other users, or warns in the log.',
+  ),
   connectionsMax: option(integer(0, 10_000_000), 0, "Maximum number of client connections. 0: the system's limit."),
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
   timeoutClientMs: idleOption("client"),

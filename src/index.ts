@@ -45,6 +45,7 @@ export type {
   ListedInstance,
   ListedService,
   ServiceHealth,
+  UrlResult,
 } from "./base/cluster/service-instance.ts";
 export { type ErrorCode, errorCodes, SerfError } from "./base/errors.ts";
 export type { Host, Logger, LogLevel, Metrics } from "./base/host.ts";

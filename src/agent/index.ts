@@ -19,6 +19,7 @@ export type {
   ListedService,
   ServiceHealth,
   ServiceOptions,
+  UrlResult,
 } from "../base/cluster/service-instance.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type {

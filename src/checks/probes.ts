@@ -45,10 +45,16 @@ export function failingOnError(look: () => Promise<Finding>): Probe {
 }
 
 /** Connects without a proxy. Passes if the status is one of `statuses` and the body contains `text`. */
-export function probeHttp(request: HttpRequest, statuses: string, text = ""): Promise<Finding> {
+export function probeHttp(
+  request: HttpRequest,
+  statuses: string,
+  text = "",
+  onResponse?: (response: IncomingMessage) => void,
+): Promise<Finding> {
   // Some servers refuse a request without User-Agent. Without Accept-Encoding, a server may compress.
   const headers = { "User-Agent": "serf-ts", Accept: "*/*", "Accept-Encoding": "identity", ...request.headers };
   return readHttp({ ...request, headers, isDirect: true }, async (response, limit) => {
+    onResponse?.(response);
     const { statusCode: status = 0 } = response;
     if (!includesStatus(statuses, status)) return withOutput(failed(`HTTP ${status}`), await readReason(response));
     if (isStream(response) && text === "") {

@@ -10,6 +10,7 @@ export type {
   ListedService,
   ServiceHealth,
   ServiceOptions,
+  UrlResult,
 } from "../base/cluster/service-instance.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
@@ -43,6 +44,7 @@ export type {
   StreamOptions,
 } from "./options.ts";
 export type {
+  CheckedUrl,
   DeployOptions,
   DrainReader,
   DrainReport,

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
+import { withoutUrl } from "../services/own/declaration.ts";
 import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
@@ -33,10 +34,10 @@ export class PluginServices {
     return problems;
   }
 
-  /** Leaves a state file for the next process. */
+  /** Leaves a state file for the next process, which can be of an older version. */
   handOver(): void {
     for (const [plugin, instances] of this.files ? this.declared : [])
-      writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances });
+      writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances: instances.map(withoutUrl) });
   }
 
   /**

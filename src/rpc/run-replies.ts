@@ -6,7 +6,17 @@
 import { type RunPhase, type RunRecord, type RunRequest, runPhases, runReasons } from "./runs.ts";
 
 /** What a caller asks of one target. "try" changes nothing, and "reserve" keeps the handler for the run. */
-export type CallerStep = "try" | "reserve" | "renew" | "drain" | "undrain" | "run" | "result" | "release";
+export type CallerStep =
+  | "try"
+  | "reserve"
+  | "renew"
+  | "drain"
+  | "undrain"
+  | "run"
+  | "result"
+  | "revisit"
+  | "visit"
+  | "release";
 
 export type ReplyKind =
   /** To "try" and "reserve": the script would run, or a deploy skips this target. */

@@ -5,6 +5,7 @@ import { canonicalIp } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
 import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
 import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/cluster/services.ts";
+import { readUrlFields } from "../base/cluster/site-url.ts";
 import type { Checked } from "../base/options/options.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
@@ -12,7 +13,7 @@ export const instancesMax = 1_000;
 /** A list also has the services whose tags an operator has set. */
 const entriesMax = instancesMax + 64;
 /** The longest valid list fits. */
-export const listBytesMax = 3 * 1024 * 1024;
+export const listBytesMax = 4 * 1024 * 1024;
 const tagsBytesMax = 512;
 const programBytesMax = 288;
 export const reasonLengthMax = 256;
@@ -51,6 +52,7 @@ export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
       tags,
       maintenance,
       ...(program !== undefined && { program }),
+      ...readUrlFields(entry),
     };
     const problem = findInstanceProblem(one) ?? (read.has(instanceKey(one)) ? "its id is repeated" : undefined);
     if (problem !== undefined) return { problem: `instance ${read.size + 1}: ${problem}` };

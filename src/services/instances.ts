@@ -31,6 +31,11 @@ export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolea
   return health === "up" || health === "unchecked";
 }
 
+/** Whether an operator or a deploy has taken an instance out of its pools. */
+export function isResting({ health, weight }: Pick<ListedInstance, "health" | "weight">): boolean {
+  return health === "maintenance" || weight === 0;
+}
+
 /** An instance without a port takes only calls. It is not a server for balancers, DNS or monitoring. */
 export function hasPort({ port }: Pick<ServiceInstance, "port">): boolean {
   return port !== 0;
@@ -71,7 +76,7 @@ export function describeInstance(
   announced: AnnouncedInstance,
   memberWeight = weightOf(member),
 ): ListedInstance {
-  const { service, id, port, address = member.address, tags = noTags, kept, program } = announced;
+  const { service, id, port, address = member.address, tags = noTags, kept, program, url, urlResult } = announced;
   const health = healthOf(member, announced);
   const available = isAvailable({ health });
   // Operators drain a whole machine by its weight.
@@ -91,6 +96,8 @@ export function describeInstance(
     serving: isInPool && weight > 0,
     why: isInPool && weight === 0 ? "weight 0" : (kept ?? health),
     ...(program !== undefined && { program }),
+    ...(url !== undefined && { url }),
+    ...(urlResult !== undefined && { urlResult }),
     ...(member.outdated !== undefined && { outdated: true }),
   };
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { reasonLengthMax } from "../../services/instance-list.ts";
-import { readServices } from "../../services/own/declaration.ts";
+import { readServices, withoutUrl } from "../../services/own/declaration.ts";
 import { noSources, type Sources, withConfigured, withRegistered } from "../../services/own/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
@@ -17,6 +17,8 @@ const file = {
   schema: v.object({
     version: v.literal(1),
     registered: v.array(v.unknown()),
+    /** The URLs of `registered`. An agent before 0.8.0 ignores this field, but refuses a `url` there. */
+    urls: v.optional(v.array(v.object({ index: v.number(), url: v.string() }))),
     maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
     crashed: v.optional(v.array(v.object({ service: v.string(), port: v.number() }))),
     deployed: v.optional(
@@ -31,6 +33,7 @@ const file = {
           isConfigured: v.boolean(),
           fronts: v.optional(v.array(v.object({ member: v.string(), port: v.number() }))),
           formerPools: v.optional(v.array(v.object({ name: v.string(), member: v.string(), standbys: ids }))),
+          formerUrls: v.optional(v.object({ version: v.string(), urls: v.array(v.string()) })),
           beside: v.optional(v.object({ version: v.string(), oldIds: ids, keptIds: ids })),
         }),
       ),
@@ -44,8 +47,11 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
   const configured = readServices(services);
   const path = join(dataDir, fileName);
   const saved = dataDir === "" ? undefined : readStateFile(path, file);
-  const { registered = [], maintenance = [], deployed = [], crashed = [] } = saved ?? {};
-  const texts = registered.map((one) => JSON.stringify(one));
+  const { registered = [], urls = [], maintenance = [], deployed = [], crashed = [] } = saved ?? {};
+  const urlAt = new Map(urls.map(({ index, url }) => [index, url]));
+  const texts = registered.map((one, at) =>
+    JSON.stringify(urlAt.has(at) ? { ...Object(one), url: urlAt.get(at) } : one),
+  );
   try {
     return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed, crashed }, configured);
   } catch (error) {
@@ -56,9 +62,11 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
 
 /** Throws STATE_FILE_FAILED. */
 export function saveSources(dataDir: string, { registered, maintenance, deployed, crashed }: Sources): void {
+  const urls = [...registered.values()].flatMap(({ declaration: { url } }, index) => (url ? { index, url } : []));
   const content = {
     version: 1,
-    registered: [...registered.values()].map(({ given }) => given),
+    registered: [...registered.values()].map(({ given }) => withoutUrl(given)),
+    ...(urls.length > 0 && { urls }),
     maintenance,
     deployed,
     ...(crashed.length > 0 && { crashed }),

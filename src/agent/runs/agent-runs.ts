@@ -20,6 +20,7 @@ import { signersOf } from "./admission.ts";
 import { CachedChannels } from "./cached-channels.ts";
 import { ClientReservations } from "./client-reservations.ts";
 import { scopeOfCutover } from "./cutover.ts";
+import { DeployUrls } from "./deploy-urls.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
@@ -95,6 +96,7 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
   // A reload does not change the key that the RPC server demands.
   const { rpcAuthKey } = config();
   const scripts = () => config().eventScripts;
+  const versions = new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined);
   return {
     health,
     host,
@@ -109,7 +111,8 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
     restarts: agent.programs.restarts,
     checks: instances.checks,
     drains: instances.drains,
-    versions: new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined),
+    versions,
+    urls: new DeployUrls({ instances, urls: instances.urls, versions }),
     announce: () => instances.announce(),
     isInMaintenance: () => ownTags.maintenance !== undefined,
     startScript: (script, trigger, self, options) => {

@@ -2,6 +2,7 @@
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
+import type { UrlVisit } from "../../rpc/url-visits.ts";
 import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
@@ -16,6 +17,8 @@ export type Step =
   | "drain"
   | "undrain"
   | "run"
+  | "revisit"
+  | "visit"
   | "release"
   | "stop"
   | "cancel"
@@ -69,6 +72,7 @@ export type Answer =
   | { readonly kind: "renewed" }
   | { readonly kind: "draining"; readonly lastedMs: number }
   | { readonly kind: "undrained" }
+  | { readonly kind: "visited"; readonly visits: readonly UrlVisit[] }
   | { readonly kind: "released" }
   /** A run whose turn has not come. */
   | { readonly kind: "reservation"; readonly reservation: Reservation; readonly phase: "waiting" | "draining" }

@@ -10,6 +10,7 @@ import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
+import { judgeFormerUrls } from "../../rpc/url-visits.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
@@ -19,6 +20,7 @@ import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnVersions } from "../../services/own/own-versions.ts";
 import { afterRestart, type InstanceChoice, type Renames, type Restart, renamed } from "../../services/own/sources.ts";
+import type { DeployUrls } from "./deploy-urls.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
 type State = NonNullable<StoredRun["cutover"]>;
@@ -29,6 +31,7 @@ export interface CutoverDeps {
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
+  readonly urls: Pick<DeployUrls, "visitFormer">;
   /** Reads the containers anew. Resolves to their problems and those of programs that can concern the service, or to "". */
   readSources(service: string): Promise<string>;
 }
@@ -124,7 +127,8 @@ export class Cutover {
     const sourceProblem = reads ? await readSources(service) : "";
     this.hasRead ||= reads;
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
-    const problem = this.whyNotReady();
+    const ofUrls = step === "finish" ? await this.visitUrls() : undefined;
+    const problem = this.whyNotReady() || (ofUrls?.reason ?? noProblem);
     const [from, to] = moves[step] ?? [];
     if (state.phase === from && problem === noProblem && record.cutover !== undefined) state.phase = to!;
     if (step === "finish")
@@ -133,6 +137,8 @@ export class Cutover {
     if (step !== "look") await records.save(record);
     const listed = this.instances.map((one) => describeInstance(serf.localMember, one));
     const { asks, minimumMs, phase, requestsMs } = state;
+    const hasFailed =
+      this.isRecalled || this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one));
     return {
       ...(record.cutover && { plan: { asks, minimumMs, phase, requestsMs } }),
       node: serf.localMember.name,
@@ -149,7 +155,7 @@ export class Cutover {
       }),
       problem,
       isRecalled: this.isRecalled,
-      hasFailed: this.isRecalled || this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
+      hasFailed: hasFailed || ofUrls?.isFinal === true,
       sourceProblem,
     };
   }
@@ -180,6 +186,13 @@ export class Cutover {
       const left = this.deps.versions.leftBy(this.record);
       state.oldIds = state.oldIds.filter((id) => !left.includes(id));
     }
+  }
+
+  /** The old instances have been drained, and still run. So this is the last moment at which a failure does no harm. */
+  private async visitUrls(): Promise<ReturnType<typeof judgeFormerUrls>> {
+    const { record, state } = this;
+    if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;
+    return judgeFormerUrls(await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id)));
   }
 
   private whyNotReady(): string {

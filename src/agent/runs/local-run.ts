@@ -5,7 +5,6 @@
  *     running ──► restarting ──► checking ──► done
  */
 
-import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
@@ -14,11 +13,12 @@ import { describeRedirect } from "../../services/own/deployed.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
-import type { OwnVersions } from "../../services/own/own-versions.ts";
+import type { Former, OwnVersions } from "../../services/own/own-versions.ts";
 import type { HealthVerdict } from "../services/health.ts";
 import type { ScriptEnding } from "./adopted-script.ts";
 import type { Report } from "./answers.ts";
 import { Cutover, type CutoverDeps, scopeOfCutover } from "./cutover.ts";
+import type { DeployUrls } from "./deploy-urls.ts";
 import type { StoredRun } from "./run-records.ts";
 import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptRequest } from "./run-script.ts";
 
@@ -28,6 +28,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
     Pick<OwnInstances, "expectFailures" | "judgedChecks" | "of" | "reportedServices">;
   readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
+  readonly urls: Pick<DeployUrls, keyof DeployUrls>;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
     /** Counts only checks that begin after the call. */
@@ -43,7 +44,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
 }
 
 type Start =
-  | ({ readonly kind: "new"; readonly formerPools?: readonly FormerPool[] } & ScriptRequest)
+  | ({ readonly kind: "new"; readonly former?: Former } & ScriptRequest)
   /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
   | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
@@ -91,7 +92,7 @@ export class LocalRun {
 
     // Before the script: save the record, and make the version unknown.
     let outcome = start.kind === "new" ? await this.saveFirstRecord() : ok;
-    if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare(start.formerPools));
+    if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare(start.former));
 
     // The script, and the restart of the agent if the run waits for one.
     if (outcome === ok) outcome = await (start.kind === "new" ? this.runScript(start) : this.adoptScript(start));
@@ -152,9 +153,9 @@ export class LocalRun {
     return this.cancellation("skipped") ?? ok;
   }
 
-  private prepare(formerPools: readonly FormerPool[] | undefined): void {
+  private prepare(former: Former | undefined): void {
     const { cutover, deploy, id } = this.record;
-    this.deps.versions.doubt(this.record, { sparesOld: cutover !== undefined, ...(deploy && { formerPools }) });
+    this.deps.versions.doubt(this.record, { sparesOld: cutover !== undefined, ...(deploy && former) });
     if (cutover) this.deps.drains.restore(id, scopeOfCutover(cutover));
   }
 

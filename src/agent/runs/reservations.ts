@@ -27,6 +27,8 @@ export interface Reservation {
   blocks: boolean;
   /** This process has made the nonce, and no signed request has used it. */
   takesSignedRequest: boolean;
+  /** The URLs that passed at the start of the deploy. Later, its script on another member may have broken them. */
+  passingUrls?: readonly string[];
 }
 
 export class Reservations {

@@ -96,6 +96,9 @@ export class RunServer implements ChannelService {
         return target.drain(request);
       case "undrain":
         return target.undrain(request);
+      case "revisit":
+      case "visit":
+        return target.visit(request);
       case "stop":
       case "cancel":
         return target.cancel(request);

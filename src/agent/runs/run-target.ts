@@ -15,6 +15,7 @@ import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { decodeFormerPools } from "../../rpc/former-pools.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
+import type { Former } from "../../services/own/own-versions.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler } from "./admission.ts";
@@ -103,6 +104,8 @@ export class RunTarget {
     this.keepReservation(reservation, found.handler, admitted.signer);
     const hasVersion = reservation.blocks && this.hasVersion(request);
     if (hasVersion) this.recordWithoutScript(reservation, "ok", runReasons.hasVersion);
+    else if (reservation.blocks && request.Deploy && request.HealthTimeoutMs > 0)
+      reservation.passingUrls ??= await this.deps.urls.findPassing(request.Deploy.Service);
     return { kind: "reserved", nonce: reservation.nonce, hasVersion, former: this.formerVersion(request) };
   }
 
@@ -184,9 +187,19 @@ export class RunTarget {
     const withPayload = payload.length > 0 ? ` with a payload of ${payload.length} bytes` : "";
     this.log.about(record, "INFO", `started '${handler.script}'${withPayload}`);
     const run = new LocalRun(record, this.deps, report);
-    const formerPools = decodeFormerPools(request);
-    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload, token, formerPools }));
+    const former = { formerPools: decodeFormerPools(request), formerUrls: this.formerUrls(record, reservation) };
+    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload, token, former }));
     return { kind: "started", run, result: ended.then(() => ({ kind: "run", run: record, isHeld: false })) };
+  }
+
+  /** Requests this node's own URLs of the deployed service: with "visit" all, and with "revisit" those that worked before. */
+  async visit(request: ReceivedRequest): Promise<Answer> {
+    const { records, urls } = this.deps;
+    const { deploy, status } = records.get(request.ID) ?? {};
+    if (deploy === undefined || status !== "ok") return { kind: "no-record" };
+    if (!this.check.isOfCaller(request)) return refused({ kind: "other-caller" });
+    const visits = await (stepOf(request) === "visit" ? urls.visitAll(deploy.service) : urls.proveFormer(deploy));
+    return { kind: "visited", visits };
   }
 
   /** Frees the handler. The caller's verdict goes into the record, so that nobody finds a success that it has taken back. */
@@ -211,7 +224,7 @@ export class RunTarget {
     if (Succeeded && record.status === "ok") record.hasRunSucceeded = true;
     if (hasFallen || Problem !== noProblem || record.hasRunSucceeded) void records.save(record);
     if (hasFallen) versions.doubt(record);
-    if (Proved && record.deploy && record.status === "ok") versions.forgetFormerPools(record.deploy.service);
+    if (Proved && record.deploy && record.status === "ok") versions.forget(record.deploy.service, "formerPools");
     return { kind: "released" };
   }
 
@@ -287,6 +300,13 @@ export class RunTarget {
     const version = versions.lastKnown(request.Deploy.Service);
     const formerPools = versions.formerPoolsOf(request.Deploy.Service);
     return { version, formerPools, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
+  }
+
+  private formerUrls({ deploy, plan }: StoredRun, reservation: Reservation | undefined): Former["formerUrls"] {
+    if (deploy === undefined) return undefined;
+    const passing = reservation?.passingUrls ?? (plan.healthMs > 0 ? this.deps.urls.lastPassing(deploy.service) : []);
+    const urls = [...new Set([...this.deps.versions.formerUrlsOf(deploy), ...passing])];
+    return urls.length > 0 ? { version: deploy.version, urls } : undefined;
   }
 
   private startsFirst({ Deploy, Name }: ReceivedRequest): boolean {

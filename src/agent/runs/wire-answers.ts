@@ -5,6 +5,7 @@
 
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
+import { encodeVisits } from "../../rpc/url-visits.ts";
 import type { Answer, FormerVersion, Progress, Refusal, Step } from "./answers.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 
@@ -35,6 +36,8 @@ export function answerRecord(answer: Answer): RunRecord {
       return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(answer.lastedMs) });
     case "undrained":
       return resultRecord("skipped", "not drained");
+    case "visited":
+      return resultRecord("ok", "", encodeVisits(answer.visits));
     case "released":
       return resultRecord("skipped", runReasons.released);
     case "reservation":

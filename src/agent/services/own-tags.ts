@@ -8,6 +8,7 @@ import type { Tags } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { type Declaration, readServices } from "../../services/own/declaration.ts";
 import { OwnInstances, type OwnState } from "../../services/own/own-instances.ts";
+import { requestUrl } from "../../services/own/own-urls.ts";
 import { probeInstance } from "../../services/own/probe.ts";
 import {
   declaredIn,
@@ -49,6 +50,7 @@ export class OwnTags {
       logger,
       protocolVersion: config.protocolVersion,
       probe: (one, signal) => probeInstance(one, signal, () => deps.serf().localMember.address),
+      requestUrl,
       save: (before, next, mustSave) => this.files.save(before, next, mustSave),
     });
   }

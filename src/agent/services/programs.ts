@@ -10,7 +10,7 @@ import { readPrograms, savePrograms } from "../data-dir/programs-file.ts";
 /** Call it before the tags are first announced. */
 export function restorePrograms(dataDir: string, instances: OwnInstances, host: Host, serf: () => Serf | undefined) {
   const { clock, logger, timers, transport } = host;
-  return new AttachedPrograms(readPrograms(dataDir), {
+  const programs = new AttachedPrograms(readPrograms(dataDir), {
     clock,
     logger,
     timers,
@@ -22,4 +22,6 @@ export function restorePrograms(dataDir: string, instances: OwnInstances, host: 
       if (problem !== undefined) logger.log("WARN", `agent: Failed to save the instances of programs: ${problem}`);
     },
   });
+  instances.urls.askProgram = (one) => programs.requestUrl(one);
+  return programs;
 }

@@ -25,6 +25,16 @@ export interface ListedService extends ServiceInstance {
 /** Why an instance gets requests or not. Pools keep it while its agent is "restarting", or its member is "silent". */
 export type InstanceStanding = ServiceHealth | "restarting" | "silent" | "weight 0";
 
+/** What the member of an instance gets when it requests the instance's `url`. */
+export interface UrlResult {
+  /** A redirect is no failure, but it does not show that the site works. */
+  readonly state: "works" | "redirects" | "fails";
+  /** The status or the kind of error, such as "HTTP 502" or "connection refused". */
+  readonly answer: string;
+  /** When the last valid certificate begins and ends, in milliseconds since 1970. */
+  readonly certificate?: { readonly fromMs: number; readonly untilMs: number };
+}
+
 /** One of the instances of a service. A member can have several. */
 export interface ListedInstance extends ListedService {
   /** Distinguishes the instances of a service on one member. By default, it is the name of the service. */
@@ -39,6 +49,10 @@ export interface ListedInstance extends ListedService {
   readonly why: InstanceStanding;
   /** The member that takes its calls, if it is the instance of a program under the agent `node`. */
   readonly program?: string;
+  /** Where visitors reach its service. */
+  readonly url?: string;
+  /** Absent while it is not known. It has no effect on `serving`. */
+  readonly urlResult?: UrlResult;
   /** Present if its member has a newer list of instances than this node. */
   readonly outdated?: true;
 }
@@ -59,6 +73,8 @@ export interface ServiceOptions {
   readonly weight?: number | undefined;
   /** Pools and templates can select by them. */
   readonly tags?: Readonly<Record<string, string>> | undefined;
+  /** Where visitors reach the service, such as "https://shop.example/health". Deploys and alerts then request it. */
+  readonly url?: string | undefined;
 }
 
 /** An instance as its member announces it. Without an address or a weight, it has that of the member. */
@@ -74,6 +90,8 @@ export interface AnnouncedInstance {
   readonly maintenance?: string | undefined;
   /** The member that takes its calls, if it is the instance of an attached program. */
   readonly program?: string | undefined;
+  readonly url?: string | undefined;
+  readonly urlResult?: UrlResult | undefined;
   /** Set by the reader: it is not available, but stays in pools. */
   readonly kept?: "restarting" | "silent" | undefined;
 }

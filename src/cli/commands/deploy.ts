@@ -2,6 +2,7 @@ import { defineCommand, misused } from "../command.ts";
 import { stepsAfterDeploy } from "../run/next-steps.ts";
 import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
+import { describeCheckedUrls } from "../run/summary.ts";
 
 export const deployCommand = defineCommand({
   name: "deploy",
@@ -11,6 +12,7 @@ export const deployCommand = defineCommand({
     "On each member with the service: take its instances out of their pools, run the handler run:deploy, wait for their checks, and put them back. Other services keep serving. The first failure stops the deploy.",
     'For a service in the handler\'s "start_first", the script starts new instances first, and the old ones leave their pools afterwards. So even a single member keeps serving.',
     "The script reads the version from standard input, and the service from SERF_RUN_SERVICE. Members that are healthy with this version are skipped. A member that -node names exactly needs no instance yet.",
+    "If the instances have a url, the deploy requests it. It fails if the URL has stopped working, or if no member sees it work at the end.",
     'The exit code is 0 only if all targets have the version. A target has it when its script has succeeded, so the script must replace what runs. Ctrl-C starts no more scripts. "serf run -list", -result and -cancel also work for deploys.',
   ],
   example: "deploy shop 1.2",
@@ -27,6 +29,7 @@ export const deployCommand = defineCommand({
       const report = await follow(`deploy ${service} ${version}`, invocation, terminal, (shared) =>
         client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
+      for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
       return printReport(report, invocation, terminal, dryRun ? [] : stepsAfterDeploy(report, invocation));
     });
   },

@@ -50,6 +50,14 @@ export const registerCommand = defineCommand({
       valueName: "number",
     },
     tags: { type: pairs(), default: {}, doc: "Tag of the instance. Repeatable.", flag: "tag", valueName: "key=value" },
+    url: {
+      type: text(),
+      default: "",
+      doc: "Where visitors reach the service, such as https://shop.example/health. Deploys and alerts request it.",
+      flag: "url",
+      refusesEmpty: true,
+      valueName: "url",
+    },
     format,
     ...rpcOptions,
   },
@@ -58,11 +66,12 @@ export const registerCommand = defineCommand({
       return fail("Give one instance after the options. Usage: serf register [options] NAME:PORT[/PATH]", terminal);
     const json = serviceToJson(args[0]!);
     if ("problem" in json) return fail(`Invalid instance: ${json.problem}`, terminal);
-    const { id, address, weight, tags } = options;
+    const { id, address, weight, tags, url } = options;
     const given = JSON.stringify({
       ...json.value,
       ...(id && { id }),
       ...(address && { address }),
+      ...(url && { url }),
       ...(weight && { weight: /^\d+$/.test(weight) ? Number(weight) : weight }),
       ...(Object.keys(tags).length > 0 && { tags: { ...(json.value as { tags?: object }).tags, ...tags } }),
     });

@@ -1,6 +1,7 @@
 /** The commands that an operator needs after a failure. They select by name, because a script can change tags. */
 
 import { untilAborted } from "../../api/abort.ts";
+import { noProblem } from "../../base/errors.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { isBelowMinimum, kindOfResult } from "../../rpc/run-replies.ts";
@@ -24,25 +25,16 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
   ];
 }
 
-export function stepsAfterDeploy(report: RunReport, { args, given, options }: Invocation<typeof deployOptions>) {
-  const { deploy, results } = report;
+export function stepsAfterDeploy(report: RunReport, invocation: Invocation<typeof deployOptions>) {
+  const { args, given, options } = invocation;
+  const { problem, results, urls = [] } = report;
   const rest = results.filter(({ status }) => status !== "ok");
-  const lacking =
-    options.nodes.length + options.tags.length === 0
-      ? `No member has the service ${args[0]}. "serf services" lists the services.`
-      : "";
-  if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
-  if (rest.length === 0) return [];
   const isPartial = options.nodes.length + options.tags.length > 0;
+  const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
+  if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
+  const wayBack = describeWayBack(report, invocation, isPartial);
+  if (rest.length === 0) return problem !== noProblem || urls.some(({ state }) => state === "partly") ? [wayBack] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
-  const changed = results.filter((result) => ["ended", "unknown", "no-record"].includes(kindOfResult(result)));
-  const versions = [...new Set(Object.values(deploy?.former ?? {}))];
-  const back = versions.flatMap((version) => {
-    // If the members had several versions, each gets its own, and a canary does not spread.
-    const own = versions.length > 1 ? changed.filter(({ node }) => deploy?.former?.[node] === version) : results;
-    const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
-    return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];
-  });
   const { rpcAddress } = given;
   const showOutput = formatRunCommand(runOptions, { rpcAddress, result: report.id }, []);
   return [
@@ -51,10 +43,26 @@ export function stepsAfterDeploy(report: RunReport, { args, given, options }: In
       ? `\nTo see the output again:\n  ${showOutput}`
       : "",
     `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
-    changed.length > 0
-      ? `To go back:${back.join("") || " deploy the former version, which the members do not know."}`
-      : "",
+    wayBack,
   ];
+}
+
+/** Returns "" if no script has run. */
+function describeWayBack(
+  { deploy, results }: RunReport,
+  { args, given }: Invocation<typeof deployOptions>,
+  isPartial: boolean,
+) {
+  const changed = results.filter((result) => ["ended", "unknown", "no-record"].includes(kindOfResult(result)));
+  const versions = [...new Set(Object.values(deploy?.former ?? {}))];
+  const back = versions.flatMap((version) => {
+    // If the members had several versions, each gets its own, and a canary does not spread.
+    const own = versions.length > 1 ? changed.filter(({ node }) => deploy?.former?.[node] === version) : results;
+    const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
+    return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];
+  });
+  if (changed.length === 0) return "";
+  return `To go back:${back.join("") || " deploy the former version, which the members do not know."}`;
 }
 
 function only(results: readonly RunResult[]) {

@@ -3,7 +3,7 @@
 import { formatDuration } from "../../base/go/duration.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import type { RunResult } from "../../client/runs/types.ts";
+import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { runStatuses } from "../../rpc/runs.ts";
 
@@ -20,6 +20,13 @@ export function summaryLines(results: readonly RunResult[], dryRun: boolean): st
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
     });
   });
+}
+
+/** Returns one line for each URL that a deploy has seen work. The others have had a warning. */
+export function describeCheckedUrls({ urls = [] }: RunReport): string[] {
+  return urls.flatMap(({ answers, state, url }) =>
+    state === "works" ? `Checked ${url}: ${[...new Set(Object.values(answers))].join(", ")}` : [],
+  );
 }
 
 /** Returns a command line for a shell. It leaves out the RPC key. */

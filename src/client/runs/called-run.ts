@@ -20,6 +20,7 @@ import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
+import { SiteProof } from "./site-proof.ts";
 import { Target, type TargetDeps } from "./target.ts";
 import { type FoundTargets, select, sortNaturally } from "./targets.ts";
 import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
@@ -54,6 +55,11 @@ export class CalledRun {
   private readonly spec: RunSpec;
   private readonly targets: ReadonlyMap<string, Target>;
   private readonly balancers: Balancers;
+  private readonly site = new SiteProof({
+    visit: (node, step) => this.target(node).visit(step),
+    reportWait: (reason) => this.notify({ kind: "waiting", reason }),
+    warn: (reason) => this.notify({ kind: "warning", reason }),
+  });
   /** Fires with the reason when no more scripts may start. */
   private readonly stop = new AbortController();
   /** Fires when the caller does not wait any more. */
@@ -241,6 +247,7 @@ export class CalledRun {
     const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.spec.options;
     const { side } = this;
     const poll = new MemberPoll();
+    const needsProof = this.spec.deploy !== undefined && this.spec.options.waitHealthy === true;
     return new HealthGate({
       drains: Boolean(drainMs),
       drainMs,
@@ -256,7 +263,8 @@ export class CalledRun {
       members: () => side.use((link) => poll.read(link)),
       checks: (node) => side.use((link) => askForChecks(link, node)),
       lookAtPools: this.spec.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
-      needsProof: this.spec.deploy !== undefined && this.spec.options.waitHealthy === true,
+      needsProof,
+      site: needsProof ? this.site : undefined,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
@@ -328,6 +336,7 @@ export class CalledRun {
       state: stateOf(ok, results),
       ...(notes.length > 0 && { notes }),
       ...(this.balancers.reports.length > 0 && { drains: this.balancers.reports }),
+      ...(this.site.checked.length > 0 && { urls: this.site.checked }),
       ...(deploy && { deploy: describeDeploy(deploy, former) }),
     };
   }

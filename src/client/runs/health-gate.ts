@@ -20,6 +20,7 @@ import {
   obstacleOf,
   pauseAfterLook,
 } from "./pool-rules.ts";
+import type { SiteProof } from "./site-proof.ts";
 import {
   countedIn,
   observe,
@@ -50,6 +51,8 @@ export interface GateDeps extends Plan {
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
   /** A deployed member is ok only when the balancers take it. */
   readonly needsProof?: boolean;
+  /** Only for a deploy that waits for checks. */
+  readonly site?: Pick<SiteProof, "conclude" | "whyUnproved"> | undefined;
   /** See `DeployProof`. */
   inheritedPools?(node: string): readonly FormerPool[];
   /** The targets that are ok so far. */
@@ -164,17 +167,19 @@ export class HealthGate {
    * the service.
    */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
-    if (this.deps.deployed().length === 0) return undefined;
-    return this.waitUntil(isStopped, async () => {
+    const { deployed, site } = this.deps;
+    if (deployed().length === 0) return undefined;
+    const problem = await this.waitUntil(isStopped, async () => {
       if (this.proof === undefined || isStopped()) return undefined;
       await this.askBalancers();
-      const obstacle = whySiteFails(this.view!, this.deps.deployed());
+      const obstacle = whySiteFails(this.view!, deployed());
       if (obstacle !== undefined)
         return { ...obstacle, reason: `the members have the version, but clients may not get it: ${obstacle.reason}` };
       const empty = findEmptyPools(this.view!);
       if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
       return undefined;
     });
+    return problem ?? (isStopped() ? undefined : site?.conclude(this.instances, deployed()));
   }
 
   /** Records the state of a batch before its drain, and warns of the pools that it empties. */
@@ -321,9 +326,11 @@ export class HealthGate {
   private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
     const { name } = member;
     if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, this.deps.nowMs());
-    const obstacle = await this.proof?.whyUnproved(name, countedIn(member, this.deps));
+    const instances = countedIn(member, this.deps);
+    const obstacle: (Obstacle & { readonly isFinal?: boolean }) | undefined =
+      (await this.proof?.whyUnproved(name, instances)) ?? (await this.deps.site?.whyUnproved(name, instances));
     if (obstacle === undefined) return undefined;
-    if (!isLate) return `${name} has been deployed, but: ${obstacle.reason}`;
+    if (!isLate && !obstacle.isFinal) return `${name} has been deployed, but: ${obstacle.reason}`;
     this.deps.fall(name, `its checks pass, but ${describeObstacle(obstacle)}`);
     return undefined;
   }

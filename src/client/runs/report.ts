@@ -20,7 +20,7 @@ export function describeDeploy(
 }
 
 /** Returns the report as `serf run -format=json` prints it. */
-export function runReportJson({ deploy, drains, id, name, notes, ok, problem, results, state }: RunReport) {
+export function runReportJson({ deploy, drains, id, name, notes, ok, problem, results, state, urls }: RunReport) {
   return {
     id,
     ok,
@@ -29,6 +29,7 @@ export function runReportJson({ deploy, drains, id, name, notes, ok, problem, re
     state,
     notes,
     deploy,
+    urls,
     drains: drains?.map(({ nodes, state, durationMs, cutRequests, readers, waitedFor }) => ({
       nodes,
       state,

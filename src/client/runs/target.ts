@@ -10,6 +10,7 @@ import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type CallerStep, kindOfReply, stepFields, whyRunStops, withTrustedKey } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, whyTooOld } from "../../rpc/runs.ts";
+import { decodeVisits, type UrlVisit } from "../../rpc/url-visits.ts";
 import type { RpcConnection } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
 import { awaitResult, type Patience } from "./await-result.ts";
@@ -18,6 +19,9 @@ import type { SideLink } from "./side-link.ts";
 import type { RunNotice, RunProgress, RunResult } from "./types.ts";
 
 type TargetPhase = "waiting" | "draining" | "started" | "settled";
+
+/** These need no signature, whose tickets grow with the number of targets. */
+const unsignedSteps: readonly CallerStep[] = ["renew", "revisit", "visit", "release"];
 
 /** What the targets of one run share. */
 export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
@@ -143,6 +147,11 @@ export class Target {
     return output.conclude(node, reply);
   }
 
+  /** Makes the target request its URLs: with "revisit" only those that worked before. Undefined if it does not answer. */
+  async visit(step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined> {
+    return decodeVisits(await this.askAside(step));
+  }
+
   /** Frees the handler. The verdict goes into the target's record. */
   async release(Verdict: RunRequest["Verdict"]): Promise<void> {
     await this.deps.side.ask({ ...this.requestFor("release"), ...(Verdict && { Verdict }) });
@@ -170,8 +179,7 @@ export class Target {
   }
 
   private requestFor(step: CallerStep): RunRequest {
-    // These two need no signature, whose tickets grow with the number of targets.
-    const request = step === "renew" || step === "release" ? this.deps.unsigned : this.deps.request();
+    const request = unsignedSteps.includes(step) ? this.deps.unsigned : this.deps.request();
     return { ...request, ...this.proof, ...stepFields(step) };
   }
 }

@@ -125,6 +125,15 @@ export interface DrainReport {
   readonly waitedFor: readonly DrainReader[];
 }
 
+/** A `url` of the deployed instances, as the members see it at the end of a deploy. */
+export interface CheckedUrl {
+  readonly url: string;
+  /** "partly": it fails on some members. "down": it works on none. "redirects" proves nothing. */
+  readonly state: "works" | "partly" | "down" | "redirects" | "unknown";
+  /** By member: the status or the kind of error, such as "HTTP 200". */
+  readonly answers: Readonly<Record<string, string>>;
+}
+
 /** The results of a run. */
 export interface RunReport {
   readonly id: string;
@@ -152,12 +161,14 @@ export interface RunReport {
   readonly from?: string;
   /** Only for the caller of a run that has drained. */
   readonly drains?: readonly DrainReport[];
+  /** Only for the caller of a deploy that has come to its end, if its instances have a `url`. */
+  readonly urls?: readonly CheckedUrl[];
   /** Set if `stopRun` would end the run early without a signature. */
   readonly stoppable?: true;
 }
 
 /** A run as its targets remember it. Its results have no output. */
-export interface ListedRun extends Omit<RunReport, "notes" | "drains"> {
+export interface ListedRun extends Omit<RunReport, "notes" | "drains" | "urls"> {
   readonly state: RunState;
   readonly name: string;
   /** In milliseconds since 1970. */

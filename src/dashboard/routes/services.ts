@@ -26,6 +26,17 @@ const instance = v.object({
     v.exactOptional(v.string()),
     v.description("The member that takes its calls, if that is not `node`."),
   ),
+  url: v.pipe(v.exactOptional(v.string()), v.description("Where visitors reach its service.")),
+  urlResult: v.pipe(
+    v.exactOptional(
+      v.object({
+        state: v.picklist(["works", "redirects", "fails"]),
+        answer: v.string(),
+        certificate: v.exactOptional(v.object({ fromMs: v.number(), untilMs: v.number() })),
+      }),
+    ),
+    v.description("What its member gets at `url`. Absent while that is not known."),
+  ),
   outdated: v.pipe(v.exactOptional(v.literal(true)), v.description("Its member may have a newer list of instances.")),
 });
 const example = {

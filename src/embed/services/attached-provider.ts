@@ -7,7 +7,8 @@ import type { Tags } from "../../serf/members/member.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { type Declaration, expectFewInstances } from "../../services/own/declaration.ts";
 import { InstanceChecks } from "../../services/own/instance-checks.ts";
-import { type ReportedInstance, resultLengthMax } from "../../services/programs/attach-messages.ts";
+import { OwnUrls } from "../../services/own/own-urls.ts";
+import { type ReportedInstance, type ReportedVisit, resultLengthMax } from "../../services/programs/attach-messages.ts";
 import { type AgentPlace, Attachment } from "../../services/programs/attachment.ts";
 import { awaitRouting } from "./await-routing.ts";
 import { awaitSuccessors } from "./await-successors.ts";
@@ -28,6 +29,9 @@ export class AttachedProvider {
   private readonly idSuffix: string;
   private readonly checked: Provided;
   private readonly checks: InstanceChecks;
+  private readonly urls: OwnUrls;
+  /** By URL: the last request that the agent has asked for. */
+  private readonly visits = new Map<string | undefined, ReportedVisit>();
   private readonly stopped = new AbortController();
   private provided: readonly Declaration[] = [];
   /** See `ReportedInstance.origin`. */
@@ -35,7 +39,7 @@ export class AttachedProvider {
   private isReportDue = false;
 
   constructor(deps: ServiceDeps, place: UnderAgent) {
-    const { logger, timers } = deps.host;
+    const { clock, logger, timers } = deps.host;
     this.deps = deps;
     this.idSuffix = `-${place.id}`;
     this.checked = new Provided(deps, () => this.attachment.agent!.address);
@@ -47,9 +51,17 @@ export class AttachedProvider {
       },
       changed: (one, check) => check && this.logVerdict(one, check),
     });
+    this.urls = new OwnUrls({
+      clock,
+      timers,
+      requestUrl: this.checked.requestUrl,
+      log: (level, line) => logger.log(level, `serf: ${line}`),
+      changed: () => this.reportSoon(),
+    });
     const instances = () => this.provided.map((one) => this.describe(one));
     const checkNow = () => this.checkNow();
-    this.attachment = new Attachment({ serf: deps.serf, logger, timers, place, instances, checkNow });
+    const visitNow = (round: number) => this.visitNow(round);
+    this.attachment = new Attachment({ serf: deps.serf, logger, timers, place, instances, checkNow, visitNow });
   }
 
   get tags(): Tags {
@@ -95,13 +107,17 @@ export class AttachedProvider {
   stop(): void {
     this.stopped.abort();
     this.checks.set([]);
+    this.urls.set([]);
     this.attachment.stop();
   }
 
   /** The checks wait for the agent, because they must use its address. */
   private change(provided: readonly Declaration[]): void {
     this.provided = provided;
-    if (this.attachment.agent !== undefined && !this.stopped.signal.aborted) this.checks.set(provided);
+    if (this.attachment.agent !== undefined && !this.stopped.signal.aborted) {
+      this.checks.set(provided);
+      this.urls.set(provided);
+    }
     this.reportSoon();
   }
 
@@ -111,6 +127,15 @@ export class AttachedProvider {
       this.checks.hurry(instanceKey(one));
     }
     this.change(this.provided);
+  }
+
+  private visitNow(round: number): void {
+    this.visits.clear();
+    for (const url of new Set(this.provided.flatMap((one) => one.url ?? [])))
+      void this.urls.request({ url }).then((result) => {
+        if (result !== undefined) this.visits.set(url, { round, result });
+        this.reportSoon();
+      });
   }
 
   /** Changes that come together share one report. */
@@ -128,7 +153,8 @@ export class AttachedProvider {
     const result = check === undefined ? "" : explainResult(check).slice(0, resultLengthMax);
     const lastCheck = one.check && { result, sinceMs: check?.sinceMs ?? 0, passedMs: check?.passedMs };
     const origin = this.withOrigin.has(one) ? this.deps.worker?.origin : undefined;
-    return { ...this.checks.announcedOf(one), lastCheck, origin };
+    const ofUrl = { urlResult: this.urls.resultOf(one), lastVisit: this.visits.get(one.url) };
+    return { ...this.checks.announcedOf(one), ...ofUrl, lastCheck, origin };
   }
 
   private logVerdict(one: Declaration, check: HealthCheck): void {

@@ -8,6 +8,7 @@ import type { Finding } from "../../checks/probes.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { type Declaration, readFields } from "../../services/own/declaration.ts";
 import { functionCheckOptions, probeFunction } from "../../services/own/function-check.ts";
+import { type RequestUrl, requestUrl } from "../../services/own/own-urls.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvideOptions } from "./types.ts";
 
@@ -38,6 +39,13 @@ export class Provided {
     if (typeof options.check === "function") this.functions.set(key, options.check);
     else this.functions.delete(key);
     return one;
+  }
+
+  /** Undefined for a node without sockets, as in a test. */
+  get requestUrl(): RequestUrl | undefined {
+    const { context, network } = this.deps;
+    if (network !== "sockets") return undefined;
+    return (one, signal) => new Promise((resolve) => context(() => resolve(requestUrl(one, signal))));
   }
 
   forget(removed: readonly Declaration[]): void {

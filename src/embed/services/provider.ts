@@ -38,6 +38,7 @@ export class Provider {
         logger: host.logger,
         protocolVersion: serf.protocolVersion,
         probe: (one, signal) => this.checked.probe(one, signal),
+        requestUrl: this.checked.requestUrl,
       },
     );
     this.instances.firstTags(serf.localMember.address);

@@ -5,7 +5,7 @@
 
 import { type IncomingHttpHeaders, type IncomingMessage, request as sendPlain } from "node:http";
 import { type RequestOptions, request as sendSecure } from "node:https";
-import { isIP, type Socket } from "node:net";
+import { isIP, type LookupFunction, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectSecure } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { messageOf } from "../../base/errors.ts";
@@ -26,6 +26,8 @@ export interface HttpRequest {
   readonly signal?: AbortSignal;
   /** Ignores the proxy settings of the environment. Use it for health checks. */
   readonly isDirect?: boolean;
+  /** Replaces the look-up of the host's name in a request without a proxy. */
+  readonly lookup?: LookupFunction;
   /** The number of bytes of the answer's body to return. Default: 0. */
   readonly bodyBytesMax?: number;
   /** Replaces `bodyBytesMax` for a status of 300 or more. If such a body is late or cut, the answer has none. */
@@ -82,14 +84,14 @@ export async function readHttp<T>(
 }
 
 async function send(wanted: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
-  const { method = "GET", body, tls, isDirect = false } = wanted;
+  const { method = "GET", body, tls, lookup, isDirect = false } = wanted;
   const headers = Object.fromEntries(
     Object.entries(wanted.headers ?? {}).map(([name, value]) => [name, value.trim()] as const),
   );
   const url = new URL(wanted.url);
   const proxy = isDirect ? undefined : chooseProxy(url, process.env);
   const options = { ...urlToHttpOptions(url), agent: false, method, headers, signal } as const;
-  if (proxy === undefined) return exchange({ ...options, ...tls }, body);
+  if (proxy === undefined) return exchange({ ...options, ...tls, lookup }, body);
   if (url.protocol === "https:") {
     const { agent: _, ...rest } = options;
     const socket = await openTunnel(proxy, url, signal);

@@ -1,6 +1,10 @@
-/** Reads the labels of a container. Images carry labels too, so none can choose a command, a file or another host. */
+/**
+ * Reads the labels of a container. Images carry labels too, so none can choose a command, a file or the host of a check.
+ * The agent guards the requests of `serf.url`.
+ */
 
 import type { ServiceOptions } from "../../base/cluster/service-instance.ts";
+import { readUrl } from "../../base/cluster/site-url.ts";
 import { weightMax } from "../../services/instances.ts";
 import { readFields, readService } from "../../services/own/declaration.ts";
 
@@ -27,9 +31,14 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
     return { services: [], problems: [`invalid label serf.weight: use a whole number from 0 to ${weightMax}`] };
   const host = labels["serf.check.host"]?.trim();
   const tags = own.flatMap(([key, value]) => (/^serf\.tag\../.test(key) ? [[key.slice(9), value]] : []));
-  const shared = { tags: Object.fromEntries(tags), ...(weight && { weight: Number(weight) }) };
+  const url = labels["serf.url"] ? readUrl(labels["serf.url"]) : undefined;
+  const shared = {
+    tags: Object.fromEntries(tags),
+    ...(weight && { weight: Number(weight) }),
+    ...(url && "value" in url && { url: url.value }),
+  };
   const services: ServiceOptions[] = [];
-  const problems: string[] = [];
+  const problems = url && "problem" in url ? [`invalid label serf.url: ${url.problem}`] : [];
   for (const [key, value] of own) {
     if (/^serf\.service($|\.)/.test(key)) {
       const read = readServiceLabel(value);
@@ -39,9 +48,9 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
         const http = check && { http: check.http, ...(host && { host }) };
         services.push({ name, port, ...(port !== 0 && { check: { fall, ...http } }), ...shared });
       }
-    } else if (!/^serf\.(weight$|network$|check\.host$|tag\..)/.test(key))
+    } else if (!/^serf\.(url$|weight$|network$|check\.host$|tag\..)/.test(key))
       problems.push(
-        `unknown label ${key}: use serf.service, serf.weight, serf.tag.KEY, serf.network or serf.check.host`,
+        `unknown label ${key}: use serf.service, serf.url, serf.weight, serf.tag.KEY, serf.network or serf.check.host`,
       );
   }
   return { services, problems };

@@ -13,6 +13,7 @@ const deployRecord = v.object({
 
 export const formerPoolsMax = 32;
 export const standbysMax = 16;
+export const urlVisitsMax = 128;
 
 /** See `FormerPool`. */
 const formerPools = v.pipe(
@@ -54,6 +55,8 @@ export const run = {
         "cancel",
         "stop",
         "list",
+        "revisit",
+        "visit",
       ]),
       Cutover: v.exactOptional(v.object({ Asks: flag, MinimumMs: natural, RequestsMs: natural })),
       Deploy: v.exactOptional(deployRecord),
@@ -106,6 +109,9 @@ export const run = {
       Status: text,
       Targets: natural,
       Type: text,
+      Urls: v.exactOptional(
+        v.pipe(v.array(v.object({ Answer: text, State: text, Url: text })), v.maxLength(urlVisitsMax)),
+      ),
       Version: natural,
     }),
   ),

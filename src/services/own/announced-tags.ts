@@ -59,7 +59,7 @@ export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): 
   const isPlain = (one: AnnouncedInstance) =>
     hasPort(one) &&
     one.id === one.service &&
-    (one.address ?? one.weight ?? one.tags ?? one.maintenance ?? one.program) === undefined;
+    (one.address ?? one.weight ?? one.tags ?? one.maintenance ?? one.program ?? one.url) === undefined;
   return !instances.every(isPlain) || (instances.length > 0 && bytesNeeded(tags, instances) > encodedTagsBytesMax);
 }
 

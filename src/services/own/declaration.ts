@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance, ServiceVerdict } from "../../base/cluster/service-instance.ts";
 import { healthTag } from "../../base/cluster/services.ts";
+import { readUrl } from "../../base/cluster/site-url.ts";
 import { SerfError } from "../../base/errors.ts";
 import { readByKeys } from "../../base/options/keyed-options.ts";
 import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
@@ -29,6 +30,8 @@ export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept">
   readonly check?: InstanceCheck | undefined;
   /** The verdict of the plugin or the attached program that has declared it. The check must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
+  /** A plugin has declared it, as from the label of an image. So its `url` must not lead to this machine's own addresses. */
+  readonly isUrlGuarded?: boolean | undefined;
 }
 
 const fields = {
@@ -38,6 +41,7 @@ const fields = {
   port: option(integer(1, 65_535), 0, "Its port."),
   weight: option(integer(0, weightMax), -1, "Its share of the requests."),
   tags: option(pairs(), {}, "Its own tags."),
+  url: option(text(), "", "Where visitors reach the service."),
   check: option<unknown>({ name: "object", check: (value) => ({ value }) }, undefined, "Its check."),
 };
 
@@ -93,8 +97,10 @@ export function readService(given: string): Checked<Declaration> {
 export function readFields(given: object, { needsPort }: { readonly needsPort: boolean }): Checked<Declaration> {
   const read = readByKeys(fields, given);
   if ("problem" in read) return read;
-  const { name, id, address, port, weight, tags, check } = read.value as ResolvedOptions<typeof fields>;
+  const { name, id, address, port, weight, tags, url, check } = read.value as ResolvedOptions<typeof fields>;
   const service = name.toLowerCase();
+  const site = url === "" ? undefined : readUrl(url);
+  if (site !== undefined && "problem" in site) return site;
   const instance = {
     service,
     id: id || service,
@@ -102,6 +108,7 @@ export function readFields(given: object, { needsPort }: { readonly needsPort: b
     ...(address !== "" && { address: canonicalIp(address) ?? address }),
     ...(weight >= 0 && { weight }),
     ...(Object.keys(tags).length > 0 && { tags }),
+    ...(site && { url: site.value }),
   };
   const problem = findInstanceProblem(needsPort && port === 0 ? { ...instance, port: undefined } : instance);
   if (problem !== undefined) return { problem };
@@ -113,7 +120,8 @@ export function readFields(given: object, { needsPort }: { readonly needsPort: b
 }
 
 /** Returns the instance as others see it. Without `verdict`, it is as before its first check. */
-export function toAnnounced({ check, health, ...rest }: Declaration, verdict?: ServiceVerdict): AnnouncedInstance {
+export function toAnnounced(declaration: Declaration, verdict?: ServiceVerdict): AnnouncedInstance {
+  const { check, health, isUrlGuarded: _, ...rest } = declaration;
   return { ...rest, verdict: verdict ?? (check || health ? "starting" : "unchecked") };
 }
 
@@ -139,6 +147,11 @@ export function serviceToJson(text: string): Checked<object> {
   } catch {
     return { problem: "it is not valid JSON" };
   }
+}
+
+/** Returns a declaration as an agent before 0.8.0 can read it. */
+export function withoutUrl(given: object): object {
+  return Object.fromEntries(Object.entries(given).filter(([key]) => key.toLowerCase() !== "url"));
 }
 
 function readCheck(json: unknown, port: number): Checked<InstanceCheck> {

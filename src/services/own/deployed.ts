@@ -28,6 +28,8 @@ export interface Deployed {
   readonly fronts?: readonly Frontend[] | undefined;
   /** The pools that are not known to have taken the member again. The next deploy must satisfy them too. */
   readonly formerPools?: readonly FormerPool[] | undefined;
+  /** The URLs that worked before the deploy of `version`, and are not known to work again. Its repeat must satisfy them too. */
+  readonly formerUrls?: { readonly version: string; readonly urls: readonly string[] } | undefined;
 }
 
 /** A port at which a balancer takes its clients. It shows that the balancer runs, even if its agent does not. */

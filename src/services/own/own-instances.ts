@@ -11,7 +11,7 @@ import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AnnouncedBalancer } from "../consumers/balancer-tag.ts";
 import { markNode } from "../drain-marks.ts";
-import { instanceKey, isAvailable } from "../instances.ts";
+import { describeInstance, instanceKey, isAvailable, isResting, type ServiceProvider } from "../instances.ts";
 import { serveList } from "../list-channel.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList, withBalancers } from "./announced-tags.ts";
@@ -20,6 +20,7 @@ import { crashedInstance, judgedOf, withCutover, withDeploys } from "./deployed.
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
+import { OwnUrls, type OwnUrlsDeps } from "./own-urls.ts";
 import { declaredIn, type Renames, type Restart, type Sources, withCrashed, withRestart } from "./sources.ts";
 
 /** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */
@@ -31,7 +32,10 @@ export interface OwnState {
   readonly sources: Sources;
 }
 
-export interface OwnInstancesDeps extends Pick<Host, "clock" | "timers" | "logger">, Pick<WatchDeps, "probe"> {
+export interface OwnInstancesDeps
+  extends Pick<Host, "clock" | "timers" | "logger">,
+    Pick<WatchDeps, "probe">,
+    Pick<OwnUrlsDeps, "requestUrl"> {
   readonly protocolVersion: number;
   /** Keeps a change over a restart. With `mustSave`, it throws if it cannot. A program has no such files. */
   save?(before: OwnState, next: OwnState, mustSave: boolean): void;
@@ -39,6 +43,7 @@ export interface OwnInstancesDeps extends Pick<Host, "clock" | "timers" | "logge
 
 export class OwnInstances {
   readonly checks: InstanceChecks;
+  readonly urls: OwnUrls;
   readonly drains: Drains;
   /** The balancers of this agent, by the instance of their plugin. Call `announceChanges` after a change. */
   readonly balancers = new Map<string, AnnouncedBalancer>();
@@ -58,7 +63,7 @@ export class OwnInstances {
 
   /** Throws TAGS_TOO_LARGE or INVALID_OPTION. */
   constructor(state: OwnState, deps: OwnInstancesDeps) {
-    const { clock, timers, probe } = deps;
+    const { clock, logger, timers, probe, requestUrl } = deps;
     this.deps = deps;
     this.current = { ...state, sources: withCrashed(state.sources, []) };
     this.declared = declaredIn(state.sources);
@@ -69,6 +74,13 @@ export class OwnInstances {
         return () => timer.cancel();
       },
       changed: (one, check) => this.receiveVerdict(one, check),
+    });
+    this.urls = new OwnUrls({
+      clock,
+      timers,
+      requestUrl,
+      log: (level, line) => logger.log(level, `agent: ${line}`),
+      changed: () => this.announceVerdicts(),
     });
     this.drains = new Drains({
       clock,
@@ -147,12 +159,14 @@ export class OwnInstances {
     catalog.ownList = () => this.list;
     serveList(serf, () => this.announcement!.bytes);
     this.checks.set(this.declared);
+    this.urls.set(this.declared);
   }
 
   stop(): void {
     this.isRunning = false;
     this.gathering?.cancel();
     this.checks.set([]);
+    this.urls.set([]);
     this.drains.stop();
   }
 
@@ -167,7 +181,9 @@ export class OwnInstances {
     this.current = next;
     this.declared = declaredIn(next.sources);
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.follow(renames);
-    if (this.isRunning) this.checks.set(this.declared, renames);
+    if (!this.isRunning) return;
+    this.checks.set(this.declared, renames);
+    this.urls.set(this.declared);
   }
 
   /** Call it before the instance is declared. A deploy then counts it as old if it counts the former one so. */
@@ -206,7 +222,10 @@ export class OwnInstances {
   }
 
   private get instances(): readonly AnnouncedInstance[] {
-    let own: readonly AnnouncedInstance[] = this.declared.map((one) => this.checks.announcedOf(one));
+    let own: readonly AnnouncedInstance[] = this.declared.map((one) => ({
+      ...this.checks.announcedOf(one),
+      ...(one.url && { url: one.url, urlResult: this.urls.resultOf(one) }),
+    }));
     for (const scope of this.drains.scopes)
       if (scope.kind === "cutover") own = withCutover(own, scope.picks, scope.holdsNew());
     const { crashed, deployed } = this.current.sources;
@@ -249,6 +268,7 @@ export class OwnInstances {
   /** Without `done`, it sends the tags only if they have changed. Throws as `setTags` does. */
   private publish(serf: Serf, done?: (error?: Error) => void): void {
     const before = this.announcement!;
+    if (this.declared.some(({ url }) => url)) this.followPools({ ...serf.localMember, tags: this.tags });
     const next = announce(this.tags, this.instances, serf.localMember.address);
     const tags = withBalancers(next.tags, [...this.balancers.values()], this.deps.protocolVersion);
     this.announcement = { ...next, tags };
@@ -259,6 +279,11 @@ export class OwnInstances {
       this.gathering = undefined;
       this.announceVerdicts();
     });
+  }
+
+  private followPools(member: ServiceProvider): void {
+    const active = this.instances.filter((one) => !isResting(describeInstance(member, one)));
+    this.urls.followPools(this.declared, active);
   }
 
   private receiveVerdict(one: Declaration, check: HealthCheck | undefined): void {

@@ -25,6 +25,9 @@ interface Run {
   readonly cutover?: Pick<Deployed, "fronts"> | undefined;
 }
 
+/** What worked before a deploy, and must work again after it. */
+export type Former = Pick<Deployed, "formerPools" | "formerUrls">;
+
 export class OwnVersions {
   private readonly instances: OwnInstances;
   private readonly hasSigners: (handler: string) => boolean;
@@ -63,9 +66,9 @@ export class OwnVersions {
   /**
    * Makes the versions unknown that a run can change: before its script starts, and if its success is taken back. If
    * that cannot be saved for a version that is known, it throws as `confirm` does. With `sparesOld`, the instances that
-   * exist now keep their version. `formerPools` replace those of the last deploy.
+   * exist now keep their version. `formerPools` and `formerUrls` replace those of the last deploy.
    */
-  doubt(run: Run, { sparesOld = false, ...pools }: { sparesOld?: boolean } & Pick<Deployed, "formerPools"> = {}): void {
+  doubt(run: Run, { sparesOld = false, ...former }: { sparesOld?: boolean } & Former = {}): void {
     if (this.isProtectedFrom(run)) return;
     const { deploy, name: handler } = run;
     const affected = deploy ? [deploy] : this.instances.state.sources.deployed.filter((one) => one.handler === handler);
@@ -78,7 +81,7 @@ export class OwnVersions {
           handler,
           isInDoubt: true,
           ...(beside && { beside }),
-          ...pools,
+          ...former,
         });
       } catch (error) {
         // A failed deploy that has filled the disk must not keep out the one that goes back.
@@ -118,13 +121,16 @@ export class OwnVersions {
     return this.lastDeploy(service)?.formerPools ?? [];
   }
 
-  /** Call this when the caller of a deploy has seen the pools take the member. */
-  forgetFormerPools(service: string): void {
-    if (this.formerPoolsOf(service).length === 0) return;
+  formerUrlsOf({ service, version }: { readonly service: string; readonly version: string }): readonly string[] {
+    const former = this.lastDeploy(service)?.formerUrls;
+    return former?.version === version ? former.urls : [];
+  }
+
+  /** Call this when the pools have taken the member again, or its URLs work again. */
+  forget(service: string, what: keyof Former): void {
+    if (this.lastDeploy(service)?.[what] === undefined) return;
     const { sources } = this.instances.state;
-    const deployed = sources.deployed.map((one) =>
-      one.service === service ? { ...one, formerPools: undefined } : one,
-    );
+    const deployed = sources.deployed.map((one) => (one.service === service ? { ...one, [what]: undefined } : one));
     this.instances.change({ sources: { ...sources, deployed } });
   }
 
@@ -166,10 +172,11 @@ export class OwnVersions {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;
-    const { formerPools, fronts } = this.lastDeploy(last.service) ?? {};
+    const { formerPools, formerUrls, fronts } = this.lastDeploy(last.service) ?? {};
     const deployed = {
       ...(fronts && { fronts }),
       ...(formerPools && { formerPools }),
+      ...(formerUrls && { formerUrls }),
       ...last,
       overrides: versionsIn(declaredIn(sources).filter(isOwn)),
       port: instances.of(last.service)[0]?.port ?? 0,

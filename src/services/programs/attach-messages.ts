@@ -2,7 +2,8 @@
 
 import { canonicalIp } from "../../base/address.ts";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
-import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import type { AnnouncedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
+import { readUrlResult } from "../../base/cluster/site-url.ts";
 import type { Checked } from "../../base/options/options.ts";
 import { listBytesMax, readList } from "../instance-list.ts";
 
@@ -24,9 +25,19 @@ export interface ReportedCheck {
   readonly passedMs: number | undefined;
 }
 
-/** It has no field for a check to run, so a program can make the agent neither run a command nor connect anywhere. */
+/** The answer to the request of an instance's `url` that the agent has asked for with `round`. */
+export interface ReportedVisit {
+  readonly round: number;
+  readonly result: UrlResult;
+}
+
+/**
+ * It has no field for a check to run, and the program requests its `url` itself. So a program can make the agent neither
+ * run a command nor connect anywhere.
+ */
 export interface ReportedInstance extends AnnouncedInstance {
   readonly lastCheck?: ReportedCheck | undefined;
+  readonly lastVisit?: ReportedVisit | undefined;
   /** See `Worker.origin`. Only an instance with a random ID has it, until its drain is asked for. */
   readonly origin?: string | undefined;
 }
@@ -41,6 +52,8 @@ export interface Greeting {
   readonly problems: readonly string[];
   /** It counts up when a run waits for new results of the checks. */
   readonly checkRound: number;
+  /** It changes when the agent waits for a new request of this program's URLs. Absent until then. */
+  readonly visitRound?: number | undefined;
 }
 
 export function encodeAttachMessage(message: Greeting | readonly ReportedInstance[]): Uint8Array {
@@ -51,21 +64,21 @@ export function decodeReport(bytes: Uint8Array): Checked<readonly ReportedInstan
   const json = parse(bytes);
   const read = readList(json);
   if ("problem" in read) return read;
-  const entries = json as readonly { readonly lastCheck?: unknown; readonly origin?: unknown }[];
+  const entries = json as readonly Partial<Record<keyof ReportedInstance, unknown>>[];
   const value = read.value.map((one, index) => {
-    const { lastCheck, origin } = entries[index]!;
+    const { lastCheck, lastVisit, origin } = entries[index]!;
     const hasOrigin = typeof origin === "string" && origin.length <= originLengthMax;
-    return { ...one, lastCheck: readCheck(lastCheck), ...(hasOrigin && { origin }) };
+    return { ...one, lastCheck: readCheck(lastCheck), ...readVisit(lastVisit), ...(hasOrigin && { origin }) };
   });
   return { value };
 }
 
 export function decodeGreeting(bytes: Uint8Array): Greeting | undefined {
-  const { name, address, listensOn, problems, checkRound } = Object(parse(bytes));
+  const { name, address, listensOn, problems, checkRound, visitRound } = Object(parse(bytes));
   const isIp = (text: unknown) => typeof text === "string" && canonicalIp(text) !== undefined;
   const areTexts = Array.isArray(problems) && [name, ...problems].every((text) => typeof text === "string");
   if (!areTexts || !isIp(address) || !isIp(listensOn) || !Number.isInteger(checkRound)) return undefined;
-  return { name, address, listensOn, problems, checkRound };
+  return { name, address, listensOn, problems, checkRound, ...(Number.isInteger(visitRound) && { visitRound }) };
 }
 
 function readCheck(json: unknown): ReportedCheck | undefined {
@@ -73,6 +86,12 @@ function readCheck(json: unknown): ReportedCheck | undefined {
   const isTime = (ms: unknown) => typeof ms === "number" && ms >= 0 && ms <= 8.64e15;
   if (typeof result !== "string" || !isTime(sinceMs)) return undefined;
   return { result: result.slice(0, resultLengthMax), sinceMs, passedMs: isTime(passedMs) ? passedMs : undefined };
+}
+
+function readVisit(json: unknown): Pick<ReportedInstance, "lastVisit"> {
+  const { round, result: given } = Object(json);
+  const result = readUrlResult(given);
+  return result && Number.isInteger(round) ? { lastVisit: { round, result } } : {};
 }
 
 function parse(bytes: Uint8Array): unknown {

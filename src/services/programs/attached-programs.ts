@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import type { AnnouncedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
 import { isProgram } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Host, LogLevel, Timer } from "../../base/host.ts";
@@ -29,6 +29,7 @@ import {
   reportEveryMs,
 } from "./attach-messages.ts";
 import { Restarts } from "./restarts.ts";
+import { Visits } from "./visits.ts";
 
 const programsMax = 256;
 /** Silence is counted in turns of a timer, so that a pause of the agent does not look like one of its programs. */
@@ -57,6 +58,7 @@ interface Program {
   problems: readonly string[];
   silentTurns: number;
   greeting?: Greeting;
+  visitRound?: number;
 }
 
 export class AttachedPrograms {
@@ -64,6 +66,7 @@ export class AttachedPrograms {
   private readonly deps: AttachedProgramsDeps;
   private readonly limitedLog: RateLimitedLog;
   private readonly programs = new Map<string, Program>();
+  private readonly visits: Visits;
   private readonly forgetting = new Map<string, Timer>();
   /** Set between `start` and `stop`. */
   private serf: Serf | undefined;
@@ -76,6 +79,7 @@ export class AttachedPrograms {
     this.deps = deps;
     this.limitedLog = RateLimitedLog.perMinute(deps, programsMax);
     this.restarts = new Restarts(deps.instances, deps.clock);
+    this.visits = new Visits(deps);
     this.saved = former;
     for (const name of new Set(former.flatMap(({ program }) => program ?? []))) {
       const instances = former.flatMap((one) => (one.program === name ? { ...one, verdict: "starting" as const } : []));
@@ -113,6 +117,18 @@ export class AttachedPrograms {
   hurry(): void {
     this.checkRound += 1;
     for (const program of this.programs.values()) this.greet(program);
+  }
+
+  /** Asks the program of an instance to request its URL once. Resolves to undefined if it does not answer. */
+  async requestUrl({
+    program: name = "",
+    url = "",
+  }: Pick<Declaration, "program" | "url">): Promise<UrlResult | undefined> {
+    const program = this.programs.get(name);
+    if (program?.channel === undefined) return undefined;
+    program.visitRound = this.visits.nextRound();
+    this.greet(program);
+    return this.visits.await({ program: name, url, round: program.visitRound });
   }
 
   /** Returns what keeps instances of this service, or of programs in general, from serving. */
@@ -173,6 +189,7 @@ export class AttachedPrograms {
     this.programs.delete(name);
     this.log("INFO", `The program ${name} has detached: ${reason}`);
     this.restarts.follow(instances, []);
+    this.visits.receive(name, []);
     this.declare(reason === leaveReason ? [] : instances);
   }
 
@@ -185,6 +202,7 @@ export class AttachedPrograms {
     // Most reports only repeat the last one, or have a newer result of a check.
     if (problems.length === 0 && isDeepStrictEqual(declarationsOf(reported), declared)) program.instances = reported;
     else this.take(program, reported);
+    this.visits.receive(program.name, program.instances);
     for (const problem of program.problems) if (!problems.includes(problem)) this.warn(problem);
     for (const one of program.instances) {
       const former = before.find(({ id, service }) => id === one.id && service === one.service);
@@ -227,7 +245,7 @@ export class AttachedPrograms {
     instances.change({ sources: withCrashed({ ...sources, provided }, crashed) });
     for (const one of crashed) instances.recordCrash(one);
     instances.announceChanges();
-    const lasting = provided.map(({ health: _, ...one }) => ({ ...one, verdict: "starting" as const }));
+    const lasting = provided.map(({ health: _, urlResult: __, ...one }) => ({ ...one, verdict: "starting" as const }));
     if (this.serf === undefined || isDeepStrictEqual(lasting, this.saved)) return;
     this.saved = lasting;
     save(lasting);
@@ -237,7 +255,8 @@ export class AttachedPrograms {
     if (this.serf === undefined) return;
     const { address, name } = this.serf.localMember;
     const { checkRound } = this;
-    const greeting = { name, address, listensOn: this.deps.listensOn(), problems: program.problems, checkRound };
+    const { problems, visitRound } = program;
+    const greeting = { name, address, listensOn: this.deps.listensOn(), problems, checkRound, visitRound };
     // A program that does not read must not fill the agent's memory.
     if (isDeepStrictEqual(greeting, program.greeting) || program.channel?.pendingBytes !== 0) return;
     program.greeting = greeting;
@@ -287,7 +306,9 @@ function isSilent({ silentTurns }: Program): boolean {
   return silentTurns > silentTurnsMax;
 }
 
-function toDeclaration({ service, id, port, address, weight, tags, verdict }: ReportedInstance, program: Program) {
+function toDeclaration(reported: ReportedInstance, program: Program): Declaration {
+  const { service, id, port, address, weight, tags, url, verdict } = reported;
   const health = isSilent(program) ? "down" : verdict === "unchecked" ? undefined : verdict;
-  return { service, id, port, address, weight, tags, health, program: program.name } satisfies Declaration;
+  const urlResult = isSilent(program) ? undefined : reported.urlResult;
+  return { service, id, port, address, weight, tags, health, program: program.name, ...(url && { url, urlResult }) };
 }

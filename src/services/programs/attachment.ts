@@ -43,6 +43,8 @@ export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
   instances(): readonly ReportedInstance[];
   /** The agent has greeted for the first time, has another address, or waits for new results. */
   checkNow(): void;
+  /** The agent waits for a new request of the URLs. */
+  visitNow(round: number): void;
 }
 
 export class Attachment {
@@ -134,9 +136,9 @@ export class Attachment {
 
   /** The node listens where its agent does, so it opens the cluster to no further network. */
   private async follow(greeting: Greeting): Promise<void> {
-    const { checkNow, logger, place, serf } = this.deps;
+    const { checkNow, logger, place, serf, visitNow } = this.deps;
     const { agent: before } = this;
-    const { address, checkRound, listensOn, problems } = greeting;
+    const { address, checkRound, listensOn, problems, visitRound } = greeting;
     if (place.listenOn !== undefined) {
       const port = listensOn === this.listensOn ? serf.localMember.port : await place.listenOn(listensOn);
       this.listensOn = listensOn;
@@ -148,6 +150,7 @@ export class Attachment {
       if (!before?.problems.includes(problem)) logger.log("WARN", escapeUnprintable(`serf: ${problem}`));
     if (problems.length > 0) this.warnOnce("instance refused", `The agent refuses an instance of the ${problems[0]}`);
     if (address !== before?.address || checkRound !== before.checkRound) checkNow();
+    if (visitRound !== undefined && visitRound !== before?.visitRound) visitNow(visitRound);
   }
 
   /** A node that attaches again joins again: the agent may be alone after its restart, or have removed this member. */

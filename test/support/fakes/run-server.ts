@@ -25,7 +25,8 @@ const versions = {
   leftBy: () => [],
   frontendsOf: () => [],
   formerPoolsOf: () => [],
-  forgetFormerPools: () => undefined,
+  formerUrlsOf: () => [],
+  forget: ignore,
   restore: ignore,
 };
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
@@ -37,6 +38,13 @@ const withoutInstances = {
     judgedChecks: () => [],
     expectFailures: () => () => {},
     announceChanges: ignore,
+  },
+  urls: {
+    findPassing: async () => [],
+    lastPassing: () => [],
+    proveFormer: async () => [],
+    visitAll: async () => [],
+    visitFormer: async () => [],
   },
   restarts: { pending: () => [] },
   readSources: async () => "",

@@ -1,0 +1,78 @@
+/** A target's part in the look at the site: which URLs worked before a deploy, and whether they still do. */
+
+import type { UrlResult } from "../../base/cluster/service-instance.ts";
+import type { UrlVisit } from "../../rpc/url-visits.ts";
+import type { Declaration } from "../../services/own/declaration.ts";
+import type { OwnInstances } from "../../services/own/own-instances.ts";
+import type { OwnUrls } from "../../services/own/own-urls.ts";
+import type { OwnVersions } from "../../services/own/own-versions.ts";
+
+interface Deploy {
+  readonly service: string;
+  readonly version: string;
+}
+
+export interface DeployUrlsDeps {
+  readonly instances: Pick<OwnInstances, "judged">;
+  readonly urls: Pick<OwnUrls, "request" | "resultOf" | "visit">;
+  readonly versions: Pick<OwnVersions, "forget" | "formerUrlsOf">;
+}
+
+export class DeployUrls {
+  private readonly deps: DeployUrlsDeps;
+
+  constructor(deps: DeployUrlsDeps) {
+    this.deps = deps;
+  }
+
+  /** Resolves to the URLs that pass now. Only one that has passed until now gets time, so a repair is not held up. */
+  async findPassing(service: string): Promise<string[]> {
+    const { urls } = this.deps;
+    const found = this.withUrls(service).map(async (one) => {
+      const last = urls.resultOf(one);
+      const now = await (passes(last) ? urls.visit(one) : urls.request(one));
+      return passes(now ?? last) ? [one.url!] : [];
+    });
+    return (await Promise.all(found)).flat();
+  }
+
+  /** Stands in for `findPassing` if this process has not seen the start of the deploy. */
+  lastPassing(service: string): string[] {
+    return this.withUrls(service).flatMap((one) => (passes(this.deps.urls.resultOf(one)) ? one.url! : []));
+  }
+
+  /** Requests the URLs of the new instances that worked before. */
+  visitFormer(deploy: Deploy, isNew: (id: string) => boolean = () => true): Promise<UrlVisit[]> {
+    const former = new Set(this.deps.versions.formerUrlsOf(deploy));
+    return this.visit(this.withUrls(deploy.service, isNew).filter(({ url }) => former.has(url!)));
+  }
+
+  /** As `visitFormer`, for a member that is back in its pools. If all pass, a repeat of the deploy owes them nothing. */
+  async proveFormer(deploy: Deploy): Promise<UrlVisit[]> {
+    const visits = await this.visitFormer(deploy);
+    if (visits.every(({ result }) => passes(result))) this.deps.versions.forget(deploy.service, "formerUrls");
+    return visits;
+  }
+
+  visitAll(service: string): Promise<UrlVisit[]> {
+    return this.visit(this.withUrls(service));
+  }
+
+  private visit(instances: readonly Declaration[]): Promise<UrlVisit[]> {
+    return Promise.all(instances.map(async (one) => ({ url: one.url!, result: await this.deps.urls.visit(one) })));
+  }
+
+  /** Returns one instance for each URL. A program that is down may be frozen, so it is the last choice. */
+  private withUrls(service: string, isChosen: (id: string) => boolean = () => true): Declaration[] {
+    const byUrl = new Map<string, Declaration>();
+    for (const one of this.deps.instances.judged(service)) {
+      if (one.url === undefined || !isChosen(one.id)) continue;
+      if (!byUrl.has(one.url) || one.health !== "down") byUrl.set(one.url, one);
+    }
+    return [...byUrl.values()];
+  }
+}
+
+function passes(result: UrlResult | undefined): boolean {
+  return result !== undefined && result.state !== "fails";
+}

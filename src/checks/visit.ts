@@ -1,0 +1,68 @@
+/** Requests the URL of a site once, as a visitor does. Every member can read the result, so it has no word of the server. */
+
+import { isIP } from "node:net";
+import { TLSSocket } from "node:tls";
+import { urlToHttpOptions } from "node:url";
+import type { UrlResult } from "../base/cluster/service-instance.ts";
+import { isOwnMachine, lookupElsewhere, ownMachineCode } from "../host/network/lookup-elsewhere.ts";
+import { probeHttp } from "./probes.ts";
+
+export interface VisitOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Refuses loopback and link-local addresses. */
+  readonly isGuarded: boolean;
+}
+
+const localAddress = "a label may not lead to a loopback or link-local address";
+const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
+  [new RegExp(`^${ownMachineCode}$`), localAddress],
+  [/^(ENOTFOUND|ENODATA)$/, "the name is not in DNS"],
+  [/^EAI_/, "DNS does not answer"],
+  [/^ECONNREFUSED$/, "connection refused"],
+  [/^(ECONNRESET|EPIPE)$/, "the connection was closed"],
+  [/^E(HOST|NET)UNREACH$/, "no route to the host"],
+  [/^ETIMEDOUT$/, "no connection in time"],
+  [/^CERT_HAS_EXPIRED$/, "the certificate has expired"],
+  [/^CERT_NOT_YET_VALID$/, "the certificate is not valid yet"],
+  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "the certificate is for another name"],
+  [/SELF_SIGNED|^UNABLE_TO_|^CERT_|^INVALID_CA$/, "the certificate is not trusted"],
+  [/^(EPROTO$|ERR_SSL_)/, "the TLS handshake has failed"],
+  [/^HPE_/, "the answer is not HTTP"],
+];
+
+/** Never rejects. */
+export async function visitUrl(url: string, { isGuarded, signal, timeoutMs }: VisitOptions): Promise<UrlResult> {
+  const host = urlToHttpOptions(new URL(url)).hostname!;
+  // Node does not look up a host that is an address.
+  if (isGuarded && isIP(host) !== 0 && isOwnMachine(host)) return { state: "fails", answer: localAddress };
+  const lookup = isGuarded && { lookup: lookupElsewhere() };
+  const request = { url, signal, timeoutMs, tls: { rejectUnauthorized: true }, ...lookup };
+  let status = 0;
+  let seen: Pick<UrlResult, "certificate"> = {};
+  try {
+    const { level } = await probeHttp(request, "200-399", "", ({ socket, statusCode }) => {
+      status = statusCode!;
+      if (socket instanceof TLSSocket) seen = certificateOf(socket);
+    });
+    const state = level === "failed" ? "fails" : status >= 300 ? "redirects" : "works";
+    return { state, answer: `HTTP ${status}`, ...seen };
+  } catch (error) {
+    const answer = status === 0 ? kindOf(error as Error, timeoutMs) : `HTTP ${status}, but the body breaks off`;
+    return { state: "fails", answer, ...seen };
+  }
+}
+
+function certificateOf(socket: TLSSocket): Pick<UrlResult, "certificate"> {
+  const { valid_from: from = "", valid_to: until = "" } = socket.getPeerCertificate() ?? {};
+  const certificate = { fromMs: Date.parse(from), untilMs: Date.parse(until) };
+  return certificate.fromMs < certificate.untilMs ? { certificate } : {};
+}
+
+/** The message of an error can have text from the server, such as the names in its certificate. */
+function kindOf({ cause }: Error, timeoutMs: number): string {
+  if (cause === undefined) return `no answer in ${timeoutMs / 1_000} seconds`;
+  const code = String((cause as NodeJS.ErrnoException).code);
+  const [, kind] = kindsOfErrors.find(([pattern]) => pattern.test(code)) ?? [];
+  return kind ?? (/^[A-Z_]{1,40}$/.test(code) ? `the error ${code}` : "the request has failed");
+}

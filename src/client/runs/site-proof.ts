@@ -1,0 +1,97 @@
+/** Decides whether visitors get what a deploy has started. Each target requests its own URLs. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { warnOfRedirect } from "../../base/cluster/site-url.ts";
+import { judgeFormerUrls, type UrlVisit } from "../../rpc/url-visits.ts";
+import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
+import { forEachTarget } from "./for-each-target.ts";
+import type { CheckedUrl } from "./types.ts";
+
+export interface SiteProofDeps {
+  /** See `Target.visit`. */
+  visit(node: string, step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined>;
+  reportWait(reason: string): void;
+  warn(text: string): void;
+}
+
+/** The run reports only a wait above this time. */
+const quietMs = 2_000;
+
+export class SiteProof {
+  /** Empty until the end of the deploy. */
+  checked: readonly CheckedUrl[] = [];
+  private readonly deps: SiteProofDeps;
+  private readonly proved = new Set<string>();
+
+  constructor(deps: SiteProofDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * For a member that is back in its pools. Resolves to undefined if the URLs that worked before still do. A member without
+   * URLs is not asked, because it can be older than 0.8.0.
+   */
+  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof judgeFormerUrls>> {
+    const urls = urlsOf(instances);
+    if (this.proved.has(node) || urls.length === 0) return undefined;
+    const visits = await this.announcing(urls, this.deps.visit(node, "revisit"));
+    const obstacle = visits ? judgeFormerUrls(visits) : { reason: "it does not report its URLs", isFinal: false };
+    if (obstacle === undefined) this.proved.add(node);
+    return obstacle;
+  }
+
+  /** The last look, with the instances of all members. Resolves to a problem if nobody sees a deployed URL work. */
+  async conclude(instances: readonly ListedInstance[], deployed: readonly string[]): Promise<string | undefined> {
+    const targets = new Set(deployed);
+    const own = instances.filter(({ node, url }) => url !== undefined && targets.has(node));
+    const urls = urlsOf(own);
+    const answers = await this.announcing(urls, this.visitAll([...new Set(own.map(({ node }) => node))]));
+    const current = instances.map((one) => (targets.has(one.node) ? withAnswer(one, answers.get(one.node)) : one));
+    const sites = judgeSites(current, Date.now()).filter(({ url }) => urls.includes(url));
+    this.checked = sites.map(toCheckedUrl);
+    const problems = sites.flatMap((site) => this.judge(site) ?? []);
+    return problems.length > 0 ? `the members have the version, but ${problems.join(". ")}` : undefined;
+  }
+
+  private async visitAll(nodes: readonly string[]) {
+    const { visit } = this.deps;
+    const answers = new Map<string, readonly UrlVisit[] | undefined>();
+    await forEachTarget(nodes, async (node) => {
+      answers.set(node, (await visit(node, "visit")) ?? (await visit(node, "visit")));
+    });
+    return answers;
+  }
+
+  private judge(site: Site): string | undefined {
+    const { warn } = this.deps;
+    const { isResting, sightings, state, url } = site;
+    const failures = describeSightings(site, "fails");
+    if (state === "unknown") return `none has reported whether ${url} works`;
+    if (state === "down" && !isResting) return `no member sees ${url} work: ${failures}`;
+    if (state === "down") warn(`${url} fails, while all instances are out of their pools: ${failures}`);
+    if (state === "partly") warn(`only some members see ${url} work: ${failures}`);
+    if (state === "redirects") warn(warnOfRedirect(url, sightings[0]!.answer));
+    return undefined;
+  }
+
+  private announcing<T>(urls: readonly string[], work: Promise<T>): Promise<T> {
+    const timer = setTimeout(() => this.deps.reportWait(`${urls.join(" or ")} does not work yet`), quietMs);
+    return work.finally(() => clearTimeout(timer));
+  }
+}
+
+function urlsOf(instances: readonly ListedInstance[]): string[] {
+  return [...new Set(instances.flatMap(({ url }) => url ?? []))];
+}
+
+/** The result in a target's list can be from before the deploy, so a target that does not answer has none. */
+function withAnswer(one: ListedInstance, visits: readonly UrlVisit[] | undefined): ListedInstance {
+  const { urlResult: listed, ...rest } = one;
+  const visit = visits?.find(({ url }) => url === one.url);
+  const urlResult = visits && (visit ? visit.result : listed);
+  return { ...rest, ...(urlResult && { urlResult }) };
+}
+
+function toCheckedUrl({ sightings, state, url }: Site): CheckedUrl {
+  return { url, state, answers: Object.fromEntries(sightings.map(({ answer, node }) => [node, answer])) };
+}

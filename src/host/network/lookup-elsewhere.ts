@@ -1,0 +1,47 @@
+/** Resolves a name for a request that must not reach this machine's loopback, or a link-local metadata service. */
+
+import { lookup, resolve4, resolve6 } from "node:dns/promises";
+import { BlockList, isIP, type LookupFunction } from "node:net";
+
+export const ownMachineCode = "OWN_MACHINE";
+
+interface Resolver {
+  /** Asks the system, which also reads /etc/hosts. */
+  inSystem(name: string): Promise<readonly string[]>;
+  inDns(name: string): Promise<readonly string[]>;
+}
+
+const resolverOfSystem: Resolver = {
+  inSystem: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
+  inDns: async (name) => (await Promise.all([resolve4, resolve6].map((ask) => ask(name).catch(() => [])))).flat(),
+};
+
+/** An unspecified address connects to loopback. The list also finds an IPv4 address in the form of IPv6. */
+const ownMachine = new BlockList();
+ownMachine.addSubnet("0.0.0.0", 8);
+ownMachine.addSubnet("127.0.0.0", 8);
+ownMachine.addSubnet("169.254.0.0", 16);
+ownMachine.addSubnet("::", 96, "ipv6");
+ownMachine.addSubnet("fe80::", 10, "ipv6");
+
+export function isOwnMachine(address: string): boolean {
+  return ownMachine.check(address.replace(/%.*/, ""), isIP(address) === 4 ? "ipv4" : "ipv6");
+}
+
+/** The connection uses the addresses that were examined, so a second answer of DNS cannot change them. */
+export function lookupElsewhere({ inDns, inSystem }: Resolver = resolverOfSystem): LookupFunction {
+  const others = (addresses: readonly string[]) => addresses.filter((address) => !isOwnMachine(address));
+  const find = async (name: string) => {
+    const known = others(await inSystem(name));
+    // Debian gives the machine's own name a loopback address in /etc/hosts. Visitors get the one from DNS.
+    const mayBeInDns = name.includes(".") && !/(^|\.)localhost\.?$/.test(name);
+    const found = known.length === 0 && mayBeInDns ? others(await inDns(name)) : known;
+    if (found.length === 0) throw Object.assign(new Error(`${name} is on this machine`), { code: ownMachineCode });
+    return found.map((address) => ({ address, family: isIP(address) }));
+  };
+  return (name, { all }, done) =>
+    void find(name).then(
+      (found) => (all ? done(null, found) : done(null, found[0]!.address, found[0]!.family)),
+      (error) => done(error, []),
+    );
+}

@@ -1,0 +1,114 @@
+/** The URLs of a node's instances, and their results. Instances with the same URL share its requests. */
+
+import type { UrlResult } from "../../base/cluster/service-instance.ts";
+import { warnOfRedirect } from "../../base/cluster/site-url.ts";
+import type { Host } from "../../base/host.ts";
+import type { Declaration } from "./declaration.ts";
+import { failureMsMin, requestMsMax, retryMs, UrlWatch } from "./url-watch.ts";
+
+/** After a boot, the balancer and the instances need some time. */
+const startMs = 60_000;
+
+export type Visited = Pick<Declaration, "isUrlGuarded" | "program" | "url" | "urlResult">;
+/** Never rejects. */
+export type RequestUrl = (one: Visited, signal: AbortSignal) => Promise<UrlResult>;
+
+export interface OwnUrlsDeps extends Pick<Host, "clock" | "timers"> {
+  /** Absent for a node without sockets. Its results stay unknown. */
+  readonly requestUrl?: RequestUrl | undefined;
+  log(level: "INFO" | "WARN", line: string): void;
+  /** The instances must be announced again. */
+  changed(): void;
+}
+
+export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, signal) => {
+  // A node without URLs does not load HTTP and TLS.
+  const { visitUrl } = await import("../../checks/visit.ts");
+  return visitUrl(url!, { isGuarded: isUrlGuarded, signal, timeoutMs: requestMsMax });
+};
+
+export class OwnUrls {
+  /** A program requests its own URLs, so that it cannot make its agent connect anywhere. */
+  askProgram: ((one: Visited) => Promise<UrlResult | undefined>) | undefined;
+  private readonly deps: OwnUrlsDeps;
+  private readonly countsFromMs: number;
+  private watches = new Map<string, UrlWatch>();
+  private resting: ReadonlySet<string> = new Set();
+  /** Their failure is from the time when their instances were out of the pools. */
+  private readonly doubted = new Set<string>();
+
+  constructor(deps: OwnUrlsDeps) {
+    this.deps = deps;
+    this.countsFromMs = deps.clock.monotonicMs() + startMs;
+  }
+
+  /** Starts to watch new URLs, and stops for those that are gone. */
+  set(declared: readonly Visited[]): void {
+    const former = this.watches;
+    this.watches = new Map();
+    for (const one of this.deps.requestUrl ? declared : []) {
+      if (one.url === undefined || one.program !== undefined || this.watches.has(keyOf(one))) continue;
+      this.watches.set(keyOf(one), former.get(keyOf(one)) ?? this.watch(one));
+    }
+    for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
+  }
+
+  resultOf(one: Visited): UrlResult | undefined {
+    const result = one.program === undefined ? this.watches.get(keyOf(one))?.result : one.urlResult;
+    return result?.state === "fails" && this.doubted.has(one.url!) ? undefined : result;
+  }
+
+  /** Looks anew at a failed URL whose instances return from maintenance or a drain. Call it before each announcement. */
+  followPools(declared: readonly Visited[], active: readonly Pick<Visited, "url">[]): void {
+    const before = this.resting;
+    const urls = new Set(active.map(({ url }) => url));
+    this.resting = new Set(declared.flatMap(({ url }) => (url === undefined || urls.has(url) ? [] : url)));
+    for (const one of before.size > 0 ? declared : []) {
+      if (!before.has(one.url!) || !urls.has(one.url) || this.resultOf(one)?.state !== "fails") continue;
+      this.doubted.add(one.url!);
+      void this.visit(one).then(() => {
+        this.doubted.delete(one.url!);
+        this.deps.changed();
+      });
+    }
+  }
+
+  /** Resolves to the answer to one new request, or to undefined if the instance is gone or its program is silent. */
+  async request(one: Visited): Promise<UrlResult | undefined> {
+    if (one.program !== undefined) return this.askProgram?.(one);
+    const watch = this.watches.get(keyOf(one));
+    const answer = await watch?.request();
+    return watch === this.watches.get(keyOf(one)) ? answer : undefined;
+  }
+
+  /** As `request`, but repeats it until it passes, or its failure counts. */
+  async visit(one: Visited): Promise<UrlResult | undefined> {
+    const { clock, timers } = this.deps;
+    const endMs = clock.monotonicMs() + failureMsMin;
+    for (;;) {
+      const answer = await this.request(one);
+      if (answer?.state !== "fails" || clock.monotonicMs() >= endMs) return answer;
+      await new Promise<void>((resolve) => timers.after(retryMs / 2, resolve));
+    }
+  }
+
+  private watch(one: Visited): UrlWatch {
+    const { changed, clock, log, requestUrl: request, timers } = this.deps;
+    const url = one.url!;
+    return new UrlWatch({
+      clock,
+      timers,
+      countsFromMs: this.countsFromMs,
+      request: (signal) => request!(one, signal),
+      changed: ({ answer, state }) => {
+        const line = state === "redirects" ? warnOfRedirect(url, answer) : `${url} ${state}: ${answer}`;
+        log(state === "works" ? "INFO" : "WARN", `The URL ${line}`);
+        changed();
+      },
+    });
+  }
+}
+
+function keyOf({ isUrlGuarded = false, url }: Visited): string {
+  return `${isUrlGuarded} ${url}`;
+}

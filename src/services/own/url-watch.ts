@@ -1,0 +1,85 @@
+/** Requests one URL again and again, from its creation until `stop`, and decides when a failure counts. */
+
+import { isDeepStrictEqual } from "node:util";
+import type { UrlResult } from "../../base/cluster/service-instance.ts";
+import type { Host, Timer } from "../../base/host.ts";
+
+export const requestMsMax = 5_000;
+/** A reload of a balancer or a change in DNS takes less. */
+export const failureMsMin = 10_000;
+export const retryMs = 2_000;
+const intervalMs = 30_000;
+
+export interface UrlWatchDeps extends Pick<Host, "clock" | "timers"> {
+  /** Never rejects. */
+  request(signal: AbortSignal): Promise<UrlResult>;
+  /** No failure counts before this time of the monotonic clock. */
+  readonly countsFromMs: number;
+  changed(result: UrlResult): void;
+}
+
+export class UrlWatch {
+  /** Undefined until a request has passed, or a failure counts. */
+  result: UrlResult | undefined;
+  private readonly deps: UrlWatchDeps;
+  private readonly stopping = new AbortController();
+  /** When the first of the failed requests in a row began. */
+  private failingMs: number | undefined;
+  private running: Promise<UrlResult> | undefined;
+  /** The request that follows the running one. All who ask meanwhile share it. */
+  private queued: Promise<UrlResult> | undefined;
+  private timer: Timer | undefined;
+
+  constructor(deps: UrlWatchDeps) {
+    this.deps = deps;
+    void this.request();
+  }
+
+  /** Resolves to the answer to a request that begins after the call. It does not wait for a failure to count. */
+  request(): Promise<UrlResult> {
+    if (this.running === undefined) {
+      this.running = this.requestNow();
+      return this.running;
+    }
+    this.queued ??= this.running.then(() => {
+      this.queued = undefined;
+      return this.request();
+    });
+    return this.queued;
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.stopping.abort();
+  }
+
+  private async requestNow(): Promise<UrlResult> {
+    const { clock, countsFromMs, request, timers } = this.deps;
+    this.timer?.cancel();
+    const beganMs = clock.monotonicMs();
+    const answer = await request(this.stopping.signal);
+    this.running = undefined;
+    if (this.stopping.signal.aborted) return answer;
+    this.failingMs = answer.state === "fails" ? (this.failingMs ?? beganMs) : undefined;
+    const nowMs = clock.monotonicMs();
+    const failedForMs = nowMs - (this.failingMs ?? nowMs);
+    if (answer.state !== "fails" || (failedForMs >= failureMsMin && nowMs >= countsFromMs)) this.record(answer);
+    const delayMs = answer.state === "fails" ? delayAfterFailure(failedForMs) : intervalMs;
+    this.timer = timers.after(delayMs, () => void this.request());
+    return answer;
+  }
+
+  /** A site that is down shows no certificate, but the last one still expires. */
+  private record(answer: UrlResult): void {
+    const { certificate } = this.result ?? {};
+    const result = { ...answer, ...(certificate && !answer.certificate && { certificate }) };
+    if (isDeepStrictEqual(result, this.result)) return;
+    this.result = result;
+    this.deps.changed(result);
+  }
+}
+
+/** The end of a short outage shows soon, and a long one costs no more requests than usual. */
+function delayAfterFailure(failedForMs: number): number {
+  return Math.min(Math.max(retryMs, (failedForMs - failureMsMin) / 2), intervalMs);
+}

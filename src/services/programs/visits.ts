@@ -1,0 +1,56 @@
+/** The requests of URLs that an agent has asked its programs for, and waits for. */
+
+import type { UrlResult } from "../../base/cluster/service-instance.ts";
+import type { Host } from "../../base/host.ts";
+import { requestMsMax } from "../own/url-watch.ts";
+import { type ReportedInstance, reportEveryMs } from "./attach-messages.ts";
+
+/** A request can have to wait for a running one. */
+const answerMsMax = 2 * (requestMsMax + reportEveryMs);
+
+interface Awaited {
+  readonly program: string;
+  readonly url: string;
+  readonly round: number;
+  end(result?: UrlResult): void;
+}
+
+export class Visits {
+  private readonly host: Pick<Host, "clock" | "timers">;
+  private readonly awaited = new Set<Awaited>();
+  private lastRound = 0;
+
+  constructor(host: Pick<Host, "clock" | "timers">) {
+    this.host = host;
+  }
+
+  /** Programs outlast their agent, so its next process must not count from the same number. */
+  nextRound(): number {
+    this.lastRound = Math.max(this.lastRound + 1, Math.floor(this.host.clock.wallMs()));
+    return this.lastRound;
+  }
+
+  /** Resolves to undefined if the program does not report that round in time. */
+  await(asked: Omit<Awaited, "end">): Promise<UrlResult | undefined> {
+    return new Promise((resolve) => {
+      const end = (result?: UrlResult): void => {
+        timer.cancel();
+        this.awaited.delete(one);
+        resolve(result);
+      };
+      const one = { ...asked, end };
+      const timer = this.host.timers.after(answerMsMax, end);
+      this.awaited.add(one);
+    });
+  }
+
+  /** Takes each report of a program. One that has detached reports no instances. */
+  receive(program: string, instances: readonly ReportedInstance[]): void {
+    for (const one of this.awaited) {
+      if (one.program !== program) continue;
+      const owners = instances.filter(({ url }) => url === one.url);
+      const visit = owners.find(({ lastVisit }) => lastVisit && lastVisit.round >= one.round)?.lastVisit;
+      if (visit !== undefined || owners.length === 0) one.end(visit?.result);
+    }
+  }
+}

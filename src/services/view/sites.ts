@@ -1,0 +1,85 @@
+/** Judges each URL by what the live members see. The doctor, the dashboard, alerts and deploys all ask here. Pure. */
+
+import type { ListedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
+import { isResting } from "../instances.ts";
+
+const warningMsMax = 14 * 86_400_000;
+const namedMembersMax = 3;
+
+/** "down": no live member sees it work, and one sees it fail. "partly": the members disagree. */
+export type SiteState = "works" | "partly" | "down" | "redirects" | "unknown";
+
+export interface Sighting extends UrlResult {
+  readonly node: string;
+}
+
+/** One URL of one service. */
+export interface Site {
+  readonly service: string;
+  readonly url: string;
+  readonly state: SiteState;
+  /** All its instances are in maintenance or drained, so a failure is only a note. */
+  readonly isResting: boolean;
+  /** The results that count: one for each member, sorted by name. */
+  readonly sightings: readonly Sighting[];
+  /** The one that ends first. `isExpiring`: within 14 days, or a quarter of its lifetime if that is shorter. */
+  readonly certificate: { readonly untilMs: number; readonly isExpiring: boolean } | undefined;
+}
+
+/** Returns the sites, sorted by service and URL. `nowMs` is in milliseconds since 1970. */
+export function judgeSites(instances: readonly ListedInstance[], nowMs: number): Site[] {
+  const groups = new Map<string, ListedInstance[]>();
+  for (const one of instances) {
+    if (one.url === undefined || one.health === "failed" || one.health === "leaving") continue;
+    const key = `${one.service} ${one.url}`;
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)!.push(one);
+  }
+  return [...groups.keys()].sort().map((key) => judgeSite(groups.get(key)!, nowMs));
+}
+
+/** "HTTP 502 on web-1, web-2; connection refused on web-3" */
+export function describeSightings({ sightings }: Pick<Site, "sightings">, state: UrlResult["state"]): string {
+  const chosen = sightings.filter((one) => one.state === state);
+  const answers = [...new Set(chosen.map(({ answer }) => answer))].slice(0, namedMembersMax);
+  const parts = answers.map((answer) => {
+    const nodes = chosen.flatMap((one) => (one.answer === answer ? one.node : []));
+    const others = nodes.length - namedMembersMax;
+    return `${answer} on ${nodes.slice(0, namedMembersMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+  });
+  return parts.join("; ");
+}
+
+function judgeSite(instances: readonly ListedInstance[], nowMs: number): Site {
+  const { service, url } = instances[0]!;
+  const areAllResting = instances.every(isResting);
+  const byNode = new Map<string, Sighting>();
+  for (const one of instances) {
+    const { node, urlResult } = one;
+    // Its failure can be from the time when all instances were out of their pools.
+    const mayBeStale = urlResult?.state === "fails" && isResting(one) && !areAllResting;
+    if (urlResult === undefined || mayBeStale || byNode.get(node)?.state === "works") continue;
+    byNode.set(node, { node, ...urlResult });
+  }
+  const sightings = [...byNode.keys()].sort().map((node) => byNode.get(node)!);
+  const certificate = judgeCertificates(sightings, nowMs);
+  return { service, url: url!, state: stateOf(sightings), isResting: areAllResting, sightings, certificate };
+}
+
+function stateOf(sightings: readonly Sighting[]): SiteState {
+  const has = (state: UrlResult["state"]) => sightings.some((one) => one.state === state);
+  if (has("works")) return has("fails") ? "partly" : "works";
+  if (has("fails")) return "down";
+  return has("redirects") ? "redirects" : "unknown";
+}
+
+/** A member that sees the site fail remembers its last certificate, which others may have seen renewed. */
+function judgeCertificates(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
+  const current = sightings.filter(({ state }) => state !== "fails");
+  const certificates = (current.length > 0 ? current : sightings).flatMap(({ certificate }) => certificate ?? []);
+  const judged = certificates.map(({ fromMs, untilMs }) => ({
+    untilMs,
+    isExpiring: untilMs - nowMs < Math.min(warningMsMax, (untilMs - fromMs) / 4),
+  }));
+  return judged.sort((a, b) => Number(b.isExpiring) - Number(a.isExpiring) || a.untilMs - b.untilMs)[0];
+}

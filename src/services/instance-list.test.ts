@@ -22,7 +22,19 @@ test("unknown fields are dropped, and an unknown verdict counts as down", () => 
 });
 
 test("the longest valid list fits into a message, and a longer one is refused", () => {
-  const long = { service: "s".repeat(62), tags: { a: "x".repeat(504) }, maintenance: "\0".repeat(256) };
+  const certificate = { fromMs: -8.64e15, untilMs: -8.64e15 };
+  const long = {
+    ...{
+      service: "s".repeat(62),
+      tags: { a: "x".repeat(504) },
+      maintenance: "\0".repeat(256),
+      program: "p".repeat(286),
+    },
+    ...{
+      url: "http://a/?".padEnd(256, "\\"),
+      urlResult: { state: "redirects" as const, answer: "a".repeat(64), certificate },
+    },
+  } as const;
   const list = Array.from({ length: 1_064 }, (_, index) => ({ ...good, ...long, id: `${index}`.padEnd(128, "x") }));
   expect(encodeList(list).length).toBeLessThan(listBytesMax);
   expect(decodeList(encodeList(list))).toEqual({ value: list });

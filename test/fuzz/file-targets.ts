@@ -88,6 +88,8 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
           weight: 2,
           tags: { a: "b" },
           maintenance: "",
+          url: "https://shop.example/",
+          urlResult: { state: "works", answer: "HTTP 200", certificate: { fromMs: 1, untilMs: 2 } },
         },
       ]),
     ],

@@ -12,6 +12,7 @@ export const labelTargets: Readonly<Record<string, FuzzTarget>> = {
     inputBytesMax: 4_096,
     seeds: [
       "service=shop:8000/health\nservice.db=db:5432\nweight=2\ntag.version=1.2\nnetwork=back",
+      "service=shop:8000\nurl=https://shop.example:8443/health?a=b#c",
       "service=shop:8000//a@192.0.2.2/\ntag.__proto__=x",
       'service={"name":"a","port":1,"check":{"http":"http://192.0.2.2/"}}',
     ].map(utf8Encode),
@@ -45,6 +46,11 @@ function decode(input: Uint8Array): readonly string[] {
     if ("problem" in read) continue;
     const { http, tcp, command, tls, ca } = checkAt(read.value.check!, "192.0.2.1", 1234);
     assert(!(command || tls || ca || read.value.address), "a label chooses no command, file or address");
+    const url = new URL(read.value.url ?? "http://a");
+    assert(
+      /^https?:$/.test(url.protocol) && url.username + url.password === "",
+      "a URL is for HTTP, and has no secret",
+    );
     assert((http ? new URL(http).host : tcp) === "192.0.2.1:1234", "the check goes to the container");
   }
   return problems;

@@ -107,7 +107,16 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     inputBytesMax: 4_096,
     seeds: [
       [{ service: "api", id: "a", port: 80, verdict: "up", lastCheck: { result: "passed", sinceMs: 1, passedMs: 2 } }],
-      { name: "web", address: "10.0.0.2", listensOn: "::", problems: ["none"], checkRound: 1 },
+      [
+        {
+          service: "a",
+          id: "a",
+          port: 0,
+          url: "http://a/",
+          lastVisit: { round: 1, result: { state: "fails", answer: "a" } },
+        },
+      ],
+      { name: "web", address: "10.0.0.2", listensOn: "::", problems: ["none"], checkRound: 1, visitRound: 1 },
     ].map((it) => utf8Encode(JSON.stringify(it))),
     decode: (input) => decodeGreeting(input) ?? decodeReport(input),
     isRefusal: (result) => "problem" in (result as object),

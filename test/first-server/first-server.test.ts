@@ -80,7 +80,7 @@ test("twelve commands lead to the site, and only SSH and HAProxy listen to the n
 
 test("a deploy and a broken version lose no request, and the job's key takes only a version", async () => {
   await losingNoRequest(async () => {
-    await job("1.1");
+    expect(await job("1.1")).toContain("Checked https://shop.example/health: HTTP 200");
     await expect(job("broken")).rejects.toThrow("DATABASE_URL is not set");
   });
   await expect(job("serf members")).rejects.toThrow("can only deploy web");

@@ -34,7 +34,11 @@ export class Machines {
     await Promise.all([machines.boot("computer", packageFile), machines.boot("web-1"), machines.boot("web-2")]);
     await machines.run("computer", readFileSync(join(import.meta.dirname, "outside.sh"), "utf8"));
     const key = await machines.run("computer", "cat .ssh/id_ed25519.pub");
-    for (const name of ["web-1", "web-2"]) await machines.run(name, `echo ${quote(key)} >.ssh/authorized_keys`);
+    // Node trusts Let's Encrypt, so the servers must trust Pebble.
+    const authority = await machines.run("computer", "curl -fsS https://acme.example:15000/roots/0");
+    const trust = `echo ${quote(authority)} >/usr/local/share/ca-certificates/pebble.crt; update-ca-certificates`;
+    for (const name of ["web-1", "web-2"])
+      await machines.run(name, `echo ${quote(key)} >.ssh/authorized_keys; ${trust}`);
     return machines;
   }
 

@@ -22,12 +22,12 @@ const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
   mkdir -p /srv/node/DEBIAN
   printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= 20.19)\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
   dpkg-deb -b /srv/node && dpkg -i /srv/node.deb
+  echo 10.0.0.1 www.example blog.example >>/etc/hosts
   chown prometheus /var/lib/prometheus`;
 const balancer = `for site in www blog; do
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$site.example -keyout key -out crt
     cat crt key >/etc/ssl/private/$site.pem
     cat crt >>trusted.pem
-    echo 10.0.0.1 $site.example >>/etc/hosts
   done
   echo cacert=/root/trusted.pem >.curlrc`;
 /** SIGTERM ends a service at once. With "?slow", it sends the body 2 seconds after the head, so HAProxy cannot retry. */
@@ -101,6 +101,12 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     await run(name, everyMachine);
     await run(name, name === "lb-1" ? balancer : webServer);
   }
+  /** The reader's certificates come from an authority that Node trusts. */
+  async function trustSites(name: string): Promise<void> {
+    const unit = "[Service]\nEnvironment=NODE_EXTRA_CA_CERTS=/etc/sites.pem";
+    await run(name, `echo "${await read("trusted.pem")}" >/etc/sites.pem`);
+    await run(name, `echo "${unit}" | install -D -m 0644 /dev/stdin /etc/systemd/system/serf-ts.service.d/trust.conf`);
+  }
   const expectAnswers = (...answers: string[]) =>
     until("lb-1", `[ "$(tail -n 8 requests | sort -u | xargs)" = "${answers.join(" ")}" ]`);
   const expectNoFailure = async () => expect(await run("lb-1", "cat requests")).not.toContain("failed");
@@ -110,6 +116,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     const build = [join(import.meta.dirname, "../../scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
     room = await MachineRoom.open(sandbox, execFileSync(process.execPath, build, { encoding: "utf8" }).trim());
     await Promise.all([boot("lb-1", "10.0.0.1"), boot("web-1", "10.0.0.2"), boot("web-2", "10.0.0.3")]);
+    await Promise.all(["web-1", "web-2"].map(trustSites));
   }, 400_000);
 
   test("three agents of the user serf form an encrypted cluster, which other users and networks cannot reach", async () => {
@@ -224,7 +231,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     await Promise.all([boot("web-3", "10.0.0.4"), until("lb-1", `${alerts} | grep 'SerfMemberFailed.*web-2'`)]);
     const [changeList, removeLost] = stepsOf(/^Replace a seed/);
     await follow([changeList!]);
-    await copy("serf.key", "web-3");
+    await Promise.all([copy("serf.key", "web-3"), trustSites("web-3")]);
     for (const step of stepsOf(/^[1-4]\./).filter(({ machines }) => machines.includes("web-2")))
       await play(step, "web-3", (script) => script.replace('"10.0.0.3"', '"10.0.0.4"'));
     await follow([removeLost!]);

@@ -24,7 +24,7 @@ export const memberOptions = {
   services: {
     type: serviceList(),
     default: [],
-    doc: "Service of this node: `api:9000`, `api:9000/health` with an HTTP check, or a JSON object with name, port, check, id, address, weight and tags. Repeatable.",
+    doc: "Service of this node: `api:9000`, `api:9000/health` with an HTTP check, or a JSON object with name, port, check, url, id, address, weight and tags. Repeatable.",
     flag: "service",
     valueName: "name:port",
     key: "services",

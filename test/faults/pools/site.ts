@@ -53,7 +53,9 @@ export class Site {
   async startBackend(build: string): Promise<Backend> {
     const server = await Server.add(this.sandbox, this.network, `web-${++this.added}`);
     const retry_join = [this.balancer.server.host.address];
-    const agent = new AgentService(server, build, { encrypt_key: this.key, retry_join, ...guideFile("web.json") });
+    // This network has no domain, and older builds know no URL.
+    const services = (guideFile("web.json")["services"] as { url?: string }[]).map(({ url: _, ...one }) => one);
+    const agent = new AgentService(server, build, { encrypt_key: this.key, retry_join, services });
     const program = await server.startBackend(this.downloadSeconds);
     await agent.start();
     return { agent, program };

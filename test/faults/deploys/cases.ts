@@ -37,7 +37,16 @@ export const table = {
   application: ["registered", "program", "workers"],
 } as const;
 
-export type Case = { readonly [Row in keyof typeof table]: (typeof table)[Row][number] };
+/** Only a request to the site can find this fault, so it occurs only with a URL. */
+export const urlFault = "fails-visitors";
+
+type Rows = { readonly [Row in keyof typeof table]: (typeof table)[Row][number] };
+
+export interface Case extends Omit<Rows, "fault"> {
+  readonly fault: Rows["fault"] | typeof urlFault;
+  /** All instances have one URL, which leads to the first balancer. */
+  readonly url?: "url";
+}
 
 export function valuesOf(drawn: Case): string[] {
   return Object.values(drawn);
@@ -60,7 +69,26 @@ export function hasDrain(drawn: Case): boolean {
 export function caseNamed(name: string): Case | undefined {
   const given = name.split(",");
   if (!table.application.some((one) => given.includes(one))) given.push("registered");
-  return allCases().find((one) => valuesOf(one).every((value) => given.includes(value)));
+  const candidates = given.includes("url") ? allCasesWithUrl() : allCases();
+  return candidates.find((one) => valuesOf(one).every((value) => given.includes(value)));
+}
+
+/** Gives a URL to about half of the cases with all pairs, and adds cases whose fault only a URL can find. */
+export function drawCases(seed: number): Case[] {
+  const random = new SeededRandom(seed, 1);
+  const paired = casesWithAllPairs(seed).map((one) => (random.below(2) === 0 && canHaveUrl(one) ? withUrl(one) : one));
+  const shift = random.below(table.deploy.length);
+  const wishes = [
+    ...table.balancer.map((one, index) => [one, urlFault, table.deploy[(index + shift) % table.deploy.length]!]),
+    ...["start-first", "in-place"].map((deploy) => ["one", "caddy", urlFault, deploy]),
+    ["one", "caddy", "firewall", "in-place"],
+  ];
+  const candidates = allCasesWithUrl();
+  const added = wishes.map((wish) => {
+    const fitting = candidates.filter((one) => wish.every((value) => valuesOf(one).includes(value)));
+    return fitting[random.below(fitting.length)]!;
+  });
+  return [...paired, ...new Set(added)];
 }
 
 /** Takes the case with the most missing pairs until none is missing. The seed decides between equals. */
@@ -85,6 +113,21 @@ function allCases(): Case[] {
   for (const [row, values] of Object.entries(table))
     cases = cases.flatMap((begun) => values.map((value) => ({ ...begun, [row]: value })));
   return (cases as Case[]).filter(canOccur);
+}
+
+function allCasesWithUrl(): Case[] {
+  const cases = allCases();
+  const failing = cases.flatMap((one): Case[] => (one.fault === "none" ? [{ ...one, fault: urlFault }] : []));
+  return [...cases, ...failing].filter(canHaveUrl).map(withUrl);
+}
+
+function withUrl(drawn: Case): Case {
+  return { ...drawn, url: "url" };
+}
+
+/** Without a drain, `dies-later` can strike after the last request of the deploy. */
+function canHaveUrl(drawn: Case): boolean {
+  return drawn.fault !== "dies-later" || hasDrain(drawn);
 }
 
 function canOccur({ balancer, deploy, fault, place }: Case): boolean {

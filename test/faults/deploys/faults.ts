@@ -6,7 +6,7 @@
 import type { RunningProcess } from "../../support/system/processes.ts";
 import { sleep } from "../../support/wait-for.ts";
 import type { Balancer } from "./balancers.ts";
-import { type Case, hasDrain, isInPlace } from "./cases.ts";
+import { type Case, hasDrain, isInPlace, urlFault } from "./cases.ts";
 import type { Clients } from "./clients.ts";
 import { oldVersion, type Site } from "./site.ts";
 import type { Outages } from "./verdict.ts";
@@ -55,7 +55,23 @@ export const faults: Readonly<Record<Case["fault"], (scene: Scene) => Fault | Pr
   firewall,
   "dead-machine": deadMachine,
   "caller-ends": callerEnds,
+  [urlFault]: failsVisitors,
 };
+
+/**
+ * The version passes all checks, and answers visitors with 500. The deploy must stop when it has reached the last instance
+ * behind the URL, so the other region keeps serving.
+ */
+function failsVisitors({ outages, site }: Scene): Fault {
+  const hit = site.balancers.filter(({ pool }) => pool.includes("web-1"));
+  // No other member answers for the URL, so it fails while the old instances still run.
+  const mustGoBack = site.drawn.deploy.endsWith("start-first") && site.serving(hit[0]!).length === 1;
+  return {
+    version: urlFault,
+    accompany: async () => outages.begin(hit),
+    cutsOff: (balancer) => hit.includes(balancer) && !mustGoBack,
+  };
+}
 
 /**
  * The version dies on its first member during a drain, and on the others after the deploy. The drain is that of the

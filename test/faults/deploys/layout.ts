@@ -27,6 +27,9 @@ export interface Layout {
   readonly balancers: readonly BalancerPlan[];
 }
 
+/** The hosts file of each machine of the application resolves this to the first balancer. */
+export const shopUrl = "http://shop.example/";
+
 const webCounts = { one: 1, two: 2, "tagged-regions": 3, "walled-regions": 4, "weight-0": 2, maintenance: 2 };
 
 export function regionOf(web: string): string {

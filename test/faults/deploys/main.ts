@@ -18,7 +18,7 @@ import { parseArgs } from "node:util";
 import { root } from "../../releases/builds.ts";
 import { inSandbox } from "../../support/sandbox.ts";
 import { whyNoDeploys } from "../available.ts";
-import { type Case, caseNamed, casesWithAllPairs, nameOf, table, valuesOf } from "./cases.ts";
+import { type Case, caseNamed, drawCases, nameOf, table, urlFault, valuesOf } from "./cases.ts";
 import { runCase } from "./trial.ts";
 
 const { positionals: names, values: options } = parseArgs({
@@ -40,10 +40,11 @@ else await runAll();
 
 function chooseCases(): Case[] {
   const rows = Object.entries(table).map(([row, values]) => `\n  ${row}: ${values.join(" ")}`);
+  const ofUrls = `\nAdd "url" for instances with a URL. The fault ${urlFault} needs that.`;
   const refuseValues = (given: string) =>
-    refuse(`No case matches ${given}. A case has one value of each row:${rows.join("")}`);
+    refuse(`No case matches ${given}. A case has one value of each row:${rows.join("")}${ofUrls}`);
   if (names.length > 0) return names.map((name) => caseNamed(name) ?? refuseValues(name));
-  const drawn = casesWithAllPairs(seed);
+  const drawn = drawCases(seed);
   const matching = options.only?.flatMap((given) => {
     const found = drawn.filter((one) => given.split(",").every((value) => valuesOf(one).includes(value)));
     return found.length > 0 ? found : refuseValues(given);

@@ -1,5 +1,5 @@
 /**
- * Deploys, and follows the messages until a deploy succeeds. After each step, the clients judge by the three laws of
+ * Deploys, and follows the messages until a deploy succeeds. After each step, the clients judge by the laws of
  * docs/dev/RELIABILITY.md.
  */
 
@@ -8,18 +8,20 @@ import type { Balancer } from "./balancers.ts";
 import { isInPlace } from "./cases.ts";
 import type { Clients } from "./clients.ts";
 import { type Fault, faults, newVersion } from "./faults.ts";
+import { shopUrl } from "./layout.ts";
 import type { Site } from "./site.ts";
 import { timeFlags } from "./times.ts";
 import { type Attempt, Outages } from "./verdict.ts";
 
 export class BrokenLaw extends Error {
-  constructor(law: 1 | 2 | 3, finding: string) {
+  constructor(law: 1 | 2 | 3 | 4, finding: string) {
     super(`law ${law}: ${finding}`);
   }
 }
 
 const deployMsMax = 300_000;
 const acceptOutage = "-min-available=0";
+const urlFailure = new RegExp(`${shopUrl} (worked before, and now fails|work): \\w`);
 
 export class Operator {
   readonly attempts: Attempt[] = [];
@@ -65,7 +67,7 @@ export class Operator {
     const command = this.acceptsOutage ? given.replace("serf deploy", `$& ${acceptOutage}`) : given;
     this.clients.useIdleConnections();
     const beganMs = Date.now();
-    const program = this.site.caller.startTyped(command);
+    const program = this.site.caller.startTyped(command, { mergesErrors: this.site.drawn.url === undefined });
     const deadline = setTimeout(() => program.signal("SIGTERM"), deployMsMax);
     const ended = program.exited.then(Date.now).finally(() => clearTimeout(deadline));
     const [endedMs] = await Promise.all([ended, this.fault.accompany?.(program)]);
@@ -75,7 +77,16 @@ export class Operator {
     this.steps.push(attempt.isOk ? "ok" : "failed");
     if (endedMs - beganMs >= deployMsMax) throw new BrokenLaw(2, "the deploy does not end");
     this.allowOutageOfOnlyInstances(attempt);
+    if (attempt.isOk && this.site.drawn.url) await this.expectUrlWorks(program.stderr);
     return attempt;
+  }
+
+  /** No fault, warning or kind of balancer excuses this. */
+  private async expectUrlWorks(stderr: string): Promise<void> {
+    const isDown = (front: string) => new BrokenLaw(4, `the deploy succeeded with a URL, and ${front} does not serve`);
+    await this.untilServed(this.site.balancers[0]!, Date.now(), isDown);
+    if (!stderr.split("\n").includes(`Checked ${shopUrl}: HTTP 200`))
+      throw new BrokenLaw(4, "the deploy succeeded, and does not name the checked URL on standard error");
   }
 
   /** The balancers whose pool has one instance, which the deploy replaces in place. */
@@ -122,12 +133,14 @@ export class Operator {
     const { fault, site } = this;
     await this.expectServed((front) => new BrokenLaw(2, `the deploy failed, and ${front} does not serve`));
     const advice = attempt.output.replace(/^ +serf .*/gm, "");
+    // A failed URL with its answer leads the operator to the balancer behind it.
+    const blamesUrl = fault.hinders !== undefined && urlFailure.test(advice);
     const keepsMinimum = isInPlace(site.drawn) && advice.includes("-min-available");
     if (keepsMinimum && site.standby !== undefined && site.standby !== site.layout.doomed) {
       this.steps.push("end standby");
       await site.setStandby(false);
     } else if (fault.version !== undefined) return this.leaveBadVersion(attempt);
-    else if (fault.hint?.test(advice)) await this.repair();
+    else if (blamesUrl || fault.hint?.test(advice)) await this.repair();
     else if (keepsMinimum && !this.acceptsOutage && this.withOnlyInstance().length > 0) {
       this.steps.push(acceptOutage);
       this.acceptsOutage = true;
@@ -158,19 +171,22 @@ export class Operator {
 
   /** Waits until each balancer serves that can. That ends its outage, so every later request counts. */
   private async expectServed(failure: (front: string) => Error): Promise<void> {
-    const { clients, empty, fault, outages, site } = this;
+    const { empty, fault, outages, site } = this;
     const sinceMs = Date.now();
     const able = site.balancers.filter(
       (one) => !empty.includes(one) && !fault.cutsOff?.(one) && !site.agent(one.member).server.isOff,
     );
     for (const balancer of able) {
-      await waitFor(() => clients.areServed(balancer.front, sinceMs), { what: "answers", intervalMs: 200 }).catch(
-        () => {
-          throw failure(`${balancer.kind} on ${balancer.member}`);
-        },
-      );
+      await this.untilServed(balancer, sinceMs, failure);
       outages.end(balancer);
     }
+  }
+
+  private async untilServed(balancer: Balancer, sinceMs: number, failure: (front: string) => Error): Promise<void> {
+    const areServed = () => this.clients.areServed(balancer.front, sinceMs);
+    await waitFor(areServed, { what: "answers", intervalMs: 200 }).catch(() => {
+      throw failure(`${balancer.kind} on ${balancer.member}`);
+    });
   }
 }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { AgentService } from "../pools/service.ts";
 import type { Application } from "./application.ts";
 import { type Case, isInPlace as isDeployedInPlace } from "./cases.ts";
+import { shopUrl } from "./layout.ts";
 
 export class PlainProcesses implements Application {
   readonly handler: object;
@@ -52,12 +53,13 @@ export class PlainProcesses implements Application {
 }
 
 /** The ID of a registered instance is its port. `start_first` is the script of docs/guides/DEPLOY.md, or of LIBRARY.md. */
-function scriptFor({ build, name, server }: AgentService, { application }: Case, key: string): string {
+function scriptFor({ build, name, server }: AgentService, { application, url }: Case, key: string): string {
   const isProgram = application !== "registered";
   return `set -e
 cd ${server.disk}/shop
 read -r version
 export CLUSTER_KEY=${key} LIBRARY=${build}/dist/index.js WORKERS=${application === "workers" ? 2 : 1}
+export SHOP_URL=${url ? shopUrl : ""}
 serf() { "${process.execPath}" "${build}/dist/serf.cjs" "$@"; }
 start() {
   setsid "${process.execPath}" "${join(import.meta.dirname, isProgram ? "shop-program.mjs" : "shop.mjs")}" ${name} "$1" "$version" >>log 2>&1 &
@@ -74,7 +76,7 @@ add() {
   echo $((port + 2)) >next-port
   start "$port"
   check='{"http": "/health", "interval": "1s", "timeout": "3s", "fall": 2}'
-  ${isProgram} || serf register "$(printf '{"name": "shop", "id": "%s", "port": %s, "check": %s}' "$port" "$port" "$check")" >/dev/null
+  ${isProgram} || serf register "$(printf '{"name": "shop", "id": "%s", "port": %s, "check": %s${url ? `, "url": "${shopUrl}"` : ""}}' "$port" "$port" "$check")" >/dev/null
 }
 remove() { ${isProgram} || serf deregister -id "$1" shop >/dev/null; stop "$1"; }
 in_place() {

@@ -2,7 +2,7 @@
 
 import cluster from "node:cluster";
 
-const { CLUSTER_KEY, LIBRARY, WORKERS } = process.env;
+const { CLUSTER_KEY, LIBRARY, SHOP_URL, WORKERS } = process.env;
 
 if (WORKERS > 1 && cluster.isPrimary) for (let count = 0; count < WORKERS; count++) cluster.fork();
 else {
@@ -11,5 +11,6 @@ else {
   await import("./shop.mjs");
   const { createSerf } = await import(LIBRARY);
   const node = await createSerf({ agent: true, memberlist: { keys: [Buffer.from(CLUSTER_KEY, "base64")] } });
-  await node.provide({ name: "shop", port, check: { http: "/health", interval: "1s", timeout: "3s", fall: 2 } });
+  const check = { http: "/health", interval: "1s", timeout: "3s", fall: 2 };
+  await node.provide({ name: "shop", port, check, ...(SHOP_URL && { url: SHOP_URL }) });
 }

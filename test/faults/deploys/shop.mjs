@@ -6,8 +6,14 @@ import { createServer } from "node:http";
 const [member, port, version] = process.argv.slice(2);
 if (version === "exits") process.exit(1);
 
+const failsAt = {
+  "fails-agent-check": () => true,
+  "fails-balancer-check": (path) => path === "/ping",
+  "fails-visitors": (path) => path !== "/health" && path !== "/ping",
+};
+
 createServer({ keepAliveTimeout: 0 }, (request, response) => {
-  const fails = version === "fails-agent-check" || (version === "fails-balancer-check" && request.url === "/ping");
+  const fails = failsAt[version]?.(request.url);
   request.resume().on("end", () => {
     response.writeHead(fails ? 500 : 200, { "X-Member": member, "X-Version": version });
     const delayMs = Number(request.url.slice(1));

@@ -9,7 +9,7 @@ import { newKey } from "../pools/site.ts";
 import type { Application } from "./application.ts";
 import { type Balancer, startBalancer } from "./balancers.ts";
 import type { Case } from "./cases.ts";
-import { type Layout, layoutOf, regionOf } from "./layout.ts";
+import { type Layout, layoutOf, regionOf, shopUrl } from "./layout.ts";
 import { PlainProcesses } from "./plain-processes.ts";
 
 export const oldVersion = "old";
@@ -65,6 +65,7 @@ export class Site {
         "8000-8099",
       );
     }
+    if (drawn.url) for (const web of layout.webs) await this.resolveShop(this.agent(web).server);
     for (const agent of this.agents.values()) await agent.start();
     await this.untilAllAlive();
     for (const { member } of this.balancers)
@@ -111,6 +112,13 @@ export class Site {
     this.applications.set(agent.name, application);
     const config = { tags: { region: regionOf(agent.name) }, event_handlers: [application.handler] };
     agent.server.write("etc/shop.json", JSON.stringify(config));
+  }
+
+  /** Only the programs of that machine see the mount. */
+  private async resolveShop(server: Server): Promise<void> {
+    const [address] = this.balancers[0]!.front.split(":");
+    const hosts = server.write("hosts", `127.0.0.1 localhost\n${address} ${new URL(shopUrl).hostname}\n`);
+    await server.run(["mount", "--bind", hosts, "/etc/hosts"]);
   }
 
   private async installOldVersion(): Promise<void> {

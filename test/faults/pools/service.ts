@@ -57,9 +57,10 @@ export class AgentService {
     return this.server.start(this.command(args));
   }
 
-  /** Starts a line for the shell that begins with `serf`. Its errors go to `stdout` too. */
-  startTyped(line: string): RunningProcess {
-    return this.server.start(["sh", "-c", `${line.replace(/^serf/, 'exec "$@"')} 2>&1`, "sh", ...this.command([])]);
+  /** Starts a line for the shell that begins with `serf`. With `mergesErrors`, its errors go to `stdout` too. */
+  startTyped(line: string, { mergesErrors = true } = {}): RunningProcess {
+    const script = `${line.replace(/^serf/, 'exec "$@"')}${mergesErrors ? " 2>&1" : ""}`;
+    return this.server.start(["sh", "-c", script, "sh", ...this.command([])]);
   }
 
   signal(signal: NodeJS.Signals): void {

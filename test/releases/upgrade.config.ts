@@ -2,7 +2,7 @@ import { defineConfig } from "vitest/config";
 
 export default defineConfig({
   test: {
-    include: ["test/releases/{addresses,calls,cutover,runs,upgrade}.test.ts"],
+    include: ["test/releases/{addresses,calls,cutover,runs,upgrade,urls}.test.ts"],
     reporters: "verbose",
     // Each step builds on the one before it.
     bail: 1,

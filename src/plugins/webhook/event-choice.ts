@@ -2,6 +2,9 @@
 
 const memberKinds: readonly string[] = ["member-join", "member-leave", "member-failed", "member-update", "member-reap"];
 
+/** They are posted only to URLs that name "outage". */
+const outageKinds: readonly string[] = ["service-down", "service-up", "certificate-expiring"];
+
 /** The properties of an event that a choice tests. */
 export interface Choosable {
   /** For instance "member-join", "user" or "query". */
@@ -19,14 +22,14 @@ export function readChoices(
     const [kind = "", ...rest] = entry.trim().split(":");
     const name = rest.join(":");
     const isNamed = kind === "user" || kind === "query";
-    if (!(isNamed || (rest.length === 0 && (kind === "*" || memberKinds.includes(kind)))))
+    if (!(isNamed || (rest.length === 0 && (kind === "*" || kind === "outage" || memberKinds.includes(kind)))))
       return { problem: `events: there is no kind ${JSON.stringify(entry)}` };
     choices.push(name === "" ? { kind } : { kind, name });
   }
-  return {
-    matches: (event) =>
-      choices.some(
-        ({ kind, name }) => kind === "*" || (kind === event.kind && (name === undefined || name === event.name)),
-      ),
-  };
+  return { matches: (event) => choices.some((choice) => isChosen(event, choice)) };
+}
+
+function isChosen(event: Choosable, { kind, name }: Choosable): boolean {
+  if (outageKinds.includes(event.kind)) return kind === "outage";
+  return kind === "*" || (kind === event.kind && (name === undefined || name === event.name));
 }

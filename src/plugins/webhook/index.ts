@@ -9,6 +9,7 @@ import { readChoices } from "./event-choice.ts";
 import { type HttpListener, listenByHttp } from "./listener.ts";
 import { type Notice, renderJson, renderSentence } from "./notices.ts";
 import { checkWebhookOptions, type TargetOptions, type WebhookOptions, webhookOptions } from "./options.ts";
+import { watchOutages } from "./outage-watch.ts";
 import { postByHttp } from "./post.ts";
 import { Receiver } from "./receiver.ts";
 
@@ -25,8 +26,14 @@ export const plugin = definePlugin({
     const publish = (notice: Notice): void => {
       for (const target of targets) target.offer(notice);
     };
+    const outages = targets.some((target) => target.wantsOutages)
+      ? await watchOutages(context, (notices) => {
+          for (const notice of notices) publish(notice);
+          report();
+        })
+      : undefined;
     const listener = await startReceiving(context, publish);
-    const report = (): void => reportState(context, targets, listener);
+    const report = (): void => reportState(context, targets, listener, outages?.down() ?? []);
     context.events.onMembers("*", (members, kind) => publish({ kind, members }));
     context.events.onUser("*", (event) => publish({ kind: "user", name: event.name, event }));
     for (const { query, payload, everyMs } of context.options.ask) {
@@ -37,8 +44,9 @@ export const plugin = definePlugin({
     }
     report();
     return {
-      stop: async () => {
-        await Promise.all([listener?.close(), ...targets.map((target) => target.delivery.close(closeMsMax))]);
+      stop: async (ending) => {
+        const closing = targets.map((target) => target.delivery.close(closeMsMax));
+        await Promise.all([listener?.close(), outages?.stop(ending), ...closing]);
       },
     };
   },
@@ -58,6 +66,10 @@ class Target {
     this.choices = readChoices(options.events);
     this.tags = compileMemberFilter({ tags: options.tags }, "whole");
     this.delivery = new Delivery(options, { ...deliveryDeps(context), changed });
+  }
+
+  get wantsOutages(): boolean {
+    return "matches" in this.choices && this.choices.matches({ kind: "service-down" });
   }
 
   offer(notice: Notice): void {
@@ -112,6 +124,7 @@ function reportState(
   { setStatus, setProblem }: PluginContext,
   targets: readonly Target[],
   listener: HttpListener | undefined,
+  down: readonly string[],
 ): void {
   const deliveries = targets.map(({ delivery }) => delivery);
   const sum = (count: (delivery: Delivery) => number): number =>
@@ -124,6 +137,7 @@ function reportState(
           `${plural(deliveries.length, "URL")}: ${sum(({ counts }) => counts.sent)} sent, ` +
             `${sum(({ waiting }) => waiting)} waiting, ${sum(({ counts }) => counts.dropped)} dropped`,
         ]),
+    ...(down.length === 0 ? [] : [`down: ${down.join(", ")}`]),
   ];
   setStatus(parts.join("; "));
   const problems = deliveries.flatMap(({ name, problem }) => (problem === undefined ? [] : [`${name}: ${problem}`]));

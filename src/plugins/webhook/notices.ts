@@ -1,11 +1,14 @@
 /** Renders an event as JSON or as text for a chat. */
 
 import { isUtf8 } from "node:buffer";
+import { plural } from "../../base/text/plural.ts";
 import type { PluginMember, PluginMemberEvent, PluginQueryResult, PluginUserEvent } from "../plugin.ts";
 import { oneLine } from "../text/plain-text.ts";
+import type { OutageNotice } from "./outages.ts";
 
 /** An event of the cluster. */
 export type Notice =
+  | OutageNotice
   | { readonly kind: PluginMemberEvent; readonly members: readonly PluginMember[] }
   | { readonly kind: "user"; readonly name: string; readonly event: PluginUserEvent }
   | { readonly kind: "query"; readonly name: string; readonly payload: Uint8Array; readonly result: PluginQueryResult };
@@ -47,6 +50,12 @@ function contentOf(notice: Notice): object {
     }
     case "query":
       return { query: { ...queryJson(notice.name, notice.result), ...payloadFields(notice.payload) } };
+    case "service-down":
+      return { service: notice.service, cause: notice.cause };
+    case "service-up":
+      return { service: notice.service, down_seconds: Math.round(notice.downMs / 1000) };
+    case "certificate-expiring":
+      return { service: notice.service, url: notice.url, expires: new Date(notice.untilMs).toISOString() };
     default:
       return { members: notice.members };
   }
@@ -74,9 +83,25 @@ export function renderSentence(notice: Notice): string {
           (answer) => `${oneLine(answer.from)}: ${"payload" in answer ? answer.payload : "(bytes)"}`,
         ),
       ].join("\n");
+    case "service-down":
+      return oneLine(`${notice.service} is down: ${notice.cause}`);
+    case "service-up":
+      return oneLine(`${notice.service} is up again after ${describeSpan(notice.downMs)}`);
+    case "certificate-expiring": {
+      const end = new Date(notice.untilMs).toISOString().slice(0, 16).replace("T", " at ");
+      return oneLine(`${notice.service} needs a new certificate: that of ${notice.url} expires on ${end} UTC`);
+    }
     default:
       return notice.members
         .map(({ name, address }) => `${oneLine(name)} (${address}) ${verbs[notice.kind]}`)
         .join("\n");
   }
+}
+
+function describeSpan(ms: number): string {
+  const minutes = ms / 60_000;
+  if (minutes < 1) return plural(Math.round(ms / 1000), "second");
+  if (minutes < 120) return plural(Math.round(minutes), "minute");
+  const hours = minutes / 60;
+  return hours < 48 ? plural(Math.round(hours), "hour") : plural(Math.round(hours / 24), "day");
 }

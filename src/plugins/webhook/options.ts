@@ -28,12 +28,12 @@ export const targetOptions = {
   events: {
     type: texts(),
     default: ["*"],
-    doc: "Events to post, as for event handlers: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, or * for all.",
+    doc: "Events to post, as for event handlers: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, or * for all of these. `outage` adds the outages of services and expiring certificates.",
   },
   tags: {
     type: pairs(),
     default: {},
-    doc: "Post only events of members with these tags. Values are RE2 expressions for the whole value. User events and queries are posted only while this node has the tags.",
+    doc: "Post only events of members with these tags. Values are RE2 expressions for the whole value. User events, queries and outages are posted only while this node has the tags.",
   },
   format: {
     type: choice("json", ...chatFormats),

@@ -1,0 +1,51 @@
+/** Looks at the cluster's instances regularly, and saves what was posted for the next process. */
+
+import { listServices } from "../../services/instances.ts";
+import { readPluginState, savePluginState } from "../files/plugin-state.ts";
+import type { PluginContext, PluginEnding } from "../plugin.ts";
+import { memorySchema, type OutageNotice, Outages } from "./outages.ts";
+
+const stateFile = "outages.json";
+const intervalMs = 2_000;
+/** After a boot, the agent must join, and the instances must start. */
+const startMs = 60_000;
+
+export interface OutageWatch {
+  down(): readonly string[];
+  /** Resolves when nothing is being saved. */
+  stop(ending: PluginEnding): Promise<void>;
+}
+
+/** Calls `changed` after each look that has something to post, or has changed `down`. */
+export async function watchOutages(
+  context: PluginContext,
+  changed: (notices: readonly OutageNotice[]) => void,
+): Promise<OutageWatch> {
+  const { members, pools, scheduler } = context;
+  await pools!.readInstances();
+  const outages = new Outages(await readPluginState(context, stateFile, memorySchema));
+  let isStarting = true;
+  let saved = "";
+  let saving = Promise.resolve();
+  scheduler.after(startMs, () => {
+    isStarting = false;
+  });
+  scheduler.every(intervalMs, async () => {
+    // As in pools, a member whose agent restarts keeps its instances.
+    const instances = listServices(members.list().map((member) => member.inPools ?? member));
+    const notices = outages.review({ instances, nowMs: Date.now(), isStarting });
+    const memory = JSON.stringify(outages.memory);
+    if (memory === saved) return;
+    saved = memory;
+    changed(notices);
+    saving = savePluginState(context, stateFile, outages.memory);
+    await saving;
+  });
+  return {
+    down: () => outages.down,
+    stop: async (ending) => {
+      await saving;
+      if (ending === "removed") await savePluginState(context, stateFile, undefined);
+    },
+  };
+}

@@ -1,0 +1,186 @@
+import * as v from "valibot";
+import { describe, expect, test } from "vitest";
+import type { AnnouncedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
+import { maintenanceTag } from "../../base/cluster/services.ts";
+import { markInstance } from "../../services/drain-marks.ts";
+import { listServices, type ServiceProvider } from "../../services/instances.ts";
+import { renderSentence } from "./notices.ts";
+import { memorySchema, Outages } from "./outages.ts";
+
+const day = 86_400;
+const url = "https://shop.example/";
+const works: UrlResult = { state: "works", answer: "HTTP 200" };
+const fails: UrlResult = { state: "fails", answer: "HTTP 502" };
+
+function shop(fields: Partial<AnnouncedInstance> = {}): AnnouncedInstance {
+  return { service: "shop", id: "shop", port: 80, verdict: "up", ...fields };
+}
+
+function member(name: string, ...instances: AnnouncedInstance[]): ServiceProvider {
+  return { name, address: "10.0.0.1", status: "alive", tags: {}, instances };
+}
+
+const web = (fields?: Partial<AnnouncedInstance>) => member("web-1", shop(fields));
+const sees = (urlResult?: UrlResult) => web({ url, urlResult });
+const empty = member("web-1");
+
+/** Looks every ten seconds, as the plugin does more often. */
+class Observer {
+  outages = new Outages();
+  private nowMs = 0;
+  private startedMs = -60_000;
+
+  /** Returns the sentences that are posted while the members stay so. */
+  watch(seconds: number, ...members: ServiceProvider[]): string[] {
+    const posts: string[] = [];
+    for (const endMs = this.nowMs + seconds * 1000; this.nowMs < endMs; this.skip(10)) {
+      const isStarting = this.nowMs - this.startedMs < 60_000;
+      const notices = this.outages.review({ instances: listServices(members), nowMs: this.nowMs, isStarting });
+      posts.push(...notices.map(renderSentence));
+    }
+    return posts;
+  }
+
+  skip(seconds: number): void {
+    this.nowMs += seconds * 1000;
+  }
+
+  restart(): void {
+    this.outages = new Outages(v.parse(memorySchema, JSON.parse(JSON.stringify(this.outages.memory))));
+    this.startedMs = this.nowMs;
+  }
+}
+
+function havingSeen(...members: ServiceProvider[]): Observer {
+  const observer = new Observer();
+  observer.watch(60, ...members);
+  return observer;
+}
+
+describe("outages", () => {
+  test.each<[string, ServiceProvider[]]>([
+    ["https://shop.example/ fails (HTTP 502 on web-1)", [sees(fails)]],
+    ["no instance works (check fails on web-1)", [web({ verdict: "down" })]],
+    ["no instance works (agent failed on web-1)", [{ ...sees(works), status: "failed" }]],
+    ["it has no instance", [empty]],
+    [
+      "no instance works (agent failed on web-1, maintenance on web-2)",
+      [{ ...web(), status: "failed" }, member("web-2", shop({ maintenance: "" }))],
+    ],
+    [
+      "no instance works (starting on a_b, starting on c, starting on d and 1 more)",
+      ["a\nb", "c", "d", "e"].map((name) => member(name, shop({ verdict: "starting" }))),
+    ],
+  ])("an outage and its end are posted once: %s", (cause, members) => {
+    const observer = havingSeen(sees(works));
+    expect(observer.watch(20, ...members)).toEqual([]);
+    expect(observer.watch(10, ...members)).toEqual([`shop is down: ${cause}`]);
+    expect(observer.watch(210, ...members)).toEqual([]);
+    expect(observer.outages.down).toEqual(["shop"]);
+    expect(observer.watch(300, sees(works))).toEqual(["shop is up again after 4 minutes"]);
+    expect(observer.outages.down).toEqual([]);
+  });
+
+  test.each<[string, ServiceProvider[]]>([
+    ["a cutover", [member("web-1", markInstance(shop()), shop({ id: "new" }))]],
+    ["one failed member of two", [{ ...web(), status: "failed" }, member("web-2", shop())]],
+    ["members that disagree", [sees(fails), member("web-2", shop({ url, urlResult: works }))]],
+    ["an unknown result", [sees(undefined)]],
+    ["maintenance", [web({ url, urlResult: fails, verdict: "down", maintenance: "" })]],
+    ["a drain", [member("web-1", markInstance(shop({ url, urlResult: fails })))]],
+    ["weight 0", [web({ weight: 0 })]],
+    ["a member that failed in maintenance", [{ ...web(), status: "failed", tags: { [maintenanceTag]: "disk" } }]],
+  ])("nothing is posted for %s", (_, members) => {
+    const observer = havingSeen(sees(works));
+    expect([...observer.watch(600, ...members), ...observer.watch(600, sees(works))]).toEqual([]);
+  });
+
+  test("short failures do not add up across a recovery or a drain", () => {
+    const observer = havingSeen(web());
+    const blip = () => observer.watch(20, web({ verdict: "starting" }));
+    const drain = () => observer.watch(10, member("web-1", markInstance(shop())));
+    expect([blip(), observer.watch(30, web()), blip(), drain(), blip()].flat()).toEqual([]);
+  });
+
+  test("a service that crashes again and again is posted once", () => {
+    const observer = havingSeen(web());
+    const crashes = Array.from({ length: 9 }, () => [observer.watch(10, empty), observer.watch(10, web())]);
+    expect(crashes.flat(2)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test("a service that ends in maintenance is not posted, also after a restart", () => {
+    const observer = havingSeen(web({ maintenance: "" }));
+    expect(observer.watch(60, { ...web({ maintenance: "" }), status: "failed" })).toEqual([]);
+    observer.restart();
+    expect(observer.watch(600, empty)).toEqual([]);
+  });
+
+  test("a service that a deploy has drained and lost is down", () => {
+    const observer = havingSeen(member("web-1", markInstance(shop())));
+    expect(observer.watch(30, empty)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test("a service without instances is forgotten after a week", () => {
+    const observer = havingSeen(web());
+    observer.watch(30, empty);
+    observer.skip(7 * day - 60);
+    observer.watch(10, empty);
+    expect(observer.outages.down).toEqual(["shop"]);
+    expect(observer.watch(60, empty)).toEqual([]);
+    expect(observer.outages.memory.services).toEqual([]);
+  });
+
+  test("after a start, a service that does not return is posted after a minute", () => {
+    const observer = havingSeen(web());
+    observer.restart();
+    expect(observer.watch(60, empty)).toEqual([]);
+    expect(observer.watch(10, empty)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test.each<[string, number, ServiceProvider]>([
+    ["an unknown result", 600, sees(undefined)],
+    ["an instance whose URL has not returned yet", 100, web()],
+    ["an outdated list", 600, { ...web(), outdated: "timeout" }],
+    ["maintenance", 600, web({ maintenance: "" })],
+  ])("a posted outage outlasts a restart and %s", (_, seconds, between) => {
+    const observer = havingSeen(sees(fails));
+    observer.restart();
+    expect([...observer.watch(seconds, between), ...observer.watch(120, sees(fails))]).toEqual([]);
+    expect(observer.watch(30, sees(works))).toEqual([expect.stringMatching(/^shop is up again after \d+ minutes$/)]);
+  });
+
+  test("an outage ends if the operator removes the URL", () => {
+    expect(havingSeen(sees(fails)).watch(130, web())).toEqual(["shop is up again after 1 minute"]);
+  });
+
+  test.each([
+    [40_000, "40 seconds"],
+    [3 * 3_600_000, "3 hours"],
+    [3 * day * 1000, "3 days"],
+  ])("%d ms are written as %s", (downMs, text) => {
+    expect(renderSentence({ kind: "service-up", service: "shop", downMs })).toBe(`shop is up again after ${text}`);
+  });
+});
+
+describe("certificates", () => {
+  const until = (days: number) => ({ ...works, certificate: { fromMs: 0, untilMs: days * day * 1000 } });
+  const post = (date: string) => `shop needs a new certificate: that of ${url} expires on ${date} at 00:00 UTC`;
+
+  test("time alone posts a certificate, once, and later its successor", () => {
+    const observer = new Observer();
+    expect(observer.watch(60, sees(until(90)))).toEqual([]);
+    observer.skip(76 * day);
+    expect(observer.watch(60, sees(until(90)))).toEqual([post("1970-04-01")]);
+    observer.restart();
+    expect([undefined, until(90), until(170)].flatMap((result) => observer.watch(60, sees(result)))).toEqual([]);
+    observer.skip(80 * day);
+    expect(observer.watch(60, sees(until(170)))).toEqual([post("1970-06-20")]);
+  });
+
+  test("a certificate is not posted during maintenance, or when it has expired", () => {
+    const observer = new Observer();
+    observer.skip(80 * day);
+    expect(observer.watch(60, web({ url, urlResult: until(90), maintenance: "" }))).toEqual([]);
+    expect(observer.watch(60, sees(until(79)))).toEqual([]);
+  });
+});

@@ -1,0 +1,174 @@
+/** Decides when an outage, its end or an expiring certificate is posted. Pure. Times are in milliseconds since 1970. */
+
+import * as v from "valibot";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { isResting } from "../../services/instances.ts";
+import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { judgeService, type ServiceState } from "./service-state.ts";
+
+/** An outage and its end must each last this long. Members and lists need a moment to agree. */
+const confirmMs = 20_000;
+/** After a restart of an agent, its containers have no URL until Docker has answered. */
+const withoutUrlMs = 120_000;
+/** A service that has had no instance for this long counts as retired. */
+const goneMsMax = 7 * 86_400_000;
+
+export type OutageNotice = { readonly service: string } & (
+  | { readonly kind: "service-down"; readonly cause: string }
+  | { readonly kind: "service-up"; readonly downMs: number }
+  | { readonly kind: "certificate-expiring"; readonly url: string; readonly untilMs: number }
+);
+
+const outageSchema = v.object({
+  sinceMs: v.number(),
+  isPosted: v.boolean(),
+  /** The URLs that failed last. */
+  urls: v.array(v.string()),
+  upSinceMs: v.optional(v.number()),
+});
+
+const serviceSchema = v.object({
+  name: v.string(),
+  /** Its last instances were in maintenance, so their end is no outage. */
+  inMaintenance: v.boolean(),
+  goneSinceMs: v.optional(v.number()),
+  outage: v.optional(outageSchema),
+});
+
+export const memorySchema = v.object({
+  services: v.array(serviceSchema),
+  /** The certificates that were posted. */
+  certificates: v.array(v.object({ host: v.string(), untilMs: v.number() })),
+});
+
+type Outage = v.InferOutput<typeof outageSchema>;
+type KnownService = v.InferOutput<typeof serviceSchema>;
+export type Memory = v.InferOutput<typeof memorySchema>;
+
+export interface Look {
+  readonly instances: readonly ListedInstance[];
+  readonly nowMs: number;
+  /** While it is true, no new outage is posted. */
+  readonly isStarting: boolean;
+}
+
+export class Outages {
+  private readonly services = new Map<string, KnownService>();
+  private certificates: Memory["certificates"];
+
+  /** Nothing was observed during the restart, so a change that was not confirmed begins anew. */
+  constructor(saved: Memory = { services: [], certificates: [] }) {
+    for (const { outage, ...known } of saved.services)
+      this.services.set(known.name, {
+        ...known,
+        outage: outage?.isPosted ? { ...outage, upSinceMs: undefined } : undefined,
+      });
+    this.certificates = [...saved.certificates];
+  }
+
+  /** What the next process needs. */
+  get memory(): Memory {
+    return { services: [...this.services.values()], certificates: this.certificates };
+  }
+
+  /** The services whose outage is posted, and has not ended. */
+  get down(): string[] {
+    return this.memory.services.flatMap(({ name, outage }) => (outage?.isPosted ? name : []));
+  }
+
+  /** Returns the posts that are due. */
+  review(look: Look): OutageNotice[] {
+    const sites = judgeSites(look.instances, look.nowMs);
+    const instancesOf = byService(look.instances);
+    const sitesOf = byService(sites);
+    for (const name of instancesOf.keys())
+      if (!this.services.has(name)) this.services.set(name, { name, inMaintenance: false });
+    const notices = [...this.services.values()].flatMap((known) => {
+      const instances = instancesOf.get(known.name) ?? [];
+      return this.reviewService(known, sitesOf.get(known.name) ?? [], { ...look, instances }) ?? [];
+    });
+    return [...notices, ...this.reviewCertificates(sites, look.nowMs)];
+  }
+
+  private reviewService(known: KnownService, sites: readonly Site[], look: Look): OutageNotice | undefined {
+    const { instances, nowMs } = look;
+    known.goneSinceMs = instances.length === 0 ? (known.goneSinceMs ?? nowMs) : undefined;
+    if (nowMs - (known.goneSinceMs ?? nowMs) >= goneMsMax) {
+      this.services.delete(known.name);
+      return undefined;
+    }
+    const isOut = instances.every((one) => isResting(one) || one.health === "failed" || one.health === "leaving");
+    const state = known.inMaintenance && isOut ? maintenance : judgeService(instances, sites);
+    known.inMaintenance = state.kind === "maintenance";
+    return state.kind === "down"
+      ? followFailure(known, state.cause, sites, look)
+      : followEnd(known, state, sites, nowMs);
+  }
+
+  /** A certificate that has expired makes its URL fail, which is an outage. */
+  private reviewCertificates(sites: readonly Site[], nowMs: number): OutageNotice[] {
+    this.certificates = this.certificates.filter(({ untilMs }) => untilMs > nowMs);
+    return sites.flatMap((site) => {
+      const { certificate, service, url } = site;
+      if (site.isResting || !certificate?.isExpiring || certificate.untilMs <= nowMs) return [];
+      const { untilMs } = certificate;
+      const { host } = new URL(url);
+      if (this.certificates.some((one) => one.host === host && one.untilMs === untilMs)) return [];
+      this.certificates.push({ host, untilMs });
+      return { kind: "certificate-expiring", service, url, untilMs };
+    });
+  }
+}
+
+const maintenance: ServiceState = { kind: "maintenance" };
+
+function followFailure(
+  known: KnownService,
+  cause: string,
+  sites: readonly Site[],
+  look: Look,
+): OutageNotice | undefined {
+  known.outage ??= { sinceMs: look.nowMs, isPosted: false, urls: [] };
+  const { name: service, outage } = known;
+  const urls = sites.flatMap(({ state, url }) => (state === "down" ? url : []));
+  if (urls.length > 0) outage.urls = urls;
+  outage.upSinceMs = undefined;
+  if (outage.isPosted || look.isStarting || look.nowMs - outage.sinceMs < confirmMs) return undefined;
+  outage.isPosted = true;
+  return { kind: "service-down", service, cause };
+}
+
+/** A short recovery does not end an outage, so a service that crashes again and again is posted, and only once. */
+function followEnd(
+  known: KnownService,
+  { kind }: ServiceState,
+  sites: readonly Site[],
+  nowMs: number,
+): OutageNotice | undefined {
+  const { name: service, outage } = known;
+  if (outage === undefined) return undefined;
+  if (outage.isPosted && kind !== "up") {
+    outage.upSinceMs = undefined;
+    return undefined;
+  }
+  outage.upSinceMs ??= nowMs;
+  const isPlanned = kind === "drained" || kind === "maintenance";
+  if (!isPlanned && nowMs - outage.upSinceMs < recoveryMs(outage, sites)) return undefined;
+  known.outage = undefined;
+  const downMs = Math.max(0, outage.upSinceMs - outage.sinceMs);
+  return outage.isPosted ? { kind: "service-up", service, downMs } : undefined;
+}
+
+function recoveryMs({ isPosted, urls }: Outage, sites: readonly Site[]): number {
+  const isUrlMissing = urls.some((url) => !sites.some((site) => site.url === url));
+  return isPosted && isUrlMissing ? withoutUrlMs : confirmMs;
+}
+
+function byService<T extends { readonly service: string }>(all: readonly T[]): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const one of all) {
+    if (!groups.has(one.service)) groups.set(one.service, []);
+    groups.get(one.service)!.push(one);
+  }
+  return groups;
+}

@@ -1,0 +1,45 @@
+/** Decides whether a service is up or down at one moment, from its instances and the verdicts on its URLs. Pure. */
+
+import type { InstanceStanding, ListedInstance } from "../../base/cluster/service-instance.ts";
+import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
+import { isResting } from "../../services/instances.ts";
+import { describeSightings, type Site } from "../../services/view/sites.ts";
+
+const namedMembersMax = 3;
+
+/** "drained" ends with its deploy or run, and "maintenance" when the operator ends it. */
+export type ServiceState =
+  | { readonly kind: "down"; readonly cause: string }
+  | { readonly kind: "up" | "unknown" | "drained" | "maintenance" };
+
+const standings: Partial<Record<InstanceStanding, string>> = {
+  down: "check fails",
+  failed: "agent failed",
+  leaving: "agent leaves",
+};
+
+/** Takes the instances and the sites of one service. */
+export function judgeService(instances: readonly ListedInstance[], sites: readonly Site[]): ServiceState {
+  if (instances.length === 0) return { kind: "down", cause: "it has no instance" };
+  // On a failed member, only the reason shows the maintenance.
+  if (instances.every((one) => isResting(one) || one.reason !== "")) {
+    const isDrained = instances.some(({ reason }) => isNodeDrain(reason) || isServiceDrain(reason));
+    return { kind: isDrained ? "drained" : "maintenance" };
+  }
+  if (!instances.some(({ serving }) => serving))
+    return { kind: "down", cause: `no instance works (${describeInstances(instances)})` };
+  const active = sites.filter((site) => !site.isResting);
+  const down = active.find(({ state }) => state === "down");
+  if (down) return { kind: "down", cause: `${down.url} fails (${describeSightings(down, "fails")})` };
+  // An outdated list can lack the URL.
+  const isUnknown =
+    active.some(({ state }) => state === "unknown") || instances.every((one) => !one.serving || one.outdated);
+  return { kind: isUnknown ? "unknown" : "up" };
+}
+
+/** "check fails on web-1, agent failed on web-2" */
+function describeInstances(instances: readonly ListedInstance[]): string {
+  const parts = [...new Set(instances.map(({ node, why }) => `${standings[why] ?? why} on ${node}`))];
+  const others = parts.length - namedMembersMax;
+  return `${parts.slice(0, namedMembersMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+}

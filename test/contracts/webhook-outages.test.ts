@@ -82,3 +82,20 @@ test("a member's name in an outage notifies nobody", async () => {
     "shop is down: no instance works (check fails on &lt;!channel&gt;)",
   ]);
 });
+
+test("the action test posts at once, as plain text for ntfy", async () => {
+  const { received, start } = await setUp({ name: "phone", format: "ntfy", events: ["outage"] });
+  const bench = await start(web("up"));
+  expect(await bench.action("test")).toBe("phone: accepted");
+  expect(received).toEqual([
+    { path: "/phone", type: "text/plain; charset=utf-8", text: "test from self: posts of serf-ts arrive here" },
+  ]);
+  await bench.stop();
+});
+
+test("the action test fails if a URL refuses the post", async () => {
+  const { start } = await setUp({ name: "ci" }, { name: "refuses" });
+  const bench = await start(web("up"));
+  await expect(bench.action("test")).rejects.toThrow("ci: accepted; refuses: HTTP 404");
+  await bench.stop();
+});

@@ -52,3 +52,8 @@ test("long chat messages are cut between characters, and stay within Discord's l
   const { content } = render("*".repeat(3000), "discord") as { readonly content: string };
   expect(content).toBe(`${"\\*".repeat(999)}…`);
 });
+
+test("a message for ntfy is plain text of at most 4,096 bytes", () => {
+  expect(renderMessage(hostile, "ntfy")).toBe(hostile);
+  expect(Buffer.byteLength(renderMessage("😀".repeat(2000), "ntfy"))).toBeLessThanOrEqual(4096);
+});

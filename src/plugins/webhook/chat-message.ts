@@ -4,7 +4,7 @@
  */
 
 /** The values of the option `format` that stand for chats. */
-export const chatFormats = ["chat", "slack", "mattermost", "discord", "teams"] as const;
+export const chatFormats = ["chat", "slack", "mattermost", "discord", "teams", "ntfy"] as const;
 export type ChatFormat = (typeof chatFormats)[number];
 
 interface Chat {
@@ -12,8 +12,8 @@ interface Chat {
   readonly lengthMax: number;
   /** The time between two posts that keeps within the rate limit of the chat. */
   readonly pauseMs: number;
-  /** Returns the body of the request. */
-  message(text: string): object;
+  /** Returns the body of the request: JSON, or plain text. */
+  message(text: string): object | string;
 }
 
 /** Slack permits a post a second, Mattermost 10 a second, Discord 30 a minute, and Teams 60 in 30 seconds. */
@@ -28,14 +28,17 @@ export const chats: Readonly<Record<ChatFormat, Chat>> = {
     message: (text) => ({ content: escapeMarkdown(text), allowed_mentions: { parse: [] } }),
   },
   teams: { lengthMax: 2000, pauseMs: 500, message: adaptiveCard },
+  // ntfy turns more than 4,096 bytes into an attachment. It permits bursts, and reads no markup unless a header asks.
+  ntfy: { lengthMax: 1000, pauseMs: 1000, message: (text) => text },
 };
 
-/** Returns the request body as JSON. Cuts long texts, because chats would cut or refuse them. */
+/** Returns the request body. Cuts long texts, because chats would cut or refuse them. */
 export function renderMessage(text: string, format: ChatFormat): string {
   const { lengthMax, message } = chats[format];
   const characters = [...text];
   const shown = characters.length > lengthMax ? `${characters.slice(0, lengthMax - 1).join("")}…` : text;
-  return JSON.stringify(message(shown));
+  const body = message(shown);
+  return typeof body === "string" ? body : JSON.stringify(body);
 }
 
 /** A zero-width space. It separates two characters that together have a special meaning. */

@@ -146,14 +146,14 @@ export class Delivery {
   private async attempt(post: Waiting): Promise<Verdict> {
     post.attempts += 1;
     this.pause = { ms: 0, sinceMs: 0 };
-    const { url, headers, secret, timeoutMs, attemptsMax } = this.target;
+    const { url, format, headers, secret, timeoutMs, attemptsMax } = this.target;
     const verdict = await this.deps
       .post({
         url,
         headers: {
           // Header names are case-insensitive, and the last value counts. So the operator can change the first two
           // headers.
-          "Content-Type": "application/json",
+          "Content-Type": format === "ntfy" ? "text/plain; charset=utf-8" : "application/json",
           "User-Agent": "serf-ts",
           ...headers,
           "Serf-Event": post.kind,

@@ -21,6 +21,9 @@ export const plugin = definePlugin({
   description: "Posts events to URLs and chats, and receives events and queries by HTTP",
   options: webhookOptions,
   checkOptions: checkWebhookOptions,
+  actions: {
+    test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it.", open: true },
+  },
   async start(context) {
     const targets = context.options.urls.map((options) => new Target(options, context, () => report()));
     const publish = (notice: Notice): void => {
@@ -44,6 +47,7 @@ export const plugin = definePlugin({
     }
     report();
     return {
+      actions: { test: () => testTargets(targets) },
       stop: async (ending) => {
         const closing = targets.map((target) => target.delivery.close(closeMsMax));
         await Promise.all([listener?.close(), outages?.stop(ending), ...closing]);
@@ -74,11 +78,22 @@ class Target {
 
   offer(notice: Notice): void {
     const wanted = this.narrow(notice);
-    if (wanted === undefined) return;
+    if (wanted !== undefined) this.push(wanted, this.delivery);
+  }
+
+  /** Makes one attempt, beside the posts that wait. Resolves to the delivery that has ended. */
+  async test(): Promise<Delivery> {
+    const delivery = new Delivery(this.options, { ...deliveryDeps(this.context), changed: () => undefined });
+    this.push({ kind: "test", node: this.context.members.self().name }, delivery);
+    await delivery.close(this.options.timeoutMs + closeMsMax);
+    return delivery;
+  }
+
+  private push(notice: Notice, delivery: Delivery): void {
     const at = new Date().toISOString();
     const node = this.context.members.self().name;
-    this.delivery.push(wanted.kind, (id) =>
-      this.options.format === "json" ? renderJson(wanted, { id, at, node }) : renderSentence(wanted),
+    delivery.push(notice.kind, (id) =>
+      this.options.format === "json" ? renderJson(notice, { id, at, node }) : renderSentence(notice),
     );
   }
 
@@ -90,6 +105,14 @@ class Target {
     const members = notice.members.filter(tags.matches);
     return members.length === 0 ? undefined : { ...notice, members };
   }
+}
+
+async function testTargets(targets: readonly Target[]): Promise<string> {
+  if (targets.length === 0) throw new Error("there is no URL to test. Set the option urls");
+  const deliveries = await Promise.all(targets.map((target) => target.test()));
+  const lines = deliveries.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
+  if (deliveries.some(({ problem }) => problem !== undefined)) throw new Error(lines.join("; "));
+  return lines.join("\n");
 }
 
 function deliveryDeps({ scheduler, logger }: PluginContext): Omit<DeliveryDeps, "changed"> {

@@ -9,6 +9,7 @@ import type { OutageNotice } from "./outages.ts";
 /** An event of the cluster. */
 export type Notice =
   | OutageNotice
+  | { readonly kind: "test"; readonly node: string }
   | { readonly kind: PluginMemberEvent; readonly members: readonly PluginMember[] }
   | { readonly kind: "user"; readonly name: string; readonly event: PluginUserEvent }
   | { readonly kind: "query"; readonly name: string; readonly payload: Uint8Array; readonly result: PluginQueryResult };
@@ -50,6 +51,8 @@ function contentOf(notice: Notice): object {
     }
     case "query":
       return { query: { ...queryJson(notice.name, notice.result), ...payloadFields(notice.payload) } };
+    case "test":
+      return {};
     case "service-down":
       return { service: notice.service, cause: notice.cause };
     case "service-up":
@@ -83,6 +86,8 @@ export function renderSentence(notice: Notice): string {
           (answer) => `${oneLine(answer.from)}: ${"payload" in answer ? answer.payload : "(bytes)"}`,
         ),
       ].join("\n");
+    case "test":
+      return `test from ${oneLine(notice.node)}: posts of serf-ts arrive here`;
     case "service-down":
       return oneLine(`${notice.service} is down: ${notice.cause}`);
     case "service-up":

@@ -38,7 +38,7 @@ export const targetOptions = {
   format: {
     type: choice("json", ...chatFormats),
     default: "json",
-    doc: '`json`: all data of the event. `slack`, `mattermost`, `discord`, `teams`: a message for that chat. `chat`: `{"text": "web1 (10.0.0.1) failed"}`, which many chats accept.',
+    doc: '`json`: all data of the event. `slack`, `mattermost`, `discord`, `teams`: a message for that chat. `chat`: `{"text": "web1 (10.0.0.1) failed"}`, which many chats accept. `ntfy`: plain text, for a phone.',
   },
   secret: {
     type: secret(text(1024)),

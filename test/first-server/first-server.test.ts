@@ -13,6 +13,8 @@ const steps = readSteps(readFileSync("docs/guides/FIRST-SERVER.md", "utf8"));
 const stepsOf = (section: RegExp) => steps.filter((step) => section.test(step.section));
 /** This command runs in the real clone. */
 const build = "npm run package:deb";
+/** Takes the place of the public server, on web-1. */
+const ntfy = "http://127.0.0.1:8099";
 const sandbox = useSandbox();
 const followed = new Set<unknown>();
 let machines: Machines;
@@ -29,7 +31,7 @@ async function follow(some: typeof steps): Promise<void> {
   const key = await run("computer", "cat ci.pub");
   const typePassword = (login: string) => `echo secret | script -qec ${quote(login)} /dev/null`;
   for (const step of some) {
-    const script = step.script.replace(build, "").replace("CI_PUBLIC_KEY", key);
+    const script = step.script.replace(build, "").replace("CI_PUBLIC_KEY", key).replace("https://ntfy.sh", ntfy);
     await run(step.machines[0]!, script.replace(/.*docker login.*/, typePassword));
     followed.add(step);
   }
@@ -128,6 +130,15 @@ test("a deploy works with hardened.conf", async () => {
   expect(await run("web-1", "systemctl show -P ProtectSystem serf")).toBe("strict");
   await losingNoRequest(() => job("1.0"));
   expect(await site()).toBe("shop 1.0");
+});
+
+test("one command sets up alerts, which can be sent with hardened.conf", async () => {
+  const receiver = `require("http").createServer((request, response) =>
+    request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
+  await run("web-1", `systemd-run node -e ${quote(receiver)}`);
+  await follow(stepsOf(/^Be told/));
+  await until("web-1", "serf plugin webhook test");
+  expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
 });
 
 test("the only machine moves to its private address, and as its own seed needs no -node", async () => {

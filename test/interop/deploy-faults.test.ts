@@ -13,6 +13,7 @@ import { inSandbox } from "../support/sandbox.ts";
 const names = [
   "two,haproxy-child,shared,repeated-start-first,dies-later",
   "one,caddy,shared,start-first,reload-fails",
+  "one,caddy,apart,start-first,fails-visitors,url",
   "maintenance,nginx-child,shared,repeated-in-place,exits,program",
   "two,haproxy-service,apart,in-place,agent-frozen",
   "walled-regions,haproxy-child,shared,in-place,old-hangs",

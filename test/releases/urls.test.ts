@@ -65,9 +65,14 @@ describe.skipIf(isTooOld || lacksPeers)(`a deploy with a URL, behind a balancer 
     const words = ["-drain=1s", "shop", wanted];
     const { code, stdout, stderr } = await machines[local].attemptApart(builds[command], "deploy", ...words);
     await load.stop();
-    expect([code, stdout], stderr).toEqual([0, expect.stringMatching(/2 ok: current, released\n$/)]);
     // The command reads the URLs from its local agent, and an agent of 0.7.0 lists none.
-    if (command === "current" && local === "current") expect(stderr).toContain(`Checked ${url}: HTTP 200\n`);
+    const isChecked = command === "current" && local === "current";
+    const unchecked = `1 ok: current (${url} was not checked after the script. That needs 0.8.0`;
+    expect([code, stdout], stderr).toEqual([
+      0,
+      expect.stringContaining(isChecked ? "2 ok: current, released\n" : unchecked),
+    ]);
+    expect(stderr.includes(`Checked ${url}: HTTP 200\n`)).toBe(isChecked);
     for (const machine of [released, current]) expect(machine.linesOf("versions").at(-1)).toBe(wanted);
     expect(load.failures).toEqual([]);
     expect(Object.keys(load.answers).sort()).toEqual(["current", "released"]);

@@ -278,11 +278,18 @@ export class LocalRun {
     const { instances, versions } = this.deps;
     try {
       const ofChecks = deploy && describeRedirect(instances.judgedChecks(deploy.service));
-      const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks];
+      const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks, this.describeUnvisited()];
       return { status: "ok", reason: remarks.filter(Boolean).join("; ") };
     } catch (error) {
       return { status: "failed", reason: `the new version runs, but cannot be noted: ${messageOf(error)}` };
     }
+  }
+
+  private describeUnvisited(): string {
+    const { deploy, isVisited, plan } = this.record;
+    if (deploy === undefined || isVisited || plan.healthMs === 0) return "";
+    const { url } = this.deps.instances.of(deploy.service).find((one) => one.url) ?? {};
+    return url ? `${url} was not checked after the script. That needs 0.8.0 for the command and its agent` : "";
   }
 
   private async announce(): Promise<void> {

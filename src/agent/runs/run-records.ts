@@ -71,6 +71,8 @@ const schema = v.object({
   deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
   /** The node did not have the service before this deploy. */
   isFirst: v.optional(v.boolean()),
+  /** The caller of the deploy will ask for the URLs. An older command does not, and an older agent does not pass it on. */
+  isVisited: v.optional(v.boolean()),
   /** Only for a deploy that starts its instances beside the old ones. */
   cutover: v.optional(
     v.object({

@@ -174,6 +174,7 @@ export class RunTarget {
       ...newRecord({ ...this.newReservation(request, request.Nonce, false), signer }, host.clock.wallMs()),
       plan: { ...planOf(request, handler), drainMs },
       ...(service !== undefined && instances.of(service).length === 0 && { isFirst: true }),
+      ...(request.Visits && { isVisited: true }),
       ...(startsFirst && {
         cutover: newCutover(request, [...instances.declaredOf(service!), ...restarts.pending(service!)]),
       }),

@@ -384,6 +384,7 @@ function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunReq
     Targets: targets.nodes.length,
     TimeoutMs: Math.ceil(timeoutMs),
     User: options.user,
+    ...(deploy && waitHealthy && { Visits: true }),
   });
 }
 

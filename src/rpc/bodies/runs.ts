@@ -86,6 +86,7 @@ export const run = {
           Succeeded: v.exactOptional(v.boolean()),
         }),
       ),
+      Visits: v.exactOptional(v.boolean()),
     }),
   ),
   record: body(

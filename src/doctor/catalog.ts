@@ -1,5 +1,6 @@
 /** Every kind of finding with its remedy, in the order of the output. */
 
+import { siteAdvice } from "../services/view/site-remarks.ts";
 import type { Finding } from "./finding.ts";
 import { groupNames, listNames } from "./names.ts";
 
@@ -125,6 +126,7 @@ export const catalog = {
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",
   ),
+  "url-down": problem("A site is down", siteAdvice.down),
   "pool-empty": problem(
     "A pool has no server that works, so its requests fail",
     "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
@@ -149,6 +151,7 @@ export const catalog = {
     "The versions of a service differ",
     "This is normal during a deploy or a canary. Otherwise choose a version, and run serf deploy SERVICE VERSION. It skips the members that have it.",
   ),
+  "certificate-expiring": problem("The certificate of a site expires soon, or has expired", siteAdvice.expiring),
   "check-warning": problem("A health check has a warning", "Remove its cause before the check fails."),
   other: problem("A newer agent reports a problem", "Run serf doctor on the member."),
   "agent-unsupported": unexamined(
@@ -164,6 +167,7 @@ export const catalog = {
     "The pools of some load balancers",
     "Check that the agent runs there, and run serf plugin list. If the member is gone for good, run serf force-leave -prune NAME.",
   ),
+  "url-unexamined": unexamined("Whether some URLs work", siteAdvice.unknown),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined(
@@ -183,6 +187,9 @@ export const catalog = {
     "A service or pool has no instance that takes requests",
     "Run serf services -detailed to see why. If its members have left for good, run serf force-leave -prune NAME.",
   ),
+  "url-resting": note("A URL fails during maintenance or a drain", siteAdvice.resting),
+  "url-partly": note("A URL fails for some members", siteAdvice.partly),
+  "url-redirects": note("A URL only redirects", "Change the url where the instance is declared."),
   "balancer-standby": note(
     "A load balancer is off, and another one has its services",
     "If it is not a standby, start it.",

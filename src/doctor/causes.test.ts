@@ -49,6 +49,7 @@ function diagnose({ names = "abcd", left = "", ...network }: Network) {
   });
   return judge({
     agent: "a",
+    nowMs: 0,
     stats: {},
     members: [...names].map((name) => member(name, "alive")),
     others: [...left].map((name) => member(name, "left")),

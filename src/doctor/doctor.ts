@@ -54,6 +54,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const stayed = new Set(members.map(({ name }) => name));
   return {
     agent,
+    nowMs: Date.now(),
     stats,
     members,
     others: after.filter(({ name }) => !stayed.has(name)),

@@ -7,6 +7,8 @@ import { servicesOf } from "../services/instances.ts";
 /** Everything that the doctor has collected. Findings are pure functions of it. */
 export interface Facts {
   readonly agent: string;
+  /** In milliseconds since 1970. */
+  readonly nowMs: number;
   /** The section "serf" of the agent's statistics. */
   readonly stats: Readonly<Record<string, string>>;
   /** The members that are alive or failed. */

@@ -14,6 +14,7 @@ function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", pl
   const examinations = [{ name: "a", report: { ...healthy, version } }];
   const { findings } = judge({
     agent: "a",
+    nowMs: 0,
     stats: {},
     members,
     examinations,
@@ -39,7 +40,7 @@ test("the doctor names an instance that a balancer cannot reach, but not one tha
     return { pool: "shop", service: "shop", endpoint: `10.0.0.2:${at + 1}`, state: "routed" as const, ...found };
   });
   const readers = [{ name: "nginx", state: "known" as const, problem: "", routes }];
-  const facts = { agent: "b", stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
+  const facts = { agent: "b", nowMs: 0, stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
   const { findings } = judge({ ...facts, routes: [{ member: "lb", isBehind: false, readers }] });
   expect(findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
     "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green",
@@ -79,7 +80,7 @@ describe("versions of a service", () => {
   const findingOf = (...all: readonly Partial<AgentMember>[]) => {
     const common = { address: "10.0.0.1", status: "alive", tags, versions: {} };
     const members = all.map((one, i) => ({ ...common, name: "abcd"[i], port: i, ...one }) as AgentMember);
-    const facts = { agent: "a", stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
+    const facts = { agent: "a", nowMs: 0, stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
     return judge(facts).findings.find((one) => one.id === id);
   };
 

@@ -13,6 +13,7 @@ const consequences: readonly FindingId[] = [
   "pools-unexamined",
   "balancer-down",
   "out-of-service",
+  "url-down",
 ];
 /** A seed that refuses a connection can be reached. */
 const noWay = /network is unreachable|no route to host|timeout|timed out/;

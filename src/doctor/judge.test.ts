@@ -30,7 +30,7 @@ function judgeWith(
     return { name, path: path("a", name), report: { ...healthy, paths, ...(name === "b" && ofB) } };
   });
   const members = names.map((name, port) => ({ name, address: "10.0.0.1", port, status: "alive", tags, versions }));
-  return judge({ agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined }).findings;
+  return judge({ nowMs: 0, agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined }).findings;
 }
 
 function findingsWith(...facts: Parameters<typeof judgeWith>) {

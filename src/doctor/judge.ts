@@ -9,6 +9,7 @@ import { explainByIsolation } from "./isolation.ts";
 import { memberSymptoms } from "./member-symptoms.ts";
 import { sortNames } from "./names.ts";
 import { networkSymptoms } from "./network-symptoms.ts";
+import { siteSymptoms } from "./site-symptoms.ts";
 
 /** A pure function from the facts to the findings. */
 export function judge(facts: Facts): Diagnosis {
@@ -33,7 +34,13 @@ function findSymptoms(facts: Facts): Symptom[] {
   const addresses = addressSymptoms(facts);
   const network = [...addresses, ...networkSymptoms(facts, membersOf(addresses))];
   const missesAcks = membersOf(network.filter(({ id }) => id === "packet-loss" || id.startsWith("address-")));
-  return [...network, ...absenceSymptoms(facts), ...memberSymptoms(facts, missesAcks), ...instanceSymptoms(facts)];
+  return [
+    ...network,
+    ...absenceSymptoms(facts),
+    ...memberSymptoms(facts, missesAcks),
+    ...instanceSymptoms(facts),
+    ...siteSymptoms(facts),
+  ];
 }
 
 function conclude(findings: readonly Finding[]): { readonly verdict: Diagnosis["verdict"]; readonly result: string } {

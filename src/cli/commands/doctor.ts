@@ -22,7 +22,7 @@ export const doctorCommand = defineCommand({
   usage: "[options]",
   synopsis: "Find problems of the agent and its cluster",
   description: [
-    "Examine the network, seeds, keys, members, handlers, plugins and checks, and print each problem with its remedy.",
+    "Examine the network, seeds, keys, members, handlers, plugins, checks and URLs, and print each problem with its remedy.",
     "Exits with code 1 if it finds a problem. Notes do not count. Parts that it could not examine count only with -strict.",
   ],
   example: "doctor -format=json",

@@ -15,6 +15,7 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
+import { type ReportedSite, remarksOn, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -41,7 +42,7 @@ export const servicesCommand = defineCommand({
     detailed: {
       type: boolean(),
       default: false,
-      doc: "Also show the result of each check, and what each balancer does with the instance.",
+      doc: "Also show the result of each check and URL, and what each balancer does with the instance.",
       flag: "detailed",
     },
     format: formatOption("Output format: text or json."),
@@ -55,11 +56,10 @@ export const servicesCommand = defineCommand({
       const why = whyNotJoined(stats);
       const members = await client.members({ instances: true });
       const all = listServices(members);
-      const shown = all.filter(
-        (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
-      );
+      const named = all.filter(({ service }) => (name ?? service) === service);
+      const shown = named.filter((one) => !options.available || isAvailable(one));
       const isPlain = plainTest(members);
-      const details = options.detailed ? await askForDetails(client, stats, shown) : undefined;
+      const details = options.detailed ? await askForDetails(client, stats, shown, named) : undefined;
       const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
@@ -79,18 +79,27 @@ export const servicesCommand = defineCommand({
   },
 });
 
-/** HashiCorp Serf closes the connection for a command that it does not know. */
-async function askForDetails(client: SerfClient, stats: AgentStats, shown: readonly ListedInstance[]) {
-  if (stats["join"] === undefined) throw new Error("-detailed needs an agent of serf-ts");
-  return readDetails(client, shown);
+interface Details extends InstanceDetails {
+  readonly sites?: readonly ReportedSite[];
 }
 
-function printDetailRemarks(
+/** Instances that `-available` hides still count for the verdict on a URL. */
+async function askForDetails(
+  client: SerfClient,
+  stats: AgentStats,
   shown: readonly ListedInstance[],
-  details: InstanceDetails | undefined,
-  terminal: Terminal,
-): void {
+  named: readonly ListedInstance[],
+): Promise<Details> {
+  // HashiCorp Serf closes the connection for a command that it does not know.
+  if (stats["join"] === undefined) throw new Error("-detailed needs an agent of serf-ts");
+  return { ...(await readDetails(client, shown)), ...reportSites(named, Date.now()) };
+}
+
+function printDetailRemarks(shown: readonly ListedInstance[], details: Details | undefined, terminal: Terminal): void {
   for (const problem of details?.problems ?? []) terminal.printError(escapeUnprintable(problem));
+  for (const site of details?.sites ?? [])
+    for (const remark of remarksOn(site).filter(({ kind }) => kind !== "works"))
+      terminal.printError(escapeUnprintable(`${site.service}: ${withAdvice(remark)}`));
   if (terminal.screen !== undefined && details === undefined && shown.some(({ health }) => health === "down"))
     terminal.printError('"serf services -detailed" shows why an instance is down.');
 }
@@ -105,7 +114,14 @@ function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): st
   ]);
   const routes = [...one.balancers.map(describeBalancer), ...one.files.map(describeFile)];
   const none = hasPort(one) && routes.length === 0 ? [describeNoRoute(unconfirmed)] : [];
-  return [...ofChecks, ...routes, ...none].map((line) => `    ${escapeUnprintable(line)}`);
+  return [...ofChecks, ...routes, ...none, ...urlLines(one)].map((line) => `    ${escapeUnprintable(line)}`);
+}
+
+/** The last result of a member that is not alive says nothing about the present. */
+function urlLines({ health, url, urlResult }: ListedInstance): string[] {
+  if (url === undefined) return [];
+  const isKnown = urlResult !== undefined && health !== "failed" && health !== "leaving";
+  return [`url ${url}: ${isKnown ? `${urlResult.state}, ${urlResult.answer}` : "unknown"}`];
 }
 
 type InstanceTest = (instance: ListedInstance) => boolean;

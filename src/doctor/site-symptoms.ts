@@ -1,0 +1,30 @@
+/** Reports what the members get at the URLs of their instances. */
+
+import { servicesOf } from "../services/instances.ts";
+import { remarksOn, type SiteRemark } from "../services/view/site-remarks.ts";
+import { judgeSites, type Site } from "../services/view/sites.ts";
+import type { FindingId, Symptom } from "./catalog.ts";
+import type { Facts } from "./facts.ts";
+
+const findingIds: Readonly<Record<Exclude<SiteRemark["kind"], "works">, FindingId>> = {
+  down: "url-down",
+  expiring: "certificate-expiring",
+  unknown: "url-unexamined",
+  resting: "url-resting",
+  partly: "url-partly",
+  redirects: "url-redirects",
+};
+
+export function siteSymptoms({ members, nowMs }: Facts): Symptom[] {
+  return judgeSites(members.flatMap(servicesOf), nowMs).flatMap((site) =>
+    remarksOn(site).flatMap(({ kind, text }) =>
+      kind === "works"
+        ? []
+        : { id: findingIds[kind], members: witnesses(site, kind), evidence: `${site.service}: ${text}` },
+    ),
+  );
+}
+
+function witnesses({ sightings }: Site, kind: SiteRemark["kind"]): string[] {
+  return sightings.filter(({ state }) => kind !== "partly" || state === "fails").map(({ node }) => node);
+}

@@ -1,0 +1,70 @@
+/** The words for the verdicts of `judgeSites`, so that commands, the doctor and the dashboard agree. Pure. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { warnOfRedirect } from "../../base/cluster/site-url.ts";
+import { describeSightings, judgeSites, type Site, type SiteState } from "./sites.ts";
+
+/** "resting": it fails while its instances are out of their pools. So only "down" is an outage. */
+export type SiteStanding = SiteState | "resting";
+
+export interface SiteRemark {
+  readonly kind: SiteStanding | "expiring";
+  /** It has the URL and the answer. */
+  readonly text: string;
+}
+
+/** A site in JSON. Each message ends with the next step. */
+export interface ReportedSite extends Site {
+  readonly messages: readonly string[];
+}
+
+/** The warning of a redirect has its own. */
+export const siteAdvice = {
+  down: "Request the URL with curl on that member. Check DNS, the firewall, the load balancer and the service.",
+  resting: "If it still fails when they are back, run serf doctor.",
+  partly: "Check DNS and the route from these members to the URL, and the instances that answer them.",
+  unknown: "Look again in a minute. After an agent's start, a failure counts only then.",
+  expiring: "Renew it, and reload the server that presents it.",
+} as const;
+
+export function standingOf({ isResting, state }: Site): SiteStanding {
+  return state === "down" && isResting ? "resting" : state;
+}
+
+/** Returns one remark on its standing, and then one on its certificate if that is expiring. */
+export function remarksOn(site: Site): SiteRemark[] {
+  const { certificate, url } = site;
+  const standing = { kind: standingOf(site), text: describeStanding(site) };
+  if (!certificate?.isExpiring) return [standing];
+  const end = new Date(certificate.untilMs).toISOString().replace(/T(\d+:\d+).*/, " $1 UTC");
+  return [standing, { kind: "expiring", text: `The certificate of ${url} expires at ${end}` }];
+}
+
+export function withAdvice({ kind, text }: SiteRemark): string {
+  return kind === "works" || kind === "redirects" ? `${text}.` : `${text}. ${siteAdvice[kind]}`;
+}
+
+/** Returns the field for a JSON answer, which is absent without a URL. Pass all instances of a service. */
+export function reportSites(instances: readonly ListedInstance[], nowMs: number): { sites?: ReportedSite[] } {
+  const sites = judgeSites(instances, nowMs).map((site) => ({ ...site, messages: remarksOn(site).map(withAdvice) }));
+  return sites.length === 0 ? {} : { sites };
+}
+
+function describeStanding(site: Site): string {
+  const { sightings, url } = site;
+  const failures = describeSightings(site, "fails");
+  switch (standingOf(site)) {
+    case "works":
+      return `${url} works: ${describeSightings(site, "works")}`;
+    case "down":
+      return `No member sees ${url} work: ${failures}`;
+    case "resting":
+      return `${url} fails, while all its instances are out of their pools: ${failures}`;
+    case "partly":
+      return `Only some members see ${url} work. It fails with ${failures}`;
+    case "redirects":
+      return warnOfRedirect(url, sightings[0]!.answer);
+    case "unknown":
+      return `No member has reported yet whether ${url} works`;
+  }
+}

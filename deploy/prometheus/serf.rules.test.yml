@@ -235,3 +235,41 @@ tests:
         exp_samples:
           - { labels: '{instance="both"}', value: 1 }
           - { labels: '{instance="other"}', value: 1 }
+  # A URL that fails at 0s is announced at 45s, and in the scrape at 60s at the latest. Its agent restarts at 2m.
+  - interval: 15s
+    input_series:
+      - { series: 'serf_url_state{service="shop",url="https://shop.example/?a\\b",state="down"}', values: "_x4 1x3 stale _x3 1x3 stale" }
+      - { series: 'serf_url_state{service="shop",url="https://shop.example/?a\\b",state="unknown"}', values: "1x3 stale _x3 1x3 stale" }
+      - { series: 'serf_url_failing_members{service="shop",url="https://shop.example/?a\\b",answer="HTTP 502"}', values: "_x4 2x3 stale" }
+      - { series: 'serf_url_state{service="blog",url="https://blog.example/",state="resting"}', values: "1x20" }
+      - { series: 'serf_url_failing_members{service="blog",url="https://blog.example/",answer="HTTP 503"}', values: "1x20" }
+      - { series: 'serf_url_state{service="wiki",url="https://wiki.example/",state="partly"}', values: "1x20" }
+      - { series: 'serf_url_state{service="mail",url="https://mail.example/",state="redirects"}', values: "1x20" }
+      - { series: 'serf_url_state{service="new",url="https://new.example/",state="unknown"}', values: "1x20" }
+    alert_rule_test:
+      - eval_time: 75s
+        alertname: SerfUrlDown
+        exp_alerts:
+          - exp_labels: { severity: critical, service: shop, url: 'https://shop.example/?a\b' }
+            exp_annotations:
+              summary: 'shop is down: no member sees https://shop.example/?a\b work'
+              description: "Answer: HTTP 502. Run `serf services -detailed shop`."
+      - eval_time: 4m
+        alertname: SerfUrlDown
+    promql_expr_test:
+      - eval_time: 150s
+        expr: count by (service) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{service="shop"}', value: 1 }
+  - interval: 15s
+    input_series:
+      - { series: 'serf_url_certificate_end_timestamp_seconds{service="shop",url="https://shop.example/",expiring="true"}', values: "86400x4" }
+      - { series: 'serf_url_certificate_end_timestamp_seconds{service="blog",url="https://blog.example/",expiring="false"}', values: "86400x4" }
+    alert_rule_test:
+      - eval_time: 15s
+        alertname: SerfCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, service: shop, url: "https://shop.example/", expiring: "true" }
+            exp_annotations:
+              summary: "The certificate of https://shop.example/ expires at 1970-01-02 00:00:00 +0000 UTC"
+              description: "Renew it, and reload the server that presents it."

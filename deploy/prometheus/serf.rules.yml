@@ -77,6 +77,28 @@ groups:
         annotations:
           summary: "No instance of {{ $labels.service }} is available"
           description: "Its page in the dashboard shows the instances, or how to retire it if all have left."
+      - alert: SerfUrlDown
+        # After an agent's restart, the state is unknown for a minute. That does not end the alert.
+        expr: >-
+          max without (state) (
+            serf_url_state{state="down"}
+            or serf_url_state{state="unknown"} and on (service, url) ALERTS{alertname="SerfUrlDown", alertstate="firing"}
+          )
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.service }} is down: no member sees {{ $labels.url }} work"
+          description: >-
+            {{ range printf "max by (answer) (serf_url_failing_members{service=%q, url=%q})" $labels.service $labels.url | query -}}
+            Answer: {{ .Labels.answer }}. {{ end }}Run `serf services -detailed {{ $labels.service }}`.
+      - alert: SerfCertificateExpiring
+        expr: serf_url_certificate_end_timestamp_seconds{expiring="true"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of {{ $labels.url }} expires at {{ $value | humanizeTimestamp }}"
+          description: "Renew it, and reload the server that presents it."
       - alert: SerfPoolDown
         expr: serf_pool_serving == 0 unless ignoring (member, balancer, pool) serf_instances_serving == 0
         for: 15s

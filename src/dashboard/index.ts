@@ -8,6 +8,7 @@ import type { AddressInfo } from "node:net";
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { connectSerf } from "../client/connect.ts";
+import { servicesOf } from "../services/instances.ts";
 import { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";
@@ -19,6 +20,7 @@ import { checkExposure, readPublicUrl } from "./exposure.ts";
 import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
 import { recordRuns } from "./history/run-recorder.ts";
+import { SiteRecorder } from "./history/site-recorder.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
@@ -47,7 +49,7 @@ export interface DashboardOptions extends WatchOptions {
   /** Keeps history and members across restarts. Empty: they are only in memory. */
   readonly dataDirectory?: string;
   readonly warn?: (message: string) => void;
-  /** @internal The time between two questions to the load balancers. */
+  /** @internal The time between two questions to the load balancers, and two looks at the URLs. */
   readonly surveyMs?: number;
   readonly limits?: Partial<Limits>;
 }
@@ -130,7 +132,14 @@ async function openDashboard(
   keepUp();
   const upkeep = setInterval(keepUp, upkeepMs);
   const balancers = new PoolWatch(pool, watch);
-  const surveys = setInterval(() => void balancers.survey(), options.surveyMs ?? surveyMsDefault);
+  const sites = new SiteRecorder(watch.history);
+  const survey = (): void => {
+    void balancers.survey();
+    if (watch.doubt !== undefined) return;
+    const instances = [...watch.members].flatMap((one) => servicesOf(watch.lists.complete(one)));
+    sites.look(instances, Date.now());
+  };
+  const surveys = setInterval(survey, options.surveyMs ?? surveyMsDefault);
   closed.addEventListener("abort", () => {
     clearInterval(surveys);
     clearInterval(upkeep);

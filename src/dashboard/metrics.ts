@@ -8,6 +8,8 @@ import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import type { Balancers } from "../services/consumers/outages.ts";
 import { getsRequests } from "../services/consumers/pools.ts";
+import { standingOf } from "../services/view/site-remarks.ts";
+import { judgeSites, type Site } from "../services/view/sites.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { CheckWarnings } from "./check-warnings.ts";
@@ -163,6 +165,12 @@ export class ClusterMetrics {
         failed.flatMap((one) => (isRestarting(one) ? [] : named(one.name))),
       ),
       ...serviceGauges(services),
+      ...siteGauges(
+        judgeSites(
+          services.flatMap(({ instances }) => instances),
+          Date.now(),
+        ),
+      ),
       versionGauge(members),
       crashGauge(members),
     ];
@@ -213,6 +221,35 @@ function serviceGauges(services: readonly Service[]): readonly Family[] {
       instances
         .filter(({ health }) => health === "down")
         .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),
+    ),
+  ];
+}
+
+/** The answers have their own metric, so that a new answer does not restart an alert. */
+function siteGauges(sites: readonly Site[]): readonly Family[] {
+  return [
+    gauge(
+      "serf_url_state",
+      "1 for each URL of a service, with the verdict of the living members.",
+      sites.map((site) => ({ labels: { service: site.service, url: site.url, state: standingOf(site) }, value: 1 })),
+    ),
+    gauge(
+      "serf_url_failing_members",
+      "Members for which a URL fails, by answer.",
+      sites.flatMap(({ service, sightings, url }) =>
+        sightings.flatMap(({ answer, state }) =>
+          state === "fails" ? { labels: { service, url, answer }, value: 1 } : [],
+        ),
+      ),
+    ),
+    gauge(
+      "serf_url_certificate_end_timestamp_seconds",
+      "When the certificate of a URL expires.",
+      sites.flatMap(({ certificate, service, url }) =>
+        certificate
+          ? { labels: { service, url, expiring: String(certificate.isExpiring) }, value: certificate.untilMs / 1000 }
+          : [],
+      ),
     ),
   ];
 }

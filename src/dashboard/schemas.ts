@@ -77,6 +77,17 @@ export const event = v.variant("kind", [
       v.exactOptional(v.array(v.object({ services: v.array(v.string()), text: v.string() }))),
       v.description("Only in the history: instances that were added or removed, or whose maintenance began or ended."),
     ),
+    site: v.pipe(
+      v.exactOptional(
+        v.object({
+          service: v.string(),
+          url: v.string(),
+          change: v.picklist(["down", "works", "redirects", "expiring"]),
+          untilMs: v.exactOptional(timeMs),
+        }),
+      ),
+      v.description("Only in the history: a change of a URL. `members` is empty, and `changes` has the text."),
+    ),
     checks: v.pipe(
       v.exactOptional(
         v.array(

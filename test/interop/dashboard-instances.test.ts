@@ -32,3 +32,20 @@ test.skipIf(executablePath === undefined)("the page follows many instances, and 
   await expectRow(/shop\/red.*HTTP 503/);
   await expectRow(/shop\/blue.*weight 2/);
 });
+
+test.skipIf(executablePath === undefined)("the page shows a URL as text, and a redirect not as working", async () => {
+  const { client, reader } = await startInstancePair(sandbox);
+  const { answer, broken } = await startBrokenShop(sandbox);
+  answer.status = 302;
+  const site = `http://127.0.0.1:${broken.port}/?&lt;b&gt;`;
+  await client.register({ name: "shop", port: 8001, url: site });
+  const { url, close } = await serveAgent({ address: reader.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  onTestFinished(close);
+  const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage();
+  await page.goto(`${url}/#/services/shop`);
+  await page.getByText(`${site} passes only by a redirect, HTTP 302`).waitFor({ timeout: 15_000 });
+  expect(await page.locator("h2 .state.suspected").textContent()).toBe("URL redirects · 1 of 1 available");
+  expect(await page.locator(".site a, .site .alive").count()).toBe(0);
+});

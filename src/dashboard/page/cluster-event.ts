@@ -29,8 +29,18 @@ export interface MemberEvent {
   readonly instances?: Readonly<Record<"down" | "up", readonly string[]>>;
   /** Only in the history: the instances of a list that have come or gone, or whose maintenance has changed. */
   readonly changes?: readonly Statement[];
+  /** Only in the history. The event then has no members, and `changes` has its text. */
+  readonly site?: SiteChange;
   /** Only in the history. They arrive a moment after the event. */
   readonly checks?: readonly FailedCheck[];
+}
+
+/** The outage of a URL has begun or ended, or its certificate ends soon, at `untilMs`. */
+export interface SiteChange {
+  readonly service: string;
+  readonly url: string;
+  readonly change: "down" | "works" | "redirects" | "expiring";
+  readonly untilMs?: number;
 }
 
 /** Why a check of a member began to fail. */

@@ -1,5 +1,7 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
+import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
+import { judgeSites } from "../../services/view/sites.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */
@@ -24,6 +26,26 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   up: "alive",
   unchecked: "alive",
 };
+
+/** How each remark on a URL is shown, the worst first. Only a URL that works is green. */
+export const siteMarks: Readonly<Record<SiteRemark["kind"], { readonly state: MemberState; readonly label: string }>> =
+  {
+    down: { state: "failed", label: "Site down" },
+    expiring: { state: "suspected", label: "Certificate expires" },
+    resting: { state: "maintenance", label: "URL fails" },
+    partly: { state: "suspected", label: "URL fails for some" },
+    unknown: { state: "suspected", label: "URL unknown" },
+    redirects: { state: "suspected", label: "URL redirects" },
+    works: { state: "alive", label: "URL works" },
+  };
+
+/** Returns the remarks on the URLs of the instances, the worst first. */
+export function siteRemarks(instances: readonly ListedInstance[], nowMs: number): (SiteRemark & { service: string })[] {
+  const kinds = Object.keys(siteMarks);
+  return judgeSites(instances, nowMs)
+    .flatMap((site) => remarksOn(site).map((remark) => ({ ...remark, service: site.service })))
+    .sort((one, other) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind));
+}
 
 /** The services with the smallest share of available instances first. Those whose members have all left are included. */
 export function groupServices(members: readonly Member[]): readonly Service[] {

@@ -1,9 +1,11 @@
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readDetails } from "../../client/instance-details.ts";
 import { hasPort, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
 import { instanceLabels, memberLabels } from "../../services/prometheus-labels.ts";
+import { reportSites } from "../../services/view/site-remarks.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
@@ -39,12 +41,32 @@ const instance = v.object({
   ),
   outdated: v.pipe(v.exactOptional(v.literal(true)), v.description("Its member may have a newer list of instances.")),
 });
+const sites = v.pipe(
+  v.exactOptional(
+    v.array(
+      v.object({
+        service: v.string(),
+        url: v.string(),
+        state: v.picklist(["works", "partly", "down", "redirects", "unknown"]),
+        isResting: v.pipe(v.boolean(), v.description("All its instances are in maintenance or drained.")),
+        sightings: v.array(v.looseObject({ node: v.string(), state: v.string(), answer: v.string() })),
+        certificate: v.exactOptional(v.object({ untilMs: timeMs, isExpiring: v.boolean() })),
+        messages: v.array(v.string()),
+      }),
+    ),
+  ),
+  v.description("The verdict on each URL. Absent if no instance of a living member has one."),
+);
 const example = {
   ...{ service: "api", node: "web-1", address: "10.0.0.5", port: 9000, health: "up", available: true, reason: "" },
   ...{ id: "blue", weight: 1, tags: { version: "1.2" }, serving: true, why: "up" },
 };
 const answers = [
-  { type: "application/json", schema: v.object({ services: v.array(instance) }), example: { services: [example] } },
+  {
+    type: "application/json",
+    schema: v.object({ services: v.array(instance), sites }),
+    example: { services: [example] },
+  },
 ];
 
 export const listServices = defineRoute({
@@ -52,9 +74,9 @@ export const listServices = defineRoute({
   path: "/v1/services",
   summary: "List the services",
   description:
-    "Returns each instance with its `id`, `weight` and `tags`. `serving` and `why` show whether it gets requests. Returns status 503 while the agent does not answer or has not joined.",
+    "Returns each instance with its `id`, `weight` and `tags`. `serving` and `why` show whether it gets requests. `sites` has the [verdict on each URL](../guides/OPERATION.md#is-a-site-down), if there are any. Returns status 503 while the agent does not answer or has not joined.",
   answers,
-  handle: (_, { watch }) => json({ services: instancesOf(watch) }),
+  handle: (_, { watch }) => answerWith(instancesOf(watch)),
 });
 
 export const showService = defineRoute({
@@ -62,7 +84,7 @@ export const showService = defineRoute({
   path: "/v1/services/{name}",
   summary: "Show one service",
   answers,
-  handle: ({ name }, { watch }) => json({ services: instancesNamed(name, watch) }),
+  handle: ({ name }, { watch }) => answerWith(instancesNamed(name, watch)),
 });
 
 const route = v.looseObject({ member: v.string(), balancer: v.string(), pool: v.string(), state: v.string() });
@@ -87,6 +109,7 @@ export const showServiceDetails = defineRoute({
         ),
         problems: v.array(v.string()),
         unconfirmed: v.array(v.string()),
+        sites,
       }),
       example: { services: [{ ...example, checks: [], balancers: [], files: [] }], problems: [], unconfirmed: [] },
     },
@@ -94,7 +117,8 @@ export const showServiceDetails = defineRoute({
   async handle({ name, signal }, { pool, watch }) {
     const instances = instancesNamed(name, watch);
     if (!watch.isSerfTs) throw new Problem(502, "Checks and balancers need an agent of serf-ts.");
-    return json(await pool.use(signal, (client) => readDetails(client, instances)));
+    const details = await pool.use(signal, (client) => readDetails(client, instances));
+    return json({ ...details, ...reportSites(instances, Date.now()) });
   },
 });
 
@@ -191,6 +215,10 @@ export const listChecks = defineRoute({
     return json({ checks });
   },
 });
+
+function answerWith(services: readonly ListedInstance[]) {
+  return json({ services, ...reportSites(services, Date.now()) });
+}
 
 /** Throws a Problem if there is none. */
 function instancesNamed(name: string, watch: ClusterWatch) {

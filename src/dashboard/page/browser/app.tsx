@@ -39,7 +39,12 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const { agent, doubt, state } = connection;
   const missing = agent?.missing?.length ?? 0;
   const pools = agent?.pools;
-  const verdict = useMemo(() => judgeCluster(members, missing, doubt, pools), [members, missing, doubt, pools]);
+  // A certificate begins to expire without any event.
+  const minuteMs = Math.ceil(Date.now() / 60_000) * 60_000;
+  const verdict = useMemo(
+    () => judgeCluster(members, missing, doubt, pools, minuteMs),
+    [members, missing, doubt, pools, minuteMs],
+  );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   useEffect(() => {
     // Seen while the page is in the background.

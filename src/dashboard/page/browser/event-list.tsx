@@ -3,6 +3,7 @@ import { type ClusterEvent, describeEvent, type FailedCheck, isMemberEvent, type
 import { escapeDisturbing } from "../disturbing.ts";
 import { stateOf } from "../member.ts";
 import { runStates } from "../run.ts";
+import { siteMarks } from "../services.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { Output } from "./output-view.tsx";
@@ -74,6 +75,7 @@ function describeCheck({ member, name, output = "", result }: FailedCheck, names
 
 function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {
   if (isMemberEvent(event)) {
+    if (event.site) return <StateShape state={siteMarks[event.site.change].state} />;
     const [first] = event.members;
     const isRemoved = event.kind === "member-reap" || first === undefined;
     return <StateShape state={isRemoved ? "left" : stateOf(first)} />;

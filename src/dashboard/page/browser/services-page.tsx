@@ -7,7 +7,7 @@ import { countVersions, describeVersions } from "../../../services/view/versions
 import { escapeDisturbing, withoutColours } from "../disturbing.ts";
 import { capitalize } from "../format.ts";
 import type { Member } from "../member.ts";
-import { groupServices, healthStates, type Service } from "../services.ts";
+import { groupServices, healthStates, type Service, siteMarks, siteRemarks } from "../services.ts";
 import { useAnswer } from "./answer.tsx";
 import type { AgentInfo, ServiceDetails } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
@@ -16,6 +16,7 @@ import { linkTo } from "./place.ts";
 import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { DeploysOf } from "./run-entries.tsx";
+import { SiteList } from "./site-list.tsx";
 import { StateMark } from "./state-mark.tsx";
 
 const healths = Object.keys(healthStates);
@@ -61,6 +62,7 @@ export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.E
             {versions.has(service.name) && (
               <p class="muted text">Versions: {describeVersions(versions.get(service.name)!)}</p>
             )}
+            <SiteList instances={service.instances} />
             {service.left.length > 0 ? <RetireService service={service} all={all} agent={agent} /> : rowsOf(service)}
           </section>
         ))}
@@ -216,10 +218,8 @@ function Availability({ service: { available, instances, serving } }: { readonly
   if (instances.length === 0) return <StateMark state="failed" label="Unavailable" />;
   if (available > 0 && serving === 0) return <StateMark state="failed" label="No requests: weight 0" />;
   const state = serving === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
-  return (
-    <StateMark
-      state={state}
-      label={`${available.toLocaleString("en")} of ${instances.length.toLocaleString("en")} available`}
-    />
-  );
+  const label = `${available.toLocaleString("en")} of ${instances.length.toLocaleString("en")} available`;
+  const [worst] = siteRemarks(instances, Date.now());
+  if (worst === undefined || worst.kind === "works" || serving === 0) return <StateMark state={state} label={label} />;
+  return <StateMark state={siteMarks[worst.kind].state} label={`${siteMarks[worst.kind].label} · ${label}`} />;
 }

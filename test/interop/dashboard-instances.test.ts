@@ -47,5 +47,5 @@ test.skipIf(executablePath === undefined)("the page shows a URL as text, and a r
   await page.goto(`${url}/#/services/shop`);
   await page.getByText(`${site} passes only by a redirect, HTTP 302`).waitFor({ timeout: 15_000 });
   expect(await page.locator("h2 .state.suspected").textContent()).toBe("URL redirects · 1 of 1 available");
-  expect(await page.locator(".site a, .site .alive").count()).toBe(0);
+  expect(await page.locator("section > p a, section > p .alive").count()).toBe(0);
 });

@@ -11,7 +11,7 @@ export function SiteList({ instances }: { readonly instances: readonly ListedIns
   return (
     <>
       {remarks.map((remark) => (
-        <p key={remark.text} class="text site">
+        <p key={remark.text} class="text">
           <StateShape state={siteMarks[remark.kind].state} /> {withAdvice(remark)}
         </p>
       ))}

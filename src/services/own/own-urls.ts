@@ -4,6 +4,7 @@ import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
 import type { Host } from "../../base/host.ts";
 import type { Declaration } from "./declaration.ts";
+import { awaitTurn } from "./turns.ts";
 import { failureMsMin, requestMsMax, retryMs, UrlWatch } from "./url-watch.ts";
 
 /** After a boot, the balancer and the instances need some time. */
@@ -24,6 +25,7 @@ export interface OwnUrlsDeps extends Pick<Host, "clock" | "timers"> {
 export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, signal) => {
   // A node without URLs does not load HTTP and TLS.
   const { visitUrl } = await import("../../checks/visit.ts");
+  await awaitTurn();
   return visitUrl(url!, { isGuarded: isUrlGuarded, signal, timeoutMs: requestMsMax });
 };
 

@@ -3,9 +3,7 @@ import type { Finding } from "../../checks/probes.ts";
 import { Programs } from "../../host/processes/programs.ts";
 import { system } from "../../host/system.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
-
-/** One check begins in each turn of the event loop. Hundreds at once would delay the node's acks. */
-let turn: Promise<void> = Promise.resolve();
+import { awaitTurn } from "./turns.ts";
 
 /** Checks an instance at the address that clients get, so that one that listens only on loopback counts as down. */
 export async function probeInstance(
@@ -15,8 +13,7 @@ export async function probeInstance(
 ): Promise<Finding> {
   // A node without checks does not load HTTP and TLS.
   const { probeOf } = await import("../../checks/probe-choice.ts");
-  turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
-  await turn;
+  await awaitTurn();
   if (signal.aborted) return { level: "failed", text: "stopped" };
   const shell = (line: string, run: RunOptions = {}) => {
     const programs = new Programs({ graceMs: 100 });

@@ -26,7 +26,7 @@ const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
   [/^CERT_HAS_EXPIRED$/, "the certificate has expired"],
   [/^CERT_NOT_YET_VALID$/, "the certificate is not valid yet"],
   [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "the certificate is for another name"],
-  [/SELF_SIGNED|^UNABLE_TO_|^CERT_|^INVALID_CA$/, "the certificate is not trusted"],
+  [/SELF_SIGNED|^UNABLE_TO_|^CERT_|^INVALID_CA$/, "the certificate is not trusted (see NODE_EXTRA_CA_CERTS)"],
   [/^(EPROTO$|ERR_SSL_)/, "the TLS handshake has failed"],
   [/^HPE_/, "the answer is not HTTP"],
 ];

@@ -5,16 +5,20 @@
 
 import { join } from "node:path";
 import * as v from "valibot";
+import { savedUrls, urlsIn, withoutUrl, withUrls } from "../agent/data-dir/saved-urls.ts";
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
-import { withoutUrl } from "../services/own/declaration.ts";
 import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
 /** Returns a problem for each instance, which is empty if it is accepted. */
 type Declare = (plugin: string, instances: readonly PluginServiceOptions[]) => readonly string[];
 
-const schema = v.object({ atMs: v.number(), instances: v.array(v.custom<PluginServiceOptions>(() => true)) });
+const schema = v.object({
+  atMs: v.number(),
+  instances: v.array(v.custom<PluginServiceOptions>(() => true)),
+  urls: v.optional(savedUrls),
+});
 
 export class PluginServices {
   private readonly declare: Declare;
@@ -37,7 +41,11 @@ export class PluginServices {
   /** Leaves a state file for the next process, which can be of an older version. */
   handOver(): void {
     for (const [plugin, instances] of this.files ? this.declared : [])
-      writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances: instances.map(withoutUrl) });
+      writeStateFile(this.pathOf(plugin), {
+        atMs: Date.now(),
+        instances: instances.map(withoutUrl),
+        urls: urlsIn(instances),
+      });
   }
 
   /**
@@ -50,7 +58,8 @@ export class PluginServices {
         const savedState = readStateFile(this.pathOf(name), { what: "note", schema, hint: "" });
         if (savedState === undefined) continue;
         writeStateFile(this.pathOf(name), undefined);
-        if (enabled && Math.abs(Date.now() - savedState.atMs) < restartMsMax) this.set(name, savedState.instances);
+        if (enabled && Math.abs(Date.now() - savedState.atMs) < restartMsMax)
+          this.set(name, withUrls(savedState.instances, savedState.urls));
       }
     } catch {
       // The plugins declare their instances in a moment.

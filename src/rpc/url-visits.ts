@@ -26,9 +26,13 @@ export function decodeVisits({ Urls }: RunRecord): UrlVisit[] | undefined {
 }
 
 /** Returns why a deploy cannot go on, for visits of URLs that worked before it. Only a failure is final. */
-export function judgeFormerUrls(visits: readonly UrlVisit[]): { reason: string; isFinal: boolean } | undefined {
+export function judgeFormerUrls(
+  visits: readonly UrlVisit[],
+  advice: string,
+): { reason: string; isFinal: boolean } | undefined {
   const failed = visits.find(({ result }) => result?.state === "fails");
-  if (failed) return { reason: `${failed.url} worked before, and now fails: ${failed.result!.answer}`, isFinal: true };
+  if (failed)
+    return { reason: `${failed.url} worked before, and now fails: ${failed.result!.answer}. ${advice}`, isFinal: true };
   const open = visits.find(({ result }) => result === undefined);
   return open && { reason: `there is no result for ${open.url}`, isFinal: false };
 }

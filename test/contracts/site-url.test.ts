@@ -3,13 +3,17 @@
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { visitUrl } from "../../src/checks/visit.ts";
 import { createSerf } from "../../src/index.ts";
+import { PluginServices } from "../../src/plugin-host/plugin-services.ts";
 import { readLabels } from "../../src/plugins/docker/labels.ts";
 import { commandHere } from "../support/agents/command-here.ts";
+import { exit, TargetBench } from "../support/fakes/run-server.ts";
+import { useSandbox } from "../support/sandbox.ts";
 import { start } from "./run-cluster.ts";
 
+const sandbox = useSandbox();
 const options = { timeoutMs: 500, signal: new AbortController().signal, isGuarded: false };
 const works = { state: "works", answer: "HTTP 200" };
 
@@ -54,10 +58,7 @@ test("the URL of a plugin's instance is guarded, and that of the operator is not
   const site = await startSite();
   const { agents } = await start("true", [{ services: [JSON.stringify({ name: "blog", port: 80, url: site.url })] }]);
   const { ownTags } = agents[0]!;
-  ownTags.setPluginInstances(
-    "docker",
-    readLabels({ "serf.service": "shop:80", "serf.url": site.url }).services.map(({ check, ...one }) => one),
-  );
+  ownTags.setPluginInstances("docker", [{ name: "shop", port: 80, url: site.url } as never]);
   const visit = (service: string) => ownTags.instances.urls.request(ownTags.instances.judged(service)[0]!);
   expect([(await visit("shop"))?.answer, await visit("blog")]).toEqual([expect.stringContaining("loopback"), works]);
 });
@@ -67,6 +68,37 @@ test("an invalid label is a problem that repeats no password, and the container 
     services: [{ name: "shop", port: 80, check: { fall: 2 }, tags: {} }],
     problems: ["invalid label serf.url: the url must have no user or password, because every member can read it"],
   });
+});
+
+test.each(["localhost:8080", "127.0.0.1", "[::1]", "169.254.1.1"])("a label that names %s gives no URL", (host) => {
+  const { problems, services } = readLabels({ "serf.service": "shop:80", "serf.url": `http://${host}/` });
+  expect([services.map(({ url }) => url), problems]).toEqual([[undefined], [expect.stringContaining("no loopback")]]);
+});
+
+test("a deploy says that an invalid label has kept it from checking a URL", async () => {
+  const bench = new TargetBench();
+  const problem = "container shop-1: invalid label serf.url: the url must be one such as https://shop.example/health";
+  Object.assign(bench.deps, { readSources: async () => `container db: it has no network; ${problem}` });
+  bench.start({ Deploy: { Force: false, Service: "shop", Version: "1" }, HealthTimeoutMs: 1_000, Visits: true });
+  await bench.served.cutOver({ ID: "1", Step: "begin", NewIDs: [] } as never, "script");
+  await bench.end(exit(0));
+  expect(bench.verdict).toBe(`ok: no URL was checked: ${problem}`);
+});
+
+test("a plugin's URL outlasts a restart of the agent, outside the instances of the file", async () => {
+  const folder = await sandbox.folder();
+  const files = { dataFolderOf: () => folder, read: () => ({ configs: [{ name: "docker", enabled: true }] }) } as never;
+  const instances = [
+    { name: "blog", port: 80 },
+    { name: "shop", port: 80, url: "https://shop.example/" },
+  ];
+  const declare = vi.fn((_plugin: string, _given: unknown) => []);
+  const [former, next] = [0, 1].map(() => new PluginServices(declare, files));
+  former!.set("docker", instances);
+  former!.handOver();
+  expect(JSON.stringify(JSON.parse(readFileSync(`${folder}/serf-hand-over`, "utf8")).instances)).not.toContain("url");
+  next!.takeOver();
+  expect(declare.mock.calls.map(([, given]) => given)).toEqual([instances, instances]);
 });
 
 test("a registered URL reaches other members with its result, and outlasts a restart outside the field registered", async () => {
@@ -113,6 +145,6 @@ test("a deploy has a program request its URL anew, and fails if that has stopped
   await expect.poll(() => client.services("shop")).toMatchObject([{ health: "up" }]);
   const deploy = (version: string) => client.deploy("shop", version, { handler: "job", drainMs: 0 });
   expect(await deploy("1")).toMatchObject({ ok: true, urls: [{ state: "works", answers: { "web-1": "HTTP 200" } }] });
-  const reason = `its checks pass, but ${site.url} worked before, and now fails: HTTP 500`;
+  const reason = expect.stringContaining(`its checks pass, but ${site.url} worked before, and now fails: HTTP 500`);
   expect((await deploy("bad")).results).toMatchObject([{ status: "failed", reason }]);
 });

@@ -58,13 +58,15 @@ async function startSite({ expect, onTestFinished }: Context, size: number, star
   sandbox.onClose(async () => client.close());
   await expect.poll(() => client.members({ status: "alive" })).toHaveLength(size);
   /** With `only`, the proxy knows just that version. */
-  const proxy = { only: "", status: 200, requests: 0 };
+  const proxy = { only: "", status: 200, requests: 0, failsUntil: 0 };
   const answer: RequestListener = async (_, response) => {
     proxy.requests += 1;
     const instances = await client.services("shop").catch(() => []);
     const usable = instances.filter(({ serving, tags }) => (proxy.only ? tags["runs"] === proxy.only : serving));
     const isBad = usable.some(({ tags }) => tags["runs"] === "bad");
-    response.writeHead(usable.length === 0 ? 502 : isBad ? 500 : proxy.status).end();
+    response
+      .writeHead(usable.length === 0 || proxy.requests <= proxy.failsUntil ? 502 : isBad ? 500 : proxy.status)
+      .end();
   };
   const url = `http://127.0.0.1:${await listen(sandbox, createServer(answer))}/health`;
   write("url", url);
@@ -103,9 +105,18 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     const { deploy, serving, url } = await startSite(context, 1, true);
     const { code, stdout } = await deploy("bad");
     context.expect([code, await serving()]).toEqual([1, ["1"]]);
-    context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500`);
+    context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500. So the old instances serve again`);
     context.expect(stdout).toMatch(wayBack);
     context.expect([(await deploy("2")).code, await serving()]).toEqual([0, ["2"]]);
+  });
+
+  test("a cutover also goes back if the site was still starting at the start of the deploy", async (context) => {
+    const { deploy, proxy, restart, serving } = await startSite(context, 1, true);
+    proxy.status = 503;
+    await restart(0);
+    proxy.failsUntil = proxy.requests + 3;
+    proxy.status = 200;
+    context.expect([(await deploy("bad")).code, await serving()]).toEqual([1, ["1"]]);
   });
 
   test("a proxy that still knows only the old instance fails the deploy, and the way back works", async (context) => {
@@ -115,7 +126,9 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     context.expect([code, stderr.includes("Checked")]).toEqual([1, false]);
     context
       .expect(stdout)
-      .toContain(`1 failed: web-1 (its checks pass, but ${url} worked before, and now fails: HTTP 502)`);
+      .toContain(
+        `1 failed: web-1 (its checks pass, but ${url} worked before, and now fails: HTTP 502. The old instances are gone`,
+      );
     context.expect(stdout).toMatch(wayBack);
     context.expect((await deploy("1")).code).toBe(0);
   });
@@ -191,7 +204,7 @@ test("a certificate must be trusted and for its name, and one that expires soon 
   expect([await answerOf("shop"), await answerOf("named"), await answerOf("own")]).toEqual([
     "HTTP 200",
     "the certificate is for another name",
-    "the certificate is not trusted",
+    "the certificate is not trusted (see NODE_EXTRA_CA_CERTS)",
   ]);
   const instances = await client.services("shop");
   const isExpiringAfter = (days: number) =>

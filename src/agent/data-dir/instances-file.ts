@@ -4,9 +4,10 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { reasonLengthMax } from "../../services/instance-list.ts";
-import { readServices, withoutUrl } from "../../services/own/declaration.ts";
+import { readServices } from "../../services/own/declaration.ts";
 import { noSources, type Sources, withConfigured, withRegistered } from "../../services/own/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { savedUrls, urlsIn, withoutUrl, withUrls } from "./saved-urls.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const fileName = "instances";
@@ -17,8 +18,7 @@ const file = {
   schema: v.object({
     version: v.literal(1),
     registered: v.array(v.unknown()),
-    /** The URLs of `registered`. An agent before 0.8.0 ignores this field, but refuses a `url` there. */
-    urls: v.optional(v.array(v.object({ index: v.number(), url: v.string() }))),
+    urls: v.optional(savedUrls),
     maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
     crashed: v.optional(v.array(v.object({ service: v.string(), port: v.number() }))),
     deployed: v.optional(
@@ -47,11 +47,8 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
   const configured = readServices(services);
   const path = join(dataDir, fileName);
   const saved = dataDir === "" ? undefined : readStateFile(path, file);
-  const { registered = [], urls = [], maintenance = [], deployed = [], crashed = [] } = saved ?? {};
-  const urlAt = new Map(urls.map(({ index, url }) => [index, url]));
-  const texts = registered.map((one, at) =>
-    JSON.stringify(urlAt.has(at) ? { ...Object(one), url: urlAt.get(at) } : one),
-  );
+  const { registered = [], urls, maintenance = [], deployed = [], crashed = [] } = saved ?? {};
+  const texts = withUrls(registered, urls).map((one) => JSON.stringify(one));
   try {
     return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed, crashed }, configured);
   } catch (error) {
@@ -62,7 +59,7 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
 
 /** Throws STATE_FILE_FAILED. */
 export function saveSources(dataDir: string, { registered, maintenance, deployed, crashed }: Sources): void {
-  const urls = [...registered.values()].flatMap(({ declaration: { url } }, index) => (url ? { index, url } : []));
+  const urls = urlsIn([...registered.values()].map(({ declaration }) => declaration));
   const content = {
     version: 1,
     registered: [...registered.values()].map(({ given }) => withoutUrl(given)),

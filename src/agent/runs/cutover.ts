@@ -81,6 +81,8 @@ export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutov
 }
 
 export class Cutover {
+  /** The last result of `readSources`. */
+  sourceProblem = "";
   private readonly record: StoredRun;
   private readonly service: string;
   private readonly state: State;
@@ -125,6 +127,7 @@ export class Cutover {
     if (step === "retreat" && state.phase !== "done") state.phase = "holding";
     const reads = step === "begin" || step === "retreat" || (this.isTakenOver && !this.hasRead);
     const sourceProblem = reads ? await readSources(service) : "";
+    if (reads) this.sourceProblem = sourceProblem;
     this.hasRead ||= reads;
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
     const ofUrls = step === "finish" ? await this.visitUrls() : undefined;
@@ -192,7 +195,8 @@ export class Cutover {
   private async visitUrls(): Promise<ReturnType<typeof judgeFormerUrls>> {
     const { record, state } = this;
     if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;
-    return judgeFormerUrls(await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id)));
+    const visits = await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id));
+    return judgeFormerUrls(visits, "So the old instances serve again");
   }
 
   private whyNotReady(): string {

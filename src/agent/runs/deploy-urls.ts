@@ -25,12 +25,12 @@ export class DeployUrls {
     this.deps = deps;
   }
 
-  /** Resolves to the URLs that pass now. Only one that has passed until now gets time, so a repair is not held up. */
+  /** Resolves to the URLs that pass now. One whose failure counts already gets no time, so a repair is not held up. */
   async findPassing(service: string): Promise<string[]> {
     const { urls } = this.deps;
     const found = this.withUrls(service).map(async (one) => {
       const last = urls.resultOf(one);
-      const now = await (passes(last) ? urls.visit(one) : urls.request(one));
+      const now = await (last?.state === "fails" ? urls.request(one) : urls.visit(one));
       return passes(now ?? last) ? [one.url!] : [];
     });
     return (await Promise.all(found)).flat();

@@ -278,18 +278,22 @@ export class LocalRun {
     const { instances, versions } = this.deps;
     try {
       const ofChecks = deploy && describeRedirect(instances.judgedChecks(deploy.service));
-      const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks, this.describeUnvisited()];
+      const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks, this.describeUncheckedUrl()];
       return { status: "ok", reason: remarks.filter(Boolean).join("; ") };
     } catch (error) {
       return { status: "failed", reason: `the new version runs, but cannot be noted: ${messageOf(error)}` };
     }
   }
 
-  private describeUnvisited(): string {
+  /** Returns a remark if the operator has given a URL that this deploy does not check, or "". */
+  private describeUncheckedUrl(): string {
     const { deploy, isVisited, plan } = this.record;
-    if (deploy === undefined || isVisited || plan.healthMs === 0) return "";
+    if (deploy === undefined || plan.healthMs === 0) return "";
     const { url } = this.deps.instances.of(deploy.service).find((one) => one.url) ?? {};
-    return url ? `${url} was not checked after the script. That needs 0.8.0 for the command and its agent` : "";
+    if (url !== undefined)
+      return isVisited ? "" : `${url} was not checked after the script. That needs 0.8.0 for the command and its agent`;
+    const problem = this.cutover!.sourceProblem.split("; ").find((one) => one.includes("label serf.url"));
+    return problem === undefined ? "" : `no URL was checked: ${problem}`;
   }
 
   private async announce(): Promise<void> {

@@ -105,7 +105,7 @@ export class RunTarget {
     const hasVersion = reservation.blocks && this.hasVersion(request);
     if (hasVersion) this.recordWithoutScript(reservation, "ok", runReasons.hasVersion);
     else if (reservation.blocks && request.Deploy && request.HealthTimeoutMs > 0)
-      reservation.passingUrls ??= await this.deps.urls.findPassing(request.Deploy.Service);
+      reservation.passingUrls ??= await this.findPassingUrls(request.Deploy.Service);
     return { kind: "reserved", nonce: reservation.nonce, hasVersion, former: this.formerVersion(request) };
   }
 
@@ -301,6 +301,14 @@ export class RunTarget {
     const version = versions.lastKnown(request.Deploy.Service);
     const formerPools = versions.formerPoolsOf(request.Deploy.Service);
     return { version, formerPools, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
+  }
+
+  /** Just after the agent's start, the containers may not be known yet. */
+  private async findPassingUrls(service: string): Promise<string[]> {
+    const { instances, readSources, urls } = this.deps;
+    const isMissing = instances.of(service).length > 0 && instances.declaredOf(service).length === 0;
+    if (isMissing) await this.isReady.then(() => readSources(service));
+    return urls.findPassing(service);
   }
 
   private formerUrls({ deploy, plan }: StoredRun, reservation: Reservation | undefined): Former["formerUrls"] {

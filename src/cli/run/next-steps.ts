@@ -27,13 +27,14 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
 
 export function stepsAfterDeploy(report: RunReport, invocation: Invocation<typeof deployOptions>) {
   const { args, given, options } = invocation;
-  const { problem, results, urls = [] } = report;
+  const { deploy, problem, results, urls = [] } = report;
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
   const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
   if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
   const wayBack = describeWayBack(report, invocation, isPartial);
-  if (rest.length === 0) return problem !== noProblem || urls.some(({ state }) => state === "partly") ? [wayBack] : [];
+  const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
+  if (rest.length === 0) return isInDoubt && Object.keys(deploy?.former ?? {}).length > 0 ? [wayBack] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
   const { rpcAddress } = given;
   const showOutput = formatRunCommand(runOptions, { rpcAddress, result: report.id }, []);

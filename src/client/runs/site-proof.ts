@@ -17,6 +17,9 @@ export interface SiteProofDeps {
 /** The run reports only a wait above this time. */
 const quietMs = 2_000;
 
+const advice =
+  "The old instances are gone. Either this version fails for visitors, or a proxy has not followed the new ones";
+
 export class SiteProof {
   /** Empty until the end of the deploy. */
   checked: readonly CheckedUrl[] = [];
@@ -35,7 +38,9 @@ export class SiteProof {
     const urls = urlsOf(instances);
     if (this.proved.has(node) || urls.length === 0) return undefined;
     const visits = await this.announcing(urls, this.deps.visit(node, "revisit"));
-    const obstacle = visits ? judgeFormerUrls(visits) : { reason: "it does not report its URLs", isFinal: false };
+    const obstacle = visits
+      ? judgeFormerUrls(visits, advice)
+      : { reason: "it does not report its URLs", isFinal: false };
     if (obstacle === undefined) this.proved.add(node);
     return obstacle;
   }

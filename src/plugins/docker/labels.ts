@@ -3,8 +3,10 @@
  * The agent guards the requests of `serf.url`.
  */
 
+import { isIP } from "node:net";
 import type { ServiceOptions } from "../../base/cluster/service-instance.ts";
 import { readUrl } from "../../base/cluster/site-url.ts";
+import { isLocalAddress } from "../../services/instance-list.ts";
 import { weightMax } from "../../services/instances.ts";
 import { readFields, readService } from "../../services/own/declaration.ts";
 
@@ -31,7 +33,7 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
     return { services: [], problems: [`invalid label serf.weight: use a whole number from 0 to ${weightMax}`] };
   const host = labels["serf.check.host"]?.trim();
   const tags = own.flatMap(([key, value]) => (/^serf\.tag\../.test(key) ? [[key.slice(9), value]] : []));
-  const url = labels["serf.url"] ? readUrl(labels["serf.url"]) : undefined;
+  const url = labels["serf.url"] ? readUrlLabel(labels["serf.url"]) : undefined;
   const shared = {
     tags: Object.fromEntries(tags),
     ...(weight && { weight: Number(weight) }),
@@ -54,6 +56,16 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
       );
   }
   return { services, problems };
+}
+
+/** The agent would refuse the requests to a local address, and the site would then count as down. */
+function readUrlLabel(value: string): ReturnType<typeof readUrl> {
+  const read = readUrl(value);
+  const host = "value" in read ? new URL(read.value).hostname.replace(/^\[|\]$/g, "") : "";
+  const isLocal = /(^|\.)localhost$/.test(host) || (isIP(host) !== 0 && isLocalAddress(host));
+  return isLocal
+    ? { problem: "use the site's domain or the machine's address, and no loopback or link-local one" }
+    : read;
 }
 
 function readServiceLabel(value: string): ReturnType<typeof readService> {

@@ -61,6 +61,7 @@ describe("outages", () => {
   test.each<[string, ServiceProvider[]]>([
     ["https://shop.example/ fails (HTTP 502 on web-1)", [sees(fails)]],
     ["no instance works (check fails on web-1)", [web({ verdict: "down" })]],
+    ["no instance works (none runs on web-1)", [web({ id: "missing", verdict: "down" })]],
     ["no instance works (agent failed on web-1)", [{ ...sees(works), status: "failed" }]],
     ["it has no instance", [empty]],
     [
@@ -139,7 +140,6 @@ describe("outages", () => {
 
   test.each<[string, number, ServiceProvider]>([
     ["an unknown result", 600, sees(undefined)],
-    ["an instance whose URL has not returned yet", 100, web()],
     ["an outdated list", 600, { ...web(), outdated: "timeout" }],
     ["maintenance", 600, web({ maintenance: "" })],
   ])("a posted outage outlasts a restart and %s", (_, seconds, between) => {
@@ -147,6 +147,12 @@ describe("outages", () => {
     observer.restart();
     expect([...observer.watch(seconds, between), ...observer.watch(120, sees(fails))]).toEqual([]);
     expect(observer.watch(30, sees(works))).toEqual([expect.stringMatching(/^shop is up again after \d+ minutes$/)]);
+  });
+
+  test("after the correction of a mistyped URL, the next outage is posted", () => {
+    const observer = havingSeen(web({ url: `${url}typo`, urlResult: fails }));
+    expect(observer.watch(30, sees(works))).toEqual([expect.stringContaining("shop is up again")]);
+    expect(observer.watch(30, sees(fails))).toEqual([expect.stringContaining("shop is down")]);
   });
 
   test("an outage ends if the operator removes the URL", () => {

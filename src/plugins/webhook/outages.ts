@@ -8,8 +8,6 @@ import { judgeService, type ServiceState } from "./service-state.ts";
 
 /** An outage and its end must each last this long. Members and lists need a moment to agree. */
 const confirmMs = 20_000;
-/** After a restart of an agent, its containers have no URL until Docker has answered. */
-const withoutUrlMs = 120_000;
 /** A service that has had no instance for this long counts as retired. */
 const goneMsMax = 7 * 86_400_000;
 
@@ -22,8 +20,6 @@ export type OutageNotice = { readonly service: string } & (
 const outageSchema = v.object({
   sinceMs: v.number(),
   isPosted: v.boolean(),
-  /** The URLs that failed last. */
-  urls: v.array(v.string()),
   upSinceMs: v.optional(v.number()),
 });
 
@@ -41,7 +37,6 @@ export const memorySchema = v.object({
   certificates: v.array(v.object({ host: v.string(), untilMs: v.number() })),
 });
 
-type Outage = v.InferOutput<typeof outageSchema>;
 type KnownService = v.InferOutput<typeof serviceSchema>;
 export type Memory = v.InferOutput<typeof memorySchema>;
 
@@ -100,9 +95,7 @@ export class Outages {
     const isOut = instances.every((one) => isResting(one) || one.health === "failed" || one.health === "leaving");
     const state = known.inMaintenance && isOut ? maintenance : judgeService(instances, sites);
     known.inMaintenance = state.kind === "maintenance";
-    return state.kind === "down"
-      ? followFailure(known, state.cause, sites, look)
-      : followEnd(known, state, sites, nowMs);
+    return state.kind === "down" ? followFailure(known, state.cause, look) : followEnd(known, state, nowMs);
   }
 
   /** A certificate that has expired makes its URL fail, which is an outage. */
@@ -122,16 +115,9 @@ export class Outages {
 
 const maintenance: ServiceState = { kind: "maintenance" };
 
-function followFailure(
-  known: KnownService,
-  cause: string,
-  sites: readonly Site[],
-  look: Look,
-): OutageNotice | undefined {
-  known.outage ??= { sinceMs: look.nowMs, isPosted: false, urls: [] };
+function followFailure(known: KnownService, cause: string, look: Look): OutageNotice | undefined {
+  known.outage ??= { sinceMs: look.nowMs, isPosted: false };
   const { name: service, outage } = known;
-  const urls = sites.flatMap(({ state, url }) => (state === "down" ? url : []));
-  if (urls.length > 0) outage.urls = urls;
   outage.upSinceMs = undefined;
   if (outage.isPosted || look.isStarting || look.nowMs - outage.sinceMs < confirmMs) return undefined;
   outage.isPosted = true;
@@ -139,12 +125,7 @@ function followFailure(
 }
 
 /** A short recovery does not end an outage, so a service that crashes again and again is posted, and only once. */
-function followEnd(
-  known: KnownService,
-  { kind }: ServiceState,
-  sites: readonly Site[],
-  nowMs: number,
-): OutageNotice | undefined {
+function followEnd(known: KnownService, { kind }: ServiceState, nowMs: number): OutageNotice | undefined {
   const { name: service, outage } = known;
   if (outage === undefined) return undefined;
   if (outage.isPosted && kind !== "up") {
@@ -153,15 +134,10 @@ function followEnd(
   }
   outage.upSinceMs ??= nowMs;
   const isPlanned = kind === "drained" || kind === "maintenance";
-  if (!isPlanned && nowMs - outage.upSinceMs < recoveryMs(outage, sites)) return undefined;
+  if (!isPlanned && nowMs - outage.upSinceMs < confirmMs) return undefined;
   known.outage = undefined;
   const downMs = Math.max(0, outage.upSinceMs - outage.sinceMs);
   return outage.isPosted ? { kind: "service-up", service, downMs } : undefined;
-}
-
-function recoveryMs({ isPosted, urls }: Outage, sites: readonly Site[]): number {
-  const isUrlMissing = urls.some((url) => !sites.some((site) => site.url === url));
-  return isPosted && isUrlMissing ? withoutUrlMs : confirmMs;
 }
 
 function byService<T extends { readonly service: string }>(all: readonly T[]): Map<string, T[]> {

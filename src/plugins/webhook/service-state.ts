@@ -3,6 +3,7 @@
 import type { InstanceStanding, ListedInstance } from "../../base/cluster/service-instance.ts";
 import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { isResting } from "../../services/instances.ts";
+import { isPlaceholder } from "../../services/own/deployed.ts";
 import { describeSightings, type Site } from "../../services/view/sites.ts";
 
 const namedMembersMax = 3;
@@ -39,7 +40,9 @@ export function judgeService(instances: readonly ListedInstance[], sites: readon
 
 /** "check fails on web-1, agent failed on web-2" */
 function describeInstances(instances: readonly ListedInstance[]): string {
-  const parts = [...new Set(instances.map(({ node, why }) => `${standings[why] ?? why} on ${node}`))];
+  const standingOf = (one: ListedInstance) =>
+    one.why === "down" && isPlaceholder(one) ? "none runs" : (standings[one.why] ?? one.why);
+  const parts = [...new Set(instances.map((one) => `${standingOf(one)} on ${one.node}`))];
   const others = parts.length - namedMembersMax;
   return `${parts.slice(0, namedMembersMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
 }

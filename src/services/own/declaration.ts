@@ -149,11 +149,6 @@ export function serviceToJson(text: string): Checked<object> {
   }
 }
 
-/** Returns a declaration as an agent before 0.8.0 can read it. */
-export function withoutUrl(given: object): object {
-  return Object.fromEntries(Object.entries(given).filter(([key]) => key.toLowerCase() !== "url"));
-}
-
 function readCheck(json: unknown, port: number): Checked<InstanceCheck> {
   const read = readByKeys({ ...checkFields, tag: option(text(), healthTag, "") }, json) as Checked<
     CheckOptions & { readonly tag: string }

@@ -72,7 +72,8 @@ test("a shorter failure is not announced", async () => {
 
 test("after the start, a failure counts only after a minute, and a long one costs no more requests", async () => {
   const bench = setUp(fails);
-  expect([await bench.after(59), await bench.after(31)]).toEqual(["unknown", "fails"]);
+  expect([await bench.after(59), await bench.after(1)]).toEqual(["unknown", "fails"]);
+  await bench.after(30);
   bench.requests = 0;
   await bench.after(300);
   expect(bench.requests).toBe(10);

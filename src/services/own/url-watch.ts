@@ -65,7 +65,8 @@ export class UrlWatch {
     const failedForMs = nowMs - (this.failingMs ?? nowMs);
     if (answer.state !== "fails" || (failedForMs >= failureMsMin && nowMs >= countsFromMs)) this.record(answer);
     const delayMs = answer.state === "fails" ? delayAfterFailure(failedForMs) : intervalMs;
-    this.timer = timers.after(delayMs, () => void this.request());
+    const untilCountsMs = answer.state === "fails" && nowMs < countsFromMs ? countsFromMs - nowMs : Infinity;
+    this.timer = timers.after(Math.min(delayMs, untilCountsMs), () => void this.request());
     return answer;
   }
 

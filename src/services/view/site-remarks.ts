@@ -20,7 +20,7 @@ export interface ReportedSite extends Site {
 
 /** The warning of a redirect has its own. */
 export const siteAdvice = {
-  down: "Request the URL with curl on that member. Check DNS, the firewall, the load balancer and the service.",
+  down: "Request the URL with curl on that member. Check DNS, the firewall, the certificate, the load balancer and the service.",
   resting: "If it still fails when they are back, run serf doctor.",
   partly: "Check DNS and the route from these members to the URL, and the instances that answer them.",
   unknown: "Look again in a minute. After an agent's start, a failure counts only then.",

@@ -7,29 +7,25 @@ import { serveAgent } from "../../src/dashboard/index.ts";
 import { judgeCluster } from "../../src/dashboard/page/verdict.ts";
 import type { Diagnosis } from "../../src/doctor/finding.ts";
 import { historyReport } from "../../src/plugins/dashboard/history-report.ts";
-import type { UrlWatchDeps } from "../../src/services/own/url-watch.ts";
+import { UrlWatch } from "../../src/services/own/url-watch.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { startInstancePair } from "../support/agents/instance-pair.ts";
 import { ask, askJson } from "../support/fakes/dashboard.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 /** Each function sets the result of one member, in the order of their registrations. */
-const setters = vi.hoisted((): ((result: UrlResult) => void)[] => []);
+const setters: ((result: UrlResult) => void)[] = [];
 
-vi.mock("../../src/services/own/url-watch.ts", async (original) => ({
-  ...(await original<object>()),
-  UrlWatch: class {
-    result: UrlResult | undefined;
-    request = async () => this.result;
-    stop = () => undefined;
-    constructor({ changed }: UrlWatchDeps) {
-      setters.push((result) => {
-        this.result = result;
-        changed(result);
-      });
-    }
-  },
-}));
+/** A watch makes its first request when it is created. */
+function makeUpResults(): void {
+  const known = new Set<UrlWatch>();
+  setters.length = 0;
+  vi.spyOn(UrlWatch.prototype, "request").mockImplementation(async function (this: UrlWatch) {
+    if (!known.has(this)) setters.push((result) => (this as unknown as { record: (typeof setters)[0] }).record(result));
+    known.add(this);
+    return this.result!;
+  });
+}
 
 const sandbox = useSandbox();
 const soon = { timeout: 15_000 };
@@ -45,7 +41,7 @@ async function start(shop: object = { url }) {
   const address = reader.rpcAddress;
   const second = await connectSerf({ address });
   onTestFinished(() => second.close());
-  setters.length = 0;
+  makeUpResults();
   const clients = [client, second];
   for (const one of clients) await one.register({ name: "shop", port: 8000, ...shop });
   await expect

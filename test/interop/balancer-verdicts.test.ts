@@ -14,6 +14,9 @@ async function startSite({ onTestFinished }: TestContext, name: string) {
   onTestFinished(() => sandbox.close());
   const site = new Site(caseNamed(name)!);
   const clients = await site.start(sandbox, root);
+  // Only a pool that has used a member must take it again.
+  if (name.startsWith("two,haproxy"))
+    await site.untilShown("web-1", ["services", "-detailed"], /routed, reachable.*routed, reachable/s);
   /** Resolves to the exit code and all output. */
   const deploy = async (version: string, ...flags: string[]) => {
     const command = site.caller.startCommand("deploy", "-drain=1s", "-health-timeout=12s", ...flags, "shop", version);
@@ -39,11 +42,13 @@ describe.skipIf((await whyNoDeploys()) !== undefined).concurrent("a deploy", { t
   test("whose caller has ended before HAProxy's verdict does not skip that member at its repeat", async (context) => {
     const { deploy, site } = await startSite(context, "two,haproxy-checking,apart,in-place,none");
     const first = site.caller.startCommand("deploy", "-drain=1s", "shop", "fails-balancer-check");
-    await context.expect.poll(() => first.output, { timeout: 60_000 }).toContain("web-1 has been deployed, but");
+    await context.expect.poll(() => first.output, { timeout: 60_000 }).toContain(" has been deployed, but");
+    // The deploy begins with the member that the pool can spare first.
+    const spared = first.output.includes("web-1 has been deployed") ? "web-2" : "web-1";
     await first.kill();
     await site.untilShown("web-1", ["run", "-list"], /^(?!.*(running|checking))/s);
     context.expect(await deploy("fails-balancer-check", "-min-available=0")).toMatch(/^1 .*lb-1 cannot reach/s);
-    context.expect(site.applications.get("web-2")!.hasStarted("fails-balancer-check")).toBe(false);
+    context.expect(site.applications.get(spared)!.hasStarted("fails-balancer-check")).toBe(false);
   });
 
   test("stops while HAProxy's file cannot be written, and goes on when it can", async (context) => {

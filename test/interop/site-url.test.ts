@@ -105,7 +105,7 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     const { deploy, serving, url } = await startSite(context, 1, true);
     const { code, stdout } = await deploy("bad");
     context.expect([code, await serving()]).toEqual([1, ["1"]]);
-    context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500. So the old instances serve again`);
+    context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500. So the cutover goes back`);
     context.expect(stdout).toMatch(wayBack);
     context.expect([(await deploy("2")).code, await serving()]).toEqual([0, ["2"]]);
   });

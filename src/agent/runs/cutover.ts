@@ -196,7 +196,7 @@ export class Cutover {
     const { record, state } = this;
     if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;
     const visits = await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id));
-    return judgeFormerUrls(visits, "So the old instances serve again");
+    return judgeFormerUrls(visits, "So the cutover goes back");
   }
 
   private whyNotReady(): string {

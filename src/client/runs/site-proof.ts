@@ -2,6 +2,7 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
+import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
 import { judgeFormerUrls, type UrlVisit } from "../../rpc/url-visits.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
 import { forEachTarget } from "./for-each-target.ts";
@@ -71,7 +72,8 @@ export class SiteProof {
     const { warn } = this.deps;
     const { isResting, sightings, state, url } = site;
     const failures = describeSightings(site, "fails");
-    if (state === "unknown") return `none has reported whether ${url} works`;
+    if (state === "unknown" && !isResting) return `none has reported whether ${url} works`;
+    if (state === "unknown") warn(`${url} was not checked, because all its instances are out of their pools`);
     if (state === "down" && !isResting) return `no member sees ${url} work: ${failures}`;
     if (state === "down") warn(`${url} fails, while all instances are out of their pools: ${failures}`);
     if (state === "partly") warn(`only some members see ${url} work: ${failures}`);
@@ -89,11 +91,15 @@ function urlsOf(instances: readonly ListedInstance[]): string[] {
   return [...new Set(instances.flatMap(({ url }) => url ?? []))];
 }
 
-/** The result in a target's list can be from before the deploy, so a target that does not answer has none. */
+/**
+ * The result in a target's list can be from before the deploy. So it counts only if the answer was too long to have all
+ * URLs: those that it leaves out work.
+ */
 function withAnswer(one: ListedInstance, visits: readonly UrlVisit[] | undefined): ListedInstance {
   const { urlResult: listed, ...rest } = one;
   const visit = visits?.find(({ url }) => url === one.url);
-  const urlResult = visits && (visit ? visit.result : listed);
+  const isLeftOut = visit === undefined && visits?.length === urlVisitsMax;
+  const urlResult = isLeftOut ? listed : visit?.result;
   return { ...rest, ...(urlResult && { urlResult }) };
 }
 

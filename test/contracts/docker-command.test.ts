@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
 import { Docker } from "../../src/cli/compose/docker.ts";
+import { realEngine } from "../../src/cli/compose/engine.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 // An open pipe would keep `serf compose-deploy` from ending.
@@ -12,7 +13,10 @@ test.skipIf(process.platform === "win32")("an aborted command's pipes close, als
     "trap '' PIPE; touch started; while [ -e started ] && echo; do sleep 0.05; done; touch closed";
   writeFileSync(`${folder}/docker`, `#!/bin/sh\n(${outlivesWrapper})\nexit\n`, { mode: 0o755 });
   const over = new AbortController();
-  const reading = new Docker(folder, { PATH: `${folder}:${process.env["PATH"]}` }).read(["wait"], over.signal);
+  const reading = new Docker(realEngine, folder, { PATH: `${folder}:${process.env["PATH"]}` }).read(
+    ["wait"],
+    over.signal,
+  );
   await waitFor(() => existsSync(`${folder}/started`), { what: "the command's start" });
   over.abort();
   await expect(reading).rejects.toThrow("aborted");
@@ -34,7 +38,8 @@ test.skipIf(process.platform === "win32")(
     };
     const script = `[ $1 != ps ] || exec printf 'a\\nb\\n'\necho '${JSON.stringify([left])}'; echo "$ERROR" >&2; exit 1`;
     writeFileSync(`${folder}/docker`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-    const list = (ERROR: string) => new Docker(folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).list();
+    const list = (ERROR: string) =>
+      new Docker(realEngine, folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).list();
     expect(await list("Error: No such container: b")).toMatchObject([{ name: "a" }]);
     await expect(list("Cannot connect to the Docker daemon")).rejects.toThrow("Cannot connect");
   },

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { deployProject } from "../../src/cli/compose/deploy-project.ts";
+import { realEngine } from "../../src/cli/compose/engine.ts";
 import { readProject } from "../../src/cli/compose/project.ts";
 import type { DeployScript } from "../../src/cli/run/in-deploy.ts";
 import type { CutoverResult } from "../../src/client/runs/cutover.ts";
@@ -38,7 +39,9 @@ async function deployHere(
 ) {
   const cutover = () => ({ look: async () => deployStatus, perform: async () => ({ kind, reason: kind }) });
   const script = { service, signal: new AbortController().signal, say() {}, cutover } as unknown as DeployScript;
-  await deployProject(await readProject(`${projects}/${service}`, version, script, process.env));
+  await deployProject(
+    await readProject(`${projects}/${service}`, version, script, { engine: realEngine, variables: process.env }),
+  );
 }
 
 let crashAgent: () => Promise<void>;
@@ -279,6 +282,9 @@ test("a forced deploy fails for a refused login, but not for a local image or a 
   refusing.listen(5001, "127.0.0.1");
   onTestFinished(() => void refusing.close());
   await expect(force()).rejects.toThrow('"docker login 127.0.0.1:5001"');
+  writeProject("locked", { services: { locked: { image: `${name}:1`, pull_policy: "never" } } });
+  await force();
+  writeProject("locked", { services: { locked: { image: `${name}:1` } } });
   await sh(`docker tag ${image}:2 ${name}:1`);
   await force();
 });

@@ -27,7 +27,10 @@ export function inGuide(language: string): string {
 /** Starts Docker and the registry, puts `serf` into PATH, and prepares the files of the images. */
 export async function startEngine(flags = ""): Promise<void> {
   await sh("ip link add eth0 up type bridge; ip address add 10.0.0.1/24 dev eth0");
-  const { host } = await startDocker("deploys", `--bip 172.18.0.1/16 --init-path "$(command -v catatonit)" ${flags}`);
+  const store = process.env["SERF_TS_STORE"] ? "--feature containerd-snapshotter=true --storage-driver native" : "";
+  const init = '--init-path "$(command -v catatonit)"';
+  const { host } = await startDocker("deploys", `--bip 172.18.0.1/16 ${init} ${store} ${flags}`);
+  if (store) await sh("docker info | grep io.containerd.snapshotter");
   symlinkSync(host.slice("unix://".length), "/run/docker.sock");
   const [bin, files] = [join(tmpdir(), "bin"), join(tmpdir(), "image")];
   Object.assign(process.env, { DOCKER_HOST: host, PATH: `${bin}:${process.env["PATH"]}` });

@@ -3,6 +3,7 @@ import { text } from "node:stream/consumers";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { defineCommand, misused } from "../command.ts";
 import { deployProject } from "../compose/deploy-project.ts";
+import { realEngine } from "../compose/engine.ts";
 import { readProject } from "../compose/project.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { inDeploy } from "../run/in-deploy.ts";
@@ -24,7 +25,8 @@ export const composeDeployCommand = defineCommand({
       const version = (await text(process.stdin)).trim();
       if (!isServiceName(script.service) || !isVersion(version))
         throw new Error("standard input does not have the version. Let no other command of the script read it");
-      await deployProject(await readProject(join(args[0]!, script.service), version, script, terminal.environment));
+      const machine = { engine: realEngine, variables: terminal.environment };
+      await deployProject(await readProject(join(args[0]!, script.service), version, script, machine));
       return 0;
     });
   },

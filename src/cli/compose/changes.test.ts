@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { configOf, running } from "../../../test/support/fakes/compose.ts";
+import { configOf, running, runningOf } from "../../../test/support/fakes/compose.ts";
 import { describeLosses, findBehindProxy, findDependents, findInheritances, findJobs } from "./changes.ts";
 import type { Container } from "./container.ts";
 import { planDeploy } from "./plan.ts";
@@ -7,7 +7,12 @@ import { planDeploy } from "./plan.ts";
 /** "VERSION" in the parts stands for the version. */
 function compare(parts: object, containers: readonly Container[]) {
   const of = (version: string) => configOf(JSON.parse(JSON.stringify(parts).replaceAll("VERSION", version)));
-  return { config: of("2"), containers, plan: planDeploy("shop", of("2"), of("20"), containers), upstreams: new Map() };
+  return {
+    config: of("2"),
+    containers,
+    plan: planDeploy("shop", of("2"), of("20"), runningOf(...containers)),
+    upstreams: new Map(),
+  };
 }
 const shop = { image: "shop:VERSION" };
 const volume = (source: string, target = "/data") => ({ type: "volume", source, target, read_only: false });
@@ -39,6 +44,12 @@ test.each([
 ])("the labelled part %j is a proxy for %j", (part, behind) => {
   const containers = [running("shop", { image: part.image }), running("app")];
   expect(findBehindProxy(compare({ shop: part, app: { image: "app:VERSION" } }, containers))).toEqual(behind);
+});
+
+test("a shop that is built is no proxy for the worker that it needs", () => {
+  const build = { context: "." };
+  const parts = { shop: { build, depends_on: { worker: {} } }, worker: { build } };
+  expect(findBehindProxy(compare(parts, [running("shop"), running("worker")]))).toEqual([]);
 });
 
 const ports = [{ target: 80 }];

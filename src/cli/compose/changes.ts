@@ -24,6 +24,7 @@ const stopCodes = [137, 143];
 const resolvesOnce = /(^|[\s/])(nginx(-unprivileged)?|openresty|haproxy|varnishd?|httpd-foreground)($|[\s:@])/;
 const resolvesAgain = /caddy|traefik/;
 const runs = (program: RegExp, { command, image }: Container) => program.test([image, ...command].join(" "));
+export const runsProxy = (one: Container) => runs(resolvesOnce, one) || runs(resolvesAgain, one);
 
 /** Returns the volume or the path that the file mounts at `target`. */
 export function sourceOf(config: Config, part: string, target: string): string | undefined {
@@ -73,11 +74,11 @@ export function findChangedVariables(config: Config, { environment, part }: Cont
   });
 }
 
-/** Returns the writable mounts for which the file names another source, `next`. */
+/** Returns the mounts for which the file names another source, `next`. */
 export function findMoves(config: Config, { mounts, part }: Container) {
   return mounts
     .map((mount) => ({ ...mount, next: sourceOf(config, part, mount.target) ?? mount.source }))
-    .filter(({ next, read_only, source }) => !read_only && next !== source);
+    .filter(({ next, source }) => next !== source);
 }
 
 /** Returns the unnamed volumes that have no heir, because their part is gone from the file. */
@@ -119,35 +120,48 @@ function hostNamesOf({ container_name, networks }: Part): unknown[] {
   return [container_name, ...Object.values(networks).flatMap((one) => one?.["aliases"])];
 }
 
-/** Returns the followers with the version that have ended by themselves before. A stopped project does not show that. */
+/**
+ * Returns the followers with the version that may run to an end. They did not run beside the other parts, nobody has
+ * stopped them, and Docker would not restart them. A stopped project does not show that.
+ */
 export function findJobs({ config, containers, plan }: Comparison): string[] {
   if (containers.every(({ isStopped }) => isStopped)) return [];
-  const ended = containers.filter(({ exitCode, status }) => status === "exited" && !stopCodes.includes(exitCode));
+  const isServer = ({ exitCode, isStopped }: Container) => !isStopped || stopCodes.includes(exitCode);
   return plan.followers
-    .filter((name) => plan.versioned.includes(name) && ended.some(({ part }) => part === name))
+    .filter((name) => plan.versioned.includes(name) && !containers.some((one) => one.part === name && isServer(one)))
     .filter((name) => !["always", "unless-stopped"].includes(String(config.services[name]!["restart"])));
 }
 
 /** Returns the parts that get the version and answer the requests, while the label is on a proxy before them. */
 export function findBehindProxy({ config, containers, plan }: Comparison): string[] {
-  const isProxy = plan.old.some((one) => runs(resolvesOnce, one) || runs(resolvesAgain, one));
+  const isProxy = plan.old.some(runsProxy);
   const shared = [...plan.own.keys()].flatMap((own) => sharedBy(config.services[own]!));
   const ownImages = [...plan.own.keys()].map((own) => config.services[own]!.image);
+  // A part that is built gets new code in each deploy.
+  const neverChanges = plan.ignoresVersion && [...plan.own.keys()].every((own) => !config.services[own]!.build);
   return plan.followers.filter((name) => {
+    if (!plan.versioned.includes(name)) return false;
     if (!containers.some(({ isStopped, part }) => part === name && !isStopped)) return false;
     if (shared.includes(name)) return true;
     if (ownImages.includes(config.services[name]!.image)) return false;
-    return plan.needed.includes(name) ? isProxy || plan.ignoresVersion : isProxy && plan.ignoresVersion;
+    return plan.needed.includes(name) ? isProxy || neverChanges : isProxy && plan.ignoresVersion;
   });
+}
+
+/** Returns the former containers whose addresses no container of their part has now. */
+export function findMoved({ containers, plan }: Comparison, now: readonly Container[]): Container[] {
+  const keepsAddress = ({ addresses, id, part }: Container) =>
+    now.some(
+      (one) => (one.id === id && !one.isStopped) || (one.part === part && String(one.addresses) === String(addresses)),
+    );
+  return containers.filter((one) => !plan.migrations.includes(one.part) && !keepsAddress(one));
 }
 
 /** Returns the containers of these parts that have stayed, but hold on to a container that is gone. */
 export function findDependents(before: Comparison, now: readonly Container[], parts: readonly string[]) {
-  const { config, containers, plan } = before;
+  const { config, containers } = before;
   const gone = containers.filter(({ id }) => !now.some((one) => one.id === id));
-  const keepsAddress = ({ addresses, part }: Container) =>
-    now.some((one) => one.part === part && String(one.addresses) === String(addresses));
-  const moved = gone.filter((one) => !plan.migrations.includes(one.part) && !keepsAddress(one));
+  const moved = findMoved(before, now);
   const stayed = containers.filter((one) => !one.isStopped && !gone.includes(one) && parts.includes(one.part));
   return stayed.flatMap((container): Dependent[] => {
     const part = config.services[container.part]!;

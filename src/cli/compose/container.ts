@@ -13,7 +13,7 @@ const inspectedSchema = v.object({
   Args: list(v.string()),
   RestartCount: v.nullish(v.number(), 0),
   State: v.object({ Status: text, ExitCode: v.number(), Health: v.nullish(v.object({ Status: text }), {}) }),
-  Config: v.object({ Image: text, Env: list(v.string()), Labels: v.record(v.string(), v.string()) }),
+  Config: v.object({ Image: text, Env: list(v.string()), Labels: v.nullish(v.record(v.string(), v.string()), {}) }),
   HostConfig: v.object({ PortBindings: v.nullish(v.record(v.string(), list(v.object({ HostPort: text }))), {}) }),
   Mounts: list(v.object({ Type: text, Name: text, Source: text, Destination: text, RW: v.boolean() })),
   NetworkSettings: v.object({

@@ -19,9 +19,9 @@ export async function refuseOtherPaths(project: Project): Promise<void> {
   for (const old of replaced)
     for (const { next, source, target, type } of findMoves(config, old)) {
       if (type !== "bind" || isEmpty(source) || !isEmpty(resolve(folder, next))) continue;
-      const written = await readWritten(project, old.part, target).catch(() => "");
+      const written = await readWritten(project, old.part, target).catch(() => undefined);
       const isRelative = next === resolve(folder, relative(old.folder, source));
-      if (isRelative || canMean(written, source, ["VERSION", ...envFile.names]))
+      if (isRelative || written === undefined || canMean(written, source, ["VERSION", ...envFile.names]))
         throw new Error(
           `${old.name} has its data in ${source}, but would get the empty ${next}. A deploy does not have the home, the folder or the variables of your shell. Write the full path in the Compose file`,
         );
@@ -35,9 +35,9 @@ export function canMean(written: string, source: string, fixed: readonly string[
   return open.length > 0 && source.endsWith(literalEnd);
 }
 
-async function readWritten({ docker }: Project, part: string, target: string): Promise<string> {
+async function readWritten({ compose }: Project, part: string, target: string): Promise<string> {
   const flags = ["--no-interpolate", "--no-path-resolution", "--format=json"];
-  const { stdout } = await docker.read(["compose", "--profile=*", "config", ...flags]);
+  const { stdout } = await compose.read("config", ...flags);
   const volumes = v.parse(volumesSchema, JSON.parse(stdout).services[part].volumes);
   // An older Compose splits ${NAME:-default} at its colon, and so loses the target.
   const split = volumes.find((one) => one.target.includes("}"));

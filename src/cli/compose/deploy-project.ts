@@ -6,16 +6,18 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
-import { describeLosses, findBehindProxy, findCutOff, findOrphanedVolumes, inheritedBy, isMounted } from "./changes.ts";
+import { describeLosses, findBehindProxy, findCutOff, findOrphanedVolumes, runsProxy } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
 import { refuseOtherPaths } from "./data-paths.ts";
+import { failDeploy } from "./failure.ts";
 import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
+import { reportOtherProjects } from "./neighbours.ts";
 import { refuseOtherOrigin } from "./origin.ts";
 import { whyOnlyOne } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { startBeside, startInPlace } from "./start.ts";
-import { isNew, listParts, remove, renewDependents, reportInherited, showLog, stop } from "./steps.ts";
+import { listNew, remove, reportInherited, stop } from "./steps.ts";
 
 const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
@@ -35,7 +37,7 @@ export async function deployProject(project: Project): Promise<void> {
     () => cutOver(project),
     (error: unknown): CutoverResult => ({ kind: "failed", reason: messageOf(error) }),
   );
-  if (result.kind !== "done") return fail(project, images, result);
+  if (result.kind !== "done") return failDeploy(project, images, result);
   await envFile.saveVersion(version);
   const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
   await stop(project, old);
@@ -46,7 +48,12 @@ export async function deployProject(project: Project): Promise<void> {
     project,
     old.filter((one) => !isKept(one)),
   );
-  await updateFollowers(project);
+  // This report must not hide why a follower has failed.
+  await updateFollowers(project).catch(async (error: unknown) => {
+    await reportOtherProjects(project).catch(() => undefined);
+    throw error;
+  });
+  await reportOtherProjects(project);
   await reportOutdated(project);
 }
 
@@ -75,11 +82,17 @@ function refuseUnfit(project: Project): void {
 }
 
 function warn(project: Project): void {
-  const { config, plan, script, version } = project;
+  const { config, plan, script, startsFirst, version } = project;
   const hasTag = [...plan.own.keys()].some((part) => config.services[part]!.image.endsWith(`:${version}`));
   if (plan.ignoresVersion && !hasTag && findBehindProxy(project).length === 0)
     script.say(
       `Warning: the Compose file does not use \${VERSION} for ${script.service}, so ${version} is only a name.`,
+    );
+  // In start_first, a version behind a proxy would be refused.
+  const inPlace = startsFirst && plan.old.some(runsProxy) ? `, and take ${script.service} out of start_first` : "";
+  for (const part of plan.unbuilt)
+    script.say(
+      `Warning: ${part} is not built again, because it has a Dockerfile of its own, as a database can. If it runs the code of ${script.service}, give it image: ${config.name}-${part}:\${VERSION}${inPlace}.`,
     );
   for (const loss of new Set(describeLosses(project))) script.say(`Warning: ${loss}.`);
 }
@@ -88,7 +101,7 @@ function warn(project: Project): void {
  * Gets the images, and resolves to whether the old containers can keep running. Compose stops the containers of a network
  * that has changed, even with `--no-recreate`.
  */
-async function prepare({ containers, docker, plan, startsFirst }: Project, images: Images): Promise<boolean> {
+async function prepare({ compose, containers, plan, startsFirst }: Project, images: Images): Promise<boolean> {
   const serving = containers.filter(
     ({ isStopped, part }) => !isStopped && (plan.strangers.includes(part) || plan.own.has(part)),
   );
@@ -98,9 +111,10 @@ async function prepare({ containers, docker, plan, startsFirst }: Project, image
     (part) => `--scale=${part}=${containers.filter((one) => one.part === part).length || 1}`,
   );
   const findStopped = async (...flags: string[]) =>
-    serving.length === 0 ? [] : docker.findStopped(serving, "--no-recreate", ...flags, ...scales, ...plan.own.keys());
+    serving.length === 0 ? [] : compose.findStopped(serving, "--no-recreate", ...flags, ...scales, ...plan.own.keys());
   // The dry run can fail for an image that is not here yet.
   const [early] = await Promise.all([findStopped("--no-build", "--pull=never").catch(() => undefined), images.fetch()]);
+  // If all that serve are drained, the answer chooses only the order of the steps.
   const stopped = early ?? (serving.some(isUndrained) ? await findStopped() : await findStopped().catch(() => []));
   const first = stopped.find(isUndrained);
   if (first)
@@ -132,33 +146,4 @@ async function cutOver(project: Project): Promise<CutoverResult> {
     ? `. The HEALTHCHECK of ${pending.name} has not passed yet. Shorten its interval, or raise -health-timeout`
     : "";
   return { ...result, reason: exited ?? result.reason + hint };
-}
-
-async function fail(project: Project, images: Images, { kind, reason }: Exclude<CutoverResult, { kind: "done" }>) {
-  const { plan, startsFirst } = project;
-  const added = await listNew(project);
-  for (const container of [...(await listParts(project, plan.migrations)), ...added]) await showLog(project, container);
-  if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
-  if (startsFirst) {
-    // The heir of a stopped container is the last that has its volumes, and passes them on in the next deploy.
-    const heirs = added.filter((one) => inheritedBy(one, project).some((mount) => !isMounted(mount, plan.old)));
-    await Promise.all([
-      stop(project, heirs),
-      remove(
-        project,
-        added.filter((one) => !heirs.includes(one)),
-      ),
-    ]);
-  } else {
-    // The new containers stay, so a repeat would not know that their dependents have lost the old ones.
-    await renewDependents(project, plan.untouched).catch(() => undefined);
-  }
-  await images.restoreTags();
-  throw new Error(reason);
-}
-
-/** In place, a container that Compose has left as it was counts too. */
-async function listNew(project: Project): Promise<Container[]> {
-  const own = await listParts(project, [...project.plan.own.keys()]);
-  return own.filter((one) => !project.startsFirst || isNew(project, one));
 }

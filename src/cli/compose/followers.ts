@@ -1,8 +1,10 @@
 /** The other parts of a project, once the service has the new version. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../base/errors.ts";
 import { findBehindProxy, findJobs } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
+import { reloadOwn } from "./neighbours.ts";
 import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog } from "./steps.ts";
@@ -11,14 +13,15 @@ import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog
 const followerMs = 2_000;
 
 export async function updateFollowers(project: Project): Promise<void> {
-  const { config, docker, plan } = project;
+  const { compose, config, docker, plan } = project;
   // A proxy must not wait for the workers.
   const renewed = await renewDependents(project, plan.untouched);
   const done = [...plan.missing, ...findCompanions(config, plan), ...findBehindProxy(project)];
   const rest = plan.followers.filter((part) => !done.includes(part));
   if (rest.length > 0) {
     const containers = await docker.list(config.name);
-    await docker.show("compose", "up", "--detach", ...only(config, rest));
+    await compose.show("up", "--detach", ...only(config, rest));
+    await reloadOwn({ ...project, containers });
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
     // Compose leaves a follower that has the version already.
     renewed.push(...(await renewDependents(project, rest)));
@@ -49,18 +52,20 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
     );
   };
   const jobs = findJobs(project);
-  for (const job of jobs)
-    script.say(
-      `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
-    );
   const whyPending = (one: Container) => {
     if (one.isStopped || whyFailed(one)) return false;
-    if (jobs.includes(one.part)) return `${one.name} still runs`;
+    if (jobs.includes(one.part))
+      return `${one.name} still runs. If it is not meant to end, give it restart: unless-stopped`;
     return healthOf(one) === "starting" && `the HEALTHCHECK of ${one.name} has not passed yet`;
   };
   await sleep(followerMs);
   const parts = started.map(({ part }) => part);
-  for (const one of await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each))) {
+  const settled = await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each));
+  for (const job of jobs.filter((name) => settled.some(({ isStopped, part }) => part === name && isStopped)))
+    script.say(
+      `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
+    );
+  for (const one of settled) {
     if (whyPending(one)) script.say(`Warning: ${whyPending(one)}.`);
     if (!whyFailed(one)) continue;
     await showLog(project, one);
@@ -69,11 +74,17 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   }
 }
 
-export async function reportOutdated({ containers, docker, plan, script }: Project): Promise<void> {
+export async function reportOutdated({ compose, containers, plan, script }: Project): Promise<void> {
   let outdated = containers.filter(({ part }) => plan.untouched.includes(part));
-  // To an older Compose, a part with `depends_on` has changed unless it was created with the same flag.
-  for (const flags of [["--no-deps"], []])
-    if (outdated.length > 0) outdated = await docker.findStopped(outdated, ...flags, ...plan.untouched).catch(() => []);
+  try {
+    // To an older Compose, a part with `depends_on` has changed unless it was created with the same flag.
+    for (const flags of [["--no-deps"], []])
+      if (outdated.length > 0) outdated = await compose.findStopped(outdated, ...flags, ...plan.untouched);
+  } catch (error) {
+    return script.say(
+      `Warning: it is not known whether ${plan.untouched.join(", ")} has changed: ${messageOf(error)}.`,
+    );
+  }
   for (const part of new Set(outdated.map((one) => one.part))) {
     const remedy = plan.strangers.includes(part) ? "Deploy its service" : `Run "docker compose up -d ${part}"`;
     script.say(

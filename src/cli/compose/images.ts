@@ -4,11 +4,12 @@ import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { repositoryOf } from "./container.ts";
-import { builtImageOf } from "./plan.ts";
+import type { Image } from "./docker.ts";
+import { builtImagesOf } from "./plan.ts";
 import type { Project } from "./project.ts";
 
-const refusedLogin =
-  /unauthorized|authentication required|authorization failed|no basic auth|access denied|denied:|403 Forbidden/i;
+/** Docker has one exit code for all failures of a pull. Its image stores agree only in the registry's own words. */
+const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const unreachable = /dial tcp|timeout|deadline exceeded/i;
 
 export class Images {
@@ -21,7 +22,7 @@ export class Images {
   }
 
   async fetch(): Promise<void> {
-    const { config, docker, plan } = this.project;
+    const { compose, config, plan } = this.project;
     const byImage = new Map<string, string>();
     for (const part of plan.versioned) {
       const { build, image } = config.services[part]!;
@@ -31,7 +32,7 @@ export class Images {
     // A pull that outlasts the failure of another would move its tag after `restoreTags`.
     await Promise.allSettled(pulls);
     const built = (await Promise.all(pulls)).flat();
-    if (built.length > 0) await docker.show("compose", "build", ...built);
+    if (built.length > 0) await compose.show("build", ...built);
   }
 
   /** With a tag that has moved, the next `docker compose up` would start the image that has just failed. */
@@ -48,12 +49,12 @@ export class Images {
     if (failure === undefined) return "present";
     if (!former && !build)
       throw new Error(refusedLogin.test(failure) ? `${failure}. Check the name. ${logIn(image)}` : failure);
-    if (deployStatus.isForced && refusedLogin.test(failure) && (await this.runsFromRegistry(part)))
+    if (deployStatus.isForced && refusedLogin.test(failure) && (await this.isMeantToMove(part)))
       throw new Error(`${failure}. ${logIn(image)}. To use this machine's image, set pull_policy: never`);
     // A build would give today's code the tag of the version that the operator goes back to.
     const isBuilt = image !== other.services[part]?.image && !deployStatus.isForced && pull_policy !== "build";
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
-    const isOnlyAway = hasSource && unreachable.test(failure) && (await this.runsFromRegistry(part));
+    const isOnlyAway = hasSource && unreachable.test(failure) && (await this.originOf(part)) !== "machine";
     // A build that fails its deploy gets another tag, so that the repeat builds again.
     if (!former) this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
     if (!former || (hasSource && !isBuilt && !isOnlyAway)) return "build";
@@ -64,26 +65,49 @@ export class Images {
   }
 
   private async whyNotPulled(part: string): Promise<string | undefined> {
-    const { config, docker } = this.project;
+    const { compose, config, docker } = this.project;
     const { build, image, platform, pull_policy } = config.services[part]!;
-    if (build && (image === builtImageOf(config.name, part) || pull_policy === "build" || pull_policy === "never"))
+    if (
+      build &&
+      (builtImagesOf(config.name, part).includes(image) || pull_policy === "build" || pull_policy === "never")
+    )
       return "it is not from a registry";
     // Compose hides the failure for an image that it could build.
-    const command = build
-      ? ["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image]
-      : ["compose", "pull", "--quiet", part];
-    return docker.read(command).then(() => undefined, messageOf);
+    const pull = build
+      ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])
+      : compose.read("pull", "--quiet", part);
+    return pull.then(() => undefined, messageOf);
   }
 
-  /** An image that was built or loaded on this machine has no registry. */
-  private async runsFromRegistry(part: string): Promise<boolean> {
+  /**
+   * Whether a forced deploy expects another image from the registry. If the origin is unknown, a tag that names another
+   * image than the running one has got it on this machine.
+   */
+  private async isMeantToMove(part: string): Promise<boolean> {
+    const origin = await this.originOf(part);
+    if (origin !== "unknown") return origin === "registry";
+    const [tagged, running] = await this.imagesOf(part);
+    return tagged?.id === running?.id;
+  }
+
+  /** Where the machine's image and the running one come from. An image that was built or loaded here has no registry. */
+  private async originOf(part: string): Promise<"registry" | "machine" | "unknown"> {
+    const repository = repositoryOf(this.project.config.services[part]!.image);
+    const images = await this.imagesOf(part);
+    const digestsOf = (one: Image | undefined) =>
+      one?.digests.filter((digest) => repositoryOf(digest) === repository) ?? [];
+    // A name without a slash never needs a login.
+    if (!repository.includes("/") || images.some((one) => digestsOf(one).length === 0)) return "machine";
+    // The image store of containerd gives each image its ID as a digest.
+    return images.some((one) => digestsOf(one).includes(`${repository}@${one!.id}`)) ? "unknown" : "registry";
+  }
+
+  /** Resolves to the image that the tag names, and the one that runs. */
+  private imagesOf(part: string) {
     const { config, containers, docker } = this.project;
     const { image } = config.services[part]!;
     const running = containers.findLast((one) => one.part === part)?.imageId ?? image;
-    const found = await Promise.all([docker.findImage(image), docker.findImage(running)]);
-    // With containerd's store, local images have digests too. But a name without a slash never needs a login.
-    const repository = repositoryOf(image);
-    return repository.includes("/") && found.every((one) => one?.digests.map(repositoryOf).includes(repository));
+    return Promise.all([docker.findImage(image), docker.findImage(running)]);
   }
 }
 

@@ -4,6 +4,9 @@ import { messageOf } from "../../base/errors.ts";
 import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
 
+/** The program of that name in a container can be anything, and may never end. */
+const callMsMax = 30_000;
+
 /** Resolves to false if the command finds no nginx to reload. Rejects if nginx would not survive a restart either. */
 export async function reloadNginx(docker: Docker, container: Container): Promise<boolean> {
   try {
@@ -37,5 +40,5 @@ async function listUpstreams(docker: Docker, container: Container): Promise<stri
 
 function callNginx(docker: Docker, { command, id }: Container, ...args: string[]) {
   const file = /\bnginx (?:.* )?-c ([\w./-]+)/.exec(command.join(" "))?.[1];
-  return docker.read(["exec", id, "nginx", ...(file ? ["-c", file] : []), ...args]);
+  return docker.read(["exec", id, "nginx", ...(file ? ["-c", file] : []), ...args], AbortSignal.timeout(callMsMax));
 }

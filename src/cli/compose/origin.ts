@@ -1,12 +1,12 @@
 /** Refuses a project that was started with a name, files or variables that the deploy would not use. */
 
 import { existsSync, realpathSync, statSync } from "node:fs";
-import { relative, resolve } from "node:path";
+import { relative, resolve, sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { findChangedVariables, sourceOf } from "./changes.ts";
 import { type Container, repositoryOf } from "./container.ts";
-import { builtImageOf, type Config, servicesOf } from "./plan.ts";
-import { configOf, type Project } from "./project.ts";
+import { builtImagesOf, type Config, servicesOf } from "./plan.ts";
+import type { Project } from "./project.ts";
 
 const defaultFile = /^(docker-)?compose(\.override)?\.ya?ml$/;
 const overrides = ["compose", "docker-compose"].flatMap((name) => [`${name}.override.yaml`, `${name}.override.yml`]);
@@ -33,10 +33,10 @@ async function refuseOtherName({ config, containers, docker, envFile, folder, is
   const sharesData = ({ mounts, part }: Container) =>
     !plan.own.has(part) && mounts.some((one) => !one.read_only && one.source === sourceOf(config, part, one.target));
   const twin = others.find((one) => {
-    const services = servicesOf({ labels: {} }, one);
+    const services = servicesOf(one.labels);
     if (!plan.own.has(one.part) || (services.length > 0 && !services.includes(script.service))) return false;
     if (realPathOf(one.folder) === folder) return true;
-    const images = [repositoryOf(config.services[one.part]!.image), builtImageOf(one.project, one.part)];
+    const images = [repositoryOf(config.services[one.part]!.image), ...builtImagesOf(one.project, one.part)];
     if (!images.includes(repositoryOf(one.image))) return false;
     return !existsSync(one.folder) || others.some((other) => other.project === one.project && sharesData(other));
   });
@@ -47,17 +47,19 @@ async function refuseOtherName({ config, containers, docker, envFile, folder, is
   );
 }
 
-async function refuseOtherFiles({ config, docker, envFile, folder, isSet, plan }: Project, old: Container) {
+async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan }: Project, old: Container) {
+  // The labels have the paths from before a move. Their folder is that of the first file, which can lie below ours.
+  const formerFolder = realPathOf(old.folder) ?? "";
+  const base = formerFolder.startsWith(folder + sep) ? formerFolder : folder;
   const present = (paths: readonly string[]) =>
-    paths.map((path) => relative(old.folder, path)).filter((path) => existsSync(resolve(folder, path)));
-  const changesResult = async (flag: string, paths: readonly string[]) => {
-    const former = await configOf(docker, "--profile=*", ...paths.map((path) => `${flag}=${path}`)).catch(() => config);
-    const differs = (now: unknown, then: unknown) => then !== undefined && !isDeepStrictEqual(now, then);
-    return (
-      plan.versioned.some((name) => differs(config.services[name], former.services[name])) ||
-      Object.keys(config.volumes).some((name) => differs(config.volumes[name], former.volumes[name]))
-    );
-  };
+    paths
+      .map((path) => resolve(base, relative(old.folder, path)))
+      .flatMap((path) => (existsSync(path) ? relative(folder, path) : []));
+  const readWith = (files: readonly string[], envFiles: readonly string[] = []) =>
+    compose
+      .with({ envFiles, files })
+      .config()
+      .catch(() => undefined);
   const files = present(old.files);
   const envFiles = present(old.envFiles);
   // An override that is newer than the container is an edit.
@@ -65,22 +67,45 @@ async function refuseOtherFiles({ config, docker, envFile, folder, isSet, plan }
     !files.includes(name) &&
     (statSync(resolve(folder, name), { throwIfNoEntry: false })?.ctimeMs ?? Infinity) < old.createdMs;
   const wereChosen = files.some((name) => !defaultFile.test(name)) || overrides.some(wasLeftOut);
-  if (wereChosen && !isSet("COMPOSE_FILE") && (await changesResult("--file", files)))
+  if (wereChosen && !isSet("COMPOSE_FILE") && !isSameFor(plan.versioned, config, await readWith(files)))
     throw new Error(
       `${old.name} was started with other Compose files than the deploy would use. Add COMPOSE_FILE=${files.join(":")} to ${envFile.path}`,
     );
-  if (envFiles.some((name) => name !== ".env") && (await changesResult("--env-file", envFiles)))
-    throw new Error(
-      `${old.name} was started with --env-file ${envFiles.join(", ")}, but a deploy reads only ${envFile.path}. Give that file the same variables`,
-    );
+  if (envFiles.every((name) => name === ".env")) return;
+  // Both get the same files, because the other variables lack the COMPOSE_FILE of `.env`.
+  const [now, then] = await Promise.all([readWith(files), readWith(files, envFiles)]);
+  if (isSameFor(plan.versioned, now, then)) return;
+  const others = envFiles.filter((name) => name !== ".env").join(", ");
+  const removal = now && then ? "" : `, and remove ${others}, with which Compose cannot read the project`;
+  throw new Error(
+    `${old.name} was started with --env-file ${envFiles.join(", ")}, but a deploy reads only ${envFile.path}. Give that file the same variables${removal}`,
+  );
 }
 
-async function refuseUnsetVariables({ config, containers, docker, envFile, plan }: Project): Promise<void> {
+/** Compares these parts and the volumes, as far as `then` has them. A project that Compose could not read is undefined. */
+function isSameFor(parts: readonly string[], now: Config | undefined, then: Config | undefined): boolean {
+  if (now === undefined || then === undefined) return false;
+  const isSame = (value: unknown, former: unknown) => former === undefined || isDeepStrictEqual(value, former);
+  return (
+    parts.every((name) => isSame(now.services[name], then.services[name])) &&
+    Object.keys(now.volumes).every((name) => isSame(now.volumes[name], then.volumes[name]))
+  );
+}
+
+async function refuseUnsetVariables({ compose, config, containers, envFile, other, plan }: Project): Promise<void> {
   for (const variable of config.unset) {
-    const ifSet = await configOf(docker.with({ [variable]: "1" }), "--profile=*").catch(() => config);
+    // The value 1 can make the file invalid, as in a path. Then each change counts that the version does not explain.
+    const ifSet = await compose
+      .with({ variables: { [variable]: "1" } })
+      .config()
+      .catch(() => undefined);
+    const mayUse = (part: string, key: string) =>
+      ifSet ? differsIn(config, ifSet, part, key) : !differsIn(config, other, part, key);
     for (const old of containers.filter(({ part }) => plan.versioned.includes(part))) {
-      if (findChangedVariables(config, old).some((key) => differsIn(config, ifSet, old.part, key)))
-        throw new Error(`${variable} is not set, but ${old.name} was started with it. Add it to ${envFile.path}`);
+      if (findChangedVariables(config, old).some((key) => mayUse(old.part, key)))
+        throw new Error(
+          `${variable} is not set, but ${old.name} ${ifSet ? "was" : "may have been"} started with it. Add it to ${envFile.path}`,
+        );
     }
   }
 }

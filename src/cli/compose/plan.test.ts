@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { configOf, running } from "../../../test/support/fakes/compose.ts";
+import { configOf, running, runningOf } from "../../../test/support/fakes/compose.ts";
 import { planDeploy, whyOnlyOne } from "./plan.ts";
 
 const file = (version: string) =>
@@ -23,7 +23,7 @@ test("a plan leaves a running database and another service alone, also if the ve
     running("worker"),
     running("admin", { labels: { "serf.service": "admin:80" } }),
   ];
-  expect(planDeploy("shop", file("16"), file("160"), containers)).toEqual({
+  expect(planDeploy("shop", file("16"), file("160"), runningOf(...containers))).toEqual({
     own: new Map([["web", 3]]),
     services: ["shop", "metrics"],
     migrations: ["migrate"],
@@ -35,13 +35,14 @@ test("a plan leaves a running database and another service alone, also if the ve
     versioned: ["web", "migrate", "worker"],
     needed: ["migrate", "db"],
     missing: [],
+    unbuilt: [],
   });
 });
 
 test("without a label, the part with the service's name is deployed, and without that, none", () => {
   const config = configOf({ shop: { image: "shop:latest" }, worker: { image: "shop:latest" } });
-  expect(planDeploy("shop", config, config, [running("worker")])).toMatchObject({ followers: ["worker"] });
-  expect(() => planDeploy("blog", config, config, [])).toThrow("no service with the label serf.service: blog");
+  expect(planDeploy("shop", config, config, runningOf(running("worker")))).toMatchObject({ followers: ["worker"] });
+  expect(() => planDeploy("blog", config, config, runningOf())).toThrow("no service with the label serf.service: blog");
 });
 
 test("a worker's migration runs first, unless it needs the new service", () => {
@@ -52,7 +53,7 @@ test("a worker's migration runs first, unless it needs the new service", () => {
     queues: { image: "tools" },
     warm: { image: "tools", depends_on: { shop: {} } },
   });
-  expect(planDeploy("shop", config, config, []).migrations).toEqual(["queues"]);
+  expect(planDeploy("shop", config, config, runningOf()).migrations).toEqual(["queues"]);
 });
 
 test("a worker that is built from the service's folder follows, and a database does not", () => {
@@ -62,7 +63,10 @@ test("a worker that is built from the service's folder follows, and a database d
     worker: built("worker"),
     db: built("db"),
   });
-  expect(planDeploy("shop", config, config, [running("worker"), running("db")]).versioned).toEqual(["shop", "worker"]);
+  expect(planDeploy("shop", config, config, runningOf(running("worker"), running("db"))).versioned).toEqual([
+    "shop",
+    "worker",
+  ]);
 });
 
 test.each([

@@ -20,6 +20,7 @@ const partSchema = v.looseObject({
   volumes_from: list(v.string()),
   links: list(v.string()),
   labels: optional(v.string()),
+  profiles: list(v.string()),
   scale: v.nullish(v.number()),
   deploy: v.nullish(v.looseObject({ replicas: v.nullish(v.number()) })),
   depends_on: optional(v.looseObject({ condition: text, required: flag, restart: flag })),
@@ -41,6 +42,16 @@ const configSchema = v.pipe(
 
 export type Config = v.InferOutput<typeof configSchema>;
 export type Part = v.InferOutput<typeof partSchema>;
+type Labels = Part["labels"];
+
+/** What runs before the deploy. */
+export interface Running {
+  readonly containers: readonly Container[];
+  /** By part: the labels that its container has from its image. */
+  readonly imageLabels: ReadonlyMap<string, Labels>;
+  /** All instances of the service on this member fail their checks. */
+  readonly isDown: boolean;
+}
 
 export interface Plan {
   /** The parts that provide the deployed service, with their numbers of containers. */
@@ -51,7 +62,7 @@ export interface Plan {
   readonly needed: readonly string[];
   /** The parts that must have completed before an old container stops. */
   readonly migrations: readonly string[];
-  /** The followers that do not run, and start early, because the own parts or the migrations need them. */
+  /** The followers that start early, because the own parts or the migrations need them, and they do not run or work. */
   readonly missing: readonly string[];
   /** The parts that start, or get the version, after the own ones. */
   readonly followers: readonly string[];
@@ -59,6 +70,8 @@ export interface Plan {
   readonly untouched: readonly string[];
   /** The parts whose containers are instances of other services only. */
   readonly strangers: readonly string[];
+  /** The dependencies that are built from the service's folder, but do not get the version. */
+  readonly unbuilt: readonly string[];
   /** The containers of the service that run now. Their part can be gone from the file. */
   readonly old: readonly Container[];
   /** Whether the own parts are the same in every version. */
@@ -72,26 +85,28 @@ export function readConfig(json: string): Config {
   const read = v.safeParse(configSchema, json);
   if (!read.success)
     throw new Error(`"docker compose config" prints what Compose 2.20 or later would not: ${read.issues[0].message}`);
-  const config = read.output;
-  for (const [name, part] of Object.entries(config.services))
-    if (part.build) part.image ||= builtImageOf(config.name, name);
-  return config;
+  return read.output;
 }
 
-/** Compose gives this name to an image that the file does not name. */
-export function builtImageOf(project: string, part: string): string {
-  return `${project}-${part}`;
+/** Gives the parts that are built, and have no `image`, theirs. `images` is the output of `config --images`. */
+export function nameBuiltImages(config: Config, images: readonly string[]): void {
+  for (const [name, part] of Object.entries(config.services)) {
+    const names = builtImagesOf(config.name, name);
+    if (part.build) part.image ||= names.find((image) => images.includes(image)) ?? names[0];
+  }
+}
+
+/** Compose gives one of these names to an image that the file does not name: the second with COMPOSE_COMPATIBILITY. */
+export function builtImagesOf(project: string, part: string): [string, string] {
+  return [`${project}-${part}`, `${project}_${part}`];
 }
 
 /** `other` is the same file with another version. Throws if no part provides the service. */
-export function planDeploy(service: string, config: Config, other: Config, containers: readonly Container[]): Plan {
+export function planDeploy(service: string, config: Config, other: Config, running: Running): Plan {
+  const { containers, imageLabels } = running;
   const parts = config.services;
   const names = Object.keys(parts);
-  const provided = (name: string) =>
-    servicesOf(
-      parts[name]!,
-      containers.find(({ part }) => part === name),
-    );
+  const provided = (name: string) => servicesOf({ ...imageLabels.get(name), ...parts[name]!.labels });
   const labelled = names.filter((name) => provided(name).includes(service));
   // The label can come from an image that is not here yet.
   const own = labelled.length > 0 ? labelled : names.filter((name) => name === service);
@@ -101,11 +116,13 @@ export function planDeploy(service: string, config: Config, other: Config, conta
     );
   const strangers = names.filter((name) => !own.includes(name) && provided(name).length > 0);
   const needed = findNeeded(config, own);
-  const hasCodeOf = (name: string, { build, image }: Part) => {
-    const part = parts[name]!;
-    if (!build || part.build?.context !== build.context) return part.image === image;
+  const sharesContext = (name: string, { build }: Part) =>
+    Boolean(build) && parts[name]!.build?.context === build!.context;
+  const hasCodeOf = (name: string, ownPart: Part) => {
+    const { build, image } = parts[name]!;
+    if (!sharesContext(name, ownPart)) return image === ownPart.image;
     // A database can have a Dockerfile of its own in the same folder.
-    return part.build.dockerfile === build.dockerfile || !needed.includes(name);
+    return build!.dockerfile === ownPart.build!.dockerfile || !needed.includes(name);
   };
   const isVersioned = (name: string) =>
     own.some((one) => hasCodeOf(name, parts[one]!)) || !isDeepStrictEqual(parts[name], other.services[name]);
@@ -113,26 +130,40 @@ export function planDeploy(service: string, config: Config, other: Config, conta
   const migrations = findMigrations(config, replaced).filter(
     (name) => needed.includes(name) || !findNeeded(config, [name]).some((one) => own.includes(one)),
   );
-  const runs = (name: string) => containers.some(({ isStopped, part }) => part === name && !isStopped);
+  const alive = containers.filter(({ isStopped }) => !isStopped);
+  const runs = (name: string) => alive.some(({ part }) => part === name);
+  const instances = alive.filter(({ labels }) => servicesOf(labels).includes(service));
+  // A part that has lost the label must be replaced, because its container would stay an instance.
+  const stays = (name: string) => !replaced.includes(name) && !instances.some(({ part }) => part === name);
   const rest = names.filter((name) => !own.includes(name) && !migrations.includes(name));
-  const untouched = rest.filter((name) => runs(name) && (strangers.includes(name) || !isVersioned(name)));
+  const untouched = rest.filter((name) => runs(name) && stays(name));
+  const isBroken = (name: string) => replaced.includes(name) && mayBeBroken(config, name, running);
   return {
     own: new Map(own.map((name) => [name, parts[name]!.deploy?.replicas ?? parts[name]!.scale ?? 1])),
     services: [...new Set(own.flatMap(provided))],
     needed,
     migrations,
-    missing: findNeeded(config, [...own, ...migrations]).filter((name) => !runs(name)),
+    missing: findNeeded(config, [...own, ...migrations]).filter((name) => !runs(name) || isBroken(name)),
     followers: rest.filter((name) => !untouched.includes(name)),
     untouched,
     strangers,
-    old: containers.filter(
-      (one) =>
-        !one.isStopped &&
-        (own.includes(one.part) || (!names.includes(one.part) && servicesOf({ labels: {} }, one).includes(service))),
+    unbuilt: rest.filter(
+      (name) => !isVersioned(name) && !strangers.includes(name) && own.some((one) => sharesContext(name, parts[one]!)),
     ),
+    old: alive.filter((one) => own.includes(one.part) || (!names.includes(one.part) && instances.includes(one))),
     ignoresVersion: own.every((name) => isDeepStrictEqual(parts[name], other.services[name])),
     versioned: names.filter((name) => migrations.includes(name) || (isVersioned(name) && !untouched.includes(name))),
   };
+}
+
+/** Whether the present version of a dependency may keep the new containers from starting, or from passing their checks. */
+function mayBeBroken({ services }: Config, name: string, { containers, isDown }: Running): boolean {
+  // A part that nobody waits for can have the HEALTHCHECK of the web server's image, which it never passes.
+  const mustBeHealthy = Object.values(services).some(
+    ({ depends_on }) => depends_on[name]?.condition === "service_healthy",
+  );
+  const fails = ({ health, status }: Container) => status === "restarting" || (mustBeHealthy && health !== "healthy");
+  return isDown || containers.some((one) => one.part === name && !one.isStopped && fails(one));
 }
 
 /** Returns the followers that start before the cutover if the service is down. It may need them without `depends_on`. */
@@ -171,9 +202,8 @@ export function isFixedPort(published: unknown): boolean {
   return /^[1-9]\d*$/.test(String(published));
 }
 
-/** A container also has the labels of its image. */
-export function servicesOf(part: Pick<Part, "labels">, container: Container | undefined): string[] {
-  return Object.entries({ ...container?.labels, ...part.labels }).flatMap(([key, value]) =>
+export function servicesOf(labels: Labels): string[] {
+  return Object.entries(labels).flatMap(([key, value]) =>
     /^serf\.service($|\.)/.test(key) && value !== "" ? value.split(":")[0]!.trim().toLowerCase() : [],
   );
 }

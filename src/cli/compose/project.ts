@@ -1,44 +1,55 @@
 /** Reads all that a deploy must know of a Compose project. It changes nothing. */
 
 import { realpathSync, statSync } from "node:fs";
-import type { Terminal } from "../command.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { CutoverStatus } from "../../rpc/cutover.ts";
+import { instanceKey } from "../../services/instances.ts";
 import type { DeployScript } from "../run/in-deploy.ts";
+import { Compose } from "./compose.ts";
+import type { Container } from "./container.ts";
 import { Docker } from "./docker.ts";
+import type { Engine, Environment } from "./engine.ts";
 import { EnvFile } from "./env-file.ts";
 import { readUpstreams } from "./nginx.ts";
-import { type Config, findNeeded, type Part, planDeploy, readConfig } from "./plan.ts";
+import { type Config, findNeeded, type Part, planDeploy, servicesOf } from "./plan.ts";
 
 export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
 
-export async function readProject(
-  path: string,
-  version: string,
-  script: DeployScript,
-  variables: Terminal["environment"],
-) {
+interface Machine {
+  readonly engine: Engine;
+  /** The variables of the script. */
+  readonly variables: Environment;
+}
+
+export async function readProject(path: string, version: string, script: DeployScript, { engine, variables }: Machine) {
   if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
     throw new Error(`${path} is not a folder. Check the name of the service, or put its compose.yaml there`);
   const folder = realpathSync(path);
   const envFile = new EnvFile(folder);
-  const docker = new Docker(folder, { ...variables, VERSION: version });
-  const readBoth = (...flags: string[]) =>
-    Promise.all([configOf(docker, ...flags), configOf(docker.with({ VERSION: `${version}0` }), ...flags)]);
+  const docker = new Docker(engine, folder, variables);
+  const compose = new Compose(docker, { variables: { VERSION: version } });
+  const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
+  const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);
   const [[config, other], deployStatus] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
   // These parts were started with --profile, or are gone from the file.
   const hidden = containers.flatMap(({ isStopped, part }) => (isStopped || part in config.services ? [] : part));
-  if (hidden.length > 0) {
-    const [all, otherAll] = await readBoth("--profile=*").catch(() => [config, other] as const);
-    addParts(config, all, hidden);
-    addParts(other, otherAll, hidden);
-  }
+  if (hidden.length > 0)
+    try {
+      const [all, otherAll] = await readBoth("*");
+      addParts(config, all, hidden);
+      addParts(other, otherAll, hidden);
+    } catch (error) {
+      script.say(`Warning: ${[...new Set(hidden)].join(", ")} will not get the version, because ${messageOf(error)}.`);
+    }
   // The output of Compose shows `env_file` only by its variables.
   const getsEnvFile = ({ environment }: Part) => envFile.names.every((name) => name in environment);
   // A line such as RELEASE=${VERSION} in `.env` is no reason to replace a database.
   for (const [name, part] of Object.entries(other.services).filter(([, one]) => getsEnvFile(one)))
     for (const key of envFile.names)
       if (key !== "VERSION") part.environment[key] = config.services[name]?.environment[key];
-  const plan = planDeploy(script.service, config, other, containers);
+  const imageLabels = await readImageLabels(docker, containers);
+  const plan = planDeploy(script.service, config, other, { containers, imageLabels, isDown: isDown(deployStatus) });
   // To Compose, the old containers of a renamed part are orphans.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
   const neighbours = containers.filter(({ isStopped, part }) => !isStopped && !plan.own.has(part));
@@ -48,7 +59,12 @@ export async function readProject(
     startsFirst: deployStatus.plan !== undefined,
     folder,
     version,
-    docker: isRenamed ? docker.with({ COMPOSE_REMOVE_ORPHANS: "false" }) : docker,
+    docker,
+    compose: compose.with({
+      name: config.name,
+      profiles: [...new Set(Object.values(config.services).flatMap(({ profiles }) => profiles))],
+      variables: isRenamed ? { COMPOSE_REMOVE_ORPHANS: "false" } : {},
+    }),
     envFile,
     passesEnvFile: Object.values(config.services).some(getsEnvFile),
     isSet: (variable: string) => Boolean(variables[variable]) || envFile.names.includes(variable),
@@ -62,13 +78,6 @@ export async function readProject(
   };
 }
 
-/** `unset` has the variables that the file uses without a value or a default. */
-export async function configOf(docker: Docker, ...flags: string[]) {
-  const { stdout, stderr } = await docker.read(["compose", ...flags, "config", "--format=json"]);
-  const unset = [...stderr.matchAll(/(\w+)\\?" variable is not set/g)].map(([, name]) => name!);
-  return { ...readConfig(stdout), unset: [...new Set(unset)] };
-}
-
 function explainNoFile(error: Error): never {
   if (!error.message.includes("no configuration file provided")) throw error;
   throw new Error(`${error.message}. If the file is not compose.yaml, add COMPOSE_FILE=NAME to the project's .env`);
@@ -78,4 +87,15 @@ function addParts(config: Config, all: Config, parts: readonly string[]): void {
   for (const name of [...parts, ...findNeeded(all, parts)])
     if (all.services[name]) config.services[name] ??= all.services[name];
   Object.assign(config, { networks: all.networks, volumes: all.volumes });
+}
+
+/** Only the image of an instance can have a label that counts. If that image is gone, its container has the only copy. */
+async function readImageLabels(docker: Docker, containers: readonly Container[]) {
+  const instances = containers.filter(({ labels }) => servicesOf(labels).length > 0);
+  const labelsOf = async ({ imageId, labels }: Container) => (await docker.findImage(imageId))?.labels ?? labels;
+  return new Map(await Promise.all(instances.map(async (one) => [one.part, await labelsOf(one)] as const)));
+}
+
+function isDown({ down = [], fresh, old }: CutoverStatus): boolean {
+  return down.length > 0 && [...old, ...fresh].every((one) => down.includes(instanceKey(one)));
 }

@@ -12,7 +12,7 @@ import { awaitParts, isNew, remove, renewDependents, reportInherited } from "./s
 type Counts = readonly (readonly [part: string, count: number])[];
 
 export async function startBeside(project: Project): Promise<void> {
-  const { containers, docker, passesEnvFile, plan } = project;
+  const { compose, containers, passesEnvFile, plan } = project;
   const counts: Counts = [...plan.own].map(([name, count]) => [name, countOf(plan.old, name) + count]);
   await createDependencies(project);
   await withVersion(project, async () => {
@@ -22,7 +22,7 @@ export async function startBeside(project: Project): Promise<void> {
       project,
       containers.filter(({ isStopped, part }) => isStopped && plan.own.has(part)),
     );
-    if (passesEnvFile) await docker.show("compose", ...creating(counts));
+    if (passesEnvFile) await compose.show(...creating(counts));
   });
   await migrateAndStart(project, counts);
   await checkUpstreams(project);
@@ -46,11 +46,11 @@ async function checkUpstreams(project: Project): Promise<void> {
 
 /** `oldStay` says that the old containers can run during the migrations. */
 export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
-  const { config, containers, docker, plan } = project;
+  const { compose, config, containers, plan } = project;
   const own = [...plan.own.keys()];
   const replaced = [...own, ...findBehindProxy(project)];
   const recreate = (parts: readonly string[]) =>
-    withVersion(project, () => docker.show("compose", "up", "--no-start", ...only(config, parts)));
+    withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
   const hasFirstStep = oldStay && plan.needed.length + plan.migrations.length > 0;
   const serving = own.filter(
     (name) => hasFirstStep && plan.old.some((one) => one.part === name && one.status === "running"),
@@ -65,13 +65,13 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
   const rest = replaced.filter((name) => !idle.includes(name));
   if (rest.length === 0) return;
   await recreate(rest);
-  await docker.show("compose", "up", "--detach", "--no-deps", "--no-recreate", ...rest);
+  await compose.show("up", "--detach", "--no-deps", "--no-recreate", ...rest);
   await renewDependents(project, own);
 }
 
-/** Gives the version to the migrations, and to the dependencies that do not run. */
+/** Gives the version to the migrations, and to the dependencies that do not run or work. */
 async function createDependencies(project: Project): Promise<void> {
-  const { config, docker, plan } = project;
+  const { compose, config, plan } = project;
   // Compose would take the migration of a cancelled deploy for this version's, or stop it halfway.
   await awaitParts(
     project,
@@ -79,18 +79,17 @@ async function createDependencies(project: Project): Promise<void> {
     ({ name, status }) => status === "running" && `${name} still runs from an earlier start. If it hangs, stop it`,
   );
   const parts = [...plan.migrations, ...plan.missing];
-  if (parts.length > 0)
-    await withVersion(project, () => docker.show("compose", "up", "--no-start", ...only(config, parts)));
+  if (parts.length > 0) await withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
 }
 
 /** Starts all that does not run, in the order of `depends_on`. It replaces nothing. */
 async function migrateAndStart(project: Project, counts: Counts): Promise<void> {
-  const { config, docker, plan } = project;
-  await docker.show("compose", "up", "--detach", "--no-recreate", ...scaled(counts), ...plan.migrations);
+  const { compose, config, plan } = project;
+  await compose.show("up", "--detach", "--no-recreate", ...scaled(counts), ...plan.migrations);
   // These come second, because a proxy among them exits if it cannot resolve the service's name.
   const companions = findCompanions(config, plan);
   if (companions.length > 0)
-    await withVersion(project, () => docker.show("compose", "up", "--detach", ...only(config, companions)));
+    await withVersion(project, () => compose.show("up", "--detach", ...only(config, companions)));
   // Compose has not waited for a migration that only a worker needs.
   const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
   reportInherited(project, ended);
@@ -103,13 +102,11 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
 
 /** Creates the containers that inherit unnamed volumes. Compose passes these on only when it replaces a container. */
 async function createHeirs(project: Project, part: string): Promise<void> {
-  const { config, containers, docker, plan } = project;
+  const { compose, config, containers, docker, plan } = project;
   const former = containers.filter((one) => one.part === part);
   if (former.every((one) => unnamedMounts(config, one).length === 0)) return;
-  const create = (count: number, files: readonly string[] = []) => {
-    const flags = [`--project-name=${config.name}`, ...files.map((file) => `--file=${file}`)];
-    return docker.read(["compose", ...flags, ...creating([[part, former.length + count]]), ...only(config, [part])]);
-  };
+  const create = (count: number, files: readonly string[] = []) =>
+    compose.with({ files }).read(...creating([[part, former.length + count]]), ...only(config, [part]));
   // A container that never starts shows the volumes of the new image, and the files that Compose reads.
   await create(1);
   const all = await docker.list(config.name);

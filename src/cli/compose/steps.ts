@@ -36,6 +36,12 @@ export function isNew({ containers }: Project, { id }: Container): boolean {
   return !containers.some((one) => one.id === id);
 }
 
+/** In place, a container that Compose has left as it was counts too. */
+export async function listNew(project: Project): Promise<Container[]> {
+  const own = await listParts(project, [...project.plan.own.keys()]);
+  return own.filter((one) => !project.startsFirst || isNew(project, one));
+}
+
 export function reportInherited(project: Project, containers: readonly Container[]): void {
   for (const added of containers.filter((one) => isNew(project, one)))
     for (const { source, target } of inheritedBy(added, project))
@@ -44,7 +50,7 @@ export function reportInherited(project: Project, containers: readonly Container
 
 /** Resolves to those of the parts that it has restarted or replaced. */
 export async function renewDependents(project: Project, parts: readonly string[]): Promise<string[]> {
-  const { config, docker, script } = project;
+  const { compose, config, docker, script } = project;
   if (parts.length === 0) return [];
   const dependents = findDependents(project, await docker.list(config.name), parts);
   const recreated = new Set<string>();
@@ -59,9 +65,8 @@ export async function renewDependents(project: Project, parts: readonly string[]
       failures.push(error);
     }
   }
-  if (recreated.size > 0)
-    await docker.show("compose", "up", "--detach", "--force-recreate", ...only(config, [...recreated]));
-  if (restarted.size > 0) await docker.show("compose", "restart", "--no-deps", ...restarted);
+  if (recreated.size > 0) await compose.show("up", "--detach", "--force-recreate", ...only(config, [...recreated]));
+  if (restarted.size > 0) await compose.show("restart", "--no-deps", ...restarted);
   if (failures.length > 0) throw failures[0];
   return [...recreated, ...restarted];
 }

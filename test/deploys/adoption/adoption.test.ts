@@ -133,6 +133,16 @@ test("a folder without a default file gets a hint", async () => {
   expect(await deploy("shop 1.1")).toContain("add COMPOSE_FILE=");
 });
 
+test("a folder and a .env that the agent cannot write are refused until it can", async () => {
+  await startWith({});
+  await run("chmod g-w . .env");
+  expect(await deploy("shop 1.1")).toContain(`Let the agent's user write ${folder}`);
+  await run("chmod g+w .");
+  const [, first, second] = /Run "(.*)" and "(.*)" on it/.exec(await deploy("shop 1.1")) ?? [];
+  await run(`${first} .env; ${second} .env`);
+  expect(await deploy("shop 1.1")).toMatch(ok);
+});
+
 test("a job that fails late fails the deploy, and the public port moves all the same", async () => {
   await startWith({ job: { image: `${registry}/shop:1.1`, command: ["sh", "-c", "exit 0"] } });
   await sh("docker wait my-site-job-1");

@@ -1,9 +1,18 @@
 /** Compose files and containers for the tests of the pure rules of `serf compose-deploy`. */
 
 import { type Container, readContainers } from "../../../src/cli/compose/container.ts";
-import { readConfig } from "../../../src/cli/compose/plan.ts";
+import { nameBuiltImages, readConfig } from "../../../src/cli/compose/plan.ts";
 
-export const configOf = (services: object) => readConfig(JSON.stringify({ name: "shop", services }));
+export function configOf(services: object) {
+  const config = readConfig(JSON.stringify({ name: "shop", services }));
+  nameBuiltImages(config, []);
+  return config;
+}
+
+/** The containers have all their labels from their images. */
+export function runningOf(...containers: readonly Container[]) {
+  return { containers, imageLabels: new Map(containers.map(({ labels, part }) => [part, labels])), isDown: false };
+}
 
 export function running(part: string, more: Partial<Container> = {}): Container {
   const inspected = {

@@ -3,34 +3,16 @@
 # FOLDER/haproxy and FOLDER/nginx run them. Nothing is installed. Fails without apt-get or network.
 set -e
 
+. "$(dirname "$0")/debian-suites.sh"
 folder=$(realpath -m "$1")
 [ ! -e "$folder" ] || exit 0
 mkdir -p "$(dirname "$folder")"
 work=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-mkdir -p apt/lists/partial apt/cache/archives/partial debs root
-: >apt/status
-keys=/usr/share/keyrings/debian-archive-keyring.gpg
-for suite in sid experimental; do
-  echo "deb [signed-by=$keys] http://deb.debian.org/debian $suite main"
-done >apt/sources.list
+mkdir apt debs root
 printf 'Package: haproxy nginx\nPin: release a=experimental\nPin-Priority: 500\n' >apt/preferences
-cat >apt/apt.conf <<END
-Dir::Etc::sourcelist "$work/apt/sources.list";
-Dir::Etc::sourceparts "-";
-Dir::Etc::preferences "$work/apt/preferences";
-Dir::Etc::preferencesparts "-";
-Dir::State::lists "$work/apt/lists";
-Dir::State::status "$work/apt/status";
-Dir::Cache "$work/apt/cache";
-Acquire::Languages "none";
-Acquire::Retries "0";
-APT::Sandbox::User "";
-APT::Update::Error-Mode "any";
-END
-export APT_CONFIG="$work/apt/apt.conf"
-apt-get update -q
+use_suites sid experimental
 (cd debs && apt-get download -q haproxy nginx libc6 libcrypt1 libgcc-s1 libjemalloc2 liblua5.4-0 \
   libopentracing-c-wrapper0t64 libopentracing1 libpcre2-8-0 libssl3t64 libstdc++6 libzstd1 zlib1g)
 for deb in debs/*.deb; do dpkg -x "$deb" root; done

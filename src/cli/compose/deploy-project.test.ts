@@ -1,0 +1,342 @@
+/** The order of a deploy's steps and its failure paths, against a fake engine. */
+
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
+import { FakeEngine } from "../../../test/support/fakes/compose-engine.ts";
+import type { DeployScript } from "../run/in-deploy.ts";
+import { deployProject } from "./deploy-project.ts";
+import { readProject } from "./project.ts";
+
+const root = realpathSync(mkdtempSync(join(tmpdir(), "compose-")));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const versioned = { image: "example/shop:VERSION" };
+const shop = { ...versioned, labels: { "serf.service": "shop:8000/health" } };
+const needs = (part: string, condition = "service_started") => ({
+  depends_on: { [part]: { condition, required: true } },
+});
+const migrated = { ...shop, ...needs("migrate", "service_completed_successfully") };
+const unnamedVolume = { volumes: [{ type: "volume", target: "/data" }] };
+const ended = (ExitCode: number) => ({ Status: "exited", ExitCode });
+const crashing = { Status: "restarting", ExitCode: 1 };
+const healthy = { Health: { Status: "healthy" } };
+
+/** A project that runs in version 1. The keys of `fates` have the form "PART VERSION". */
+function startProject(parts: object, fates: Record<string, object> = {}) {
+  const engine = new FakeEngine();
+  const folder = mkdtempSync(join(root, "shop-"));
+  const said: string[] = [];
+  engine.parts = parts;
+  for (const [key, state] of Object.entries(fates)) engine.fates.set(key.replace(" ", " example/shop:"), state);
+  engine.start("1", folder);
+  writeFileSync(join(folder, ".env"), "VERSION=1\n");
+  const saved = () => readFileSync(join(folder, ".env"), "utf8").trim();
+
+  /** Resolves to "ok", or to the error. */
+  async function deploy(version: string, { cutover = "done", inPlace = false, status = {}, variables = {} } = {}) {
+    const look = async () => ({ old: [], fresh: [], healthMs: 3_000, ...(!inPlace && { plan: {} }), ...status });
+    const perform = async () => {
+      engine.steps.push(`cutover with ${saved()}`);
+      return { kind: cutover, reason: `the cutover is ${cutover}` };
+    };
+    const { signal } = new AbortController();
+    const script = {
+      service: "shop",
+      signal,
+      say: (line: string) => said.push(line),
+      cutover: () => ({ look, perform }),
+    };
+    return readProject(folder, version, script as unknown as DeployScript, { engine: engine.run, variables })
+      .then(deployProject)
+      .then(
+        () => "ok",
+        (error) => error.message,
+      );
+  }
+  return { deploy, engine, folder, said, saved };
+}
+
+// A follower must run for two seconds, so the tests wait together.
+describe.concurrent("the order of the steps", () => {
+  const full = { shop: migrated, migrate: versioned, worker: versioned, db: { image: "postgres" } };
+  const migrates = { "migrate 1": ended(0), "migrate 2": ended(0) };
+
+  test("start-first migrates, starts, cuts over, removes the old container, and then replaces the worker", async () => {
+    const { deploy, engine, saved } = startProject(full, migrates);
+    expect([await deploy("2"), saved()]).toEqual(["ok", "VERSION=2"]);
+    expect(engine.steps).toEqual([
+      "pull example/shop:2",
+      "replace shop-migrate-1",
+      "start shop-migrate-1",
+      "create shop-shop-2",
+      "start shop-shop-2",
+      "cutover with VERSION=1",
+      "stop shop-shop-1",
+      "rm shop-shop-1",
+      "replace shop-worker-1",
+      "start shop-worker-1",
+    ]);
+  });
+
+  test("in place, the old container serves until the migration has ended", async () => {
+    const { deploy, engine } = startProject(full, migrates);
+    expect(await deploy("2", { inPlace: true })).toBe("ok");
+    expect(engine.steps.slice(1, 6)).toEqual([
+      "replace shop-migrate-1",
+      "start shop-migrate-1",
+      "replace shop-shop-1",
+      "start shop-shop-1",
+      "cutover with VERSION=1",
+    ]);
+  });
+
+  test("an nginx of the service is reloaded after its backend has been replaced", async () => {
+    const { deploy, engine, said } = startProject({ shop: { ...shop, ...needs("backend") }, backend: versioned });
+    engine.answers.push([/nginx -T/, { stdout: "proxy_pass http://backend:8000;" }], [/nginx -s reload/, {}]);
+    expect([await deploy("2"), said]).toEqual(["ok", ["Reloaded nginx in shop-shop-2"]]);
+    const lines = engine.calls.map(({ line }) => line);
+    expect(lines.findIndex((line) => line.endsWith("-s reload"))).toBeGreaterThan(
+      lines.indexOf("compose up --detach --no-deps backend"),
+    );
+  });
+
+  test("a part that has lost the label is replaced after the cutover", async () => {
+    const proxy = { image: "proxy", ...needs("app") };
+    const { deploy, engine } = startProject({ proxy: { ...proxy, labels: shop.labels }, app: versioned });
+    engine.parts = { proxy, app: shop };
+    expect(await deploy("2")).toBe("ok");
+    expect(engine.steps.slice(-4)).toEqual([
+      "stop shop-app-1",
+      "rm shop-app-1",
+      "replace shop-proxy-1",
+      "start shop-proxy-1",
+    ]);
+  });
+
+  test("containers of other projects in a network of the old container are named, and not touched", async () => {
+    const { deploy, engine, said } = startProject({ shop });
+    const stranger = (Name: string, network: string) => ({
+      ...structuredClone(engine.find("shop-shop-1")),
+      Id: Name,
+      Name,
+      Config: { Image: "", Labels: {} },
+      NetworkSettings: { Networks: { [network]: {} } },
+    });
+    engine.containers.push(stranger("entrance", "shop_default"), stranger("elsewhere", "other"));
+    expect([await deploy("2"), said]).toEqual(["ok", [expect.stringMatching(/of shop has changed.*: entrance\. If/)]]);
+    expect(engine.calls.filter(({ line }) => line.includes("entrance") && !line.includes("inspect"))).toEqual([]);
+  });
+});
+
+describe.concurrent("data", () => {
+  test("the new container gets the unnamed volume, and the variables of .env", async () => {
+    const { deploy, engine } = startProject({ shop: { ...shop, ...unnamedVolume } });
+    const { Mounts } = engine.find("shop-shop-1");
+    expect([await deploy("2"), engine.find("shop-shop-2").Mounts]).toEqual(["ok", Mounts]);
+    // With that flag, Compose reads the .env beside the first file.
+    expect(engine.calls.filter(({ line }) => line.includes("--file"))).toEqual([]);
+  });
+
+  test("the container of a renamed service stays, with its unnamed volume, and does not start again", async () => {
+    const { deploy, engine, said } = startProject({ shop: { ...shop, ...unnamedVolume } });
+    engine.parts = { web: { ...shop, ...unnamedVolume } };
+    expect(await deploy("2", { variables: { COMPOSE_REMOVE_ORPHANS: "true" } })).toBe("ok");
+    expect(engine.state).toEqual(["shop-shop-1 example/shop:1 exited", "shop-web-1 example/shop:2 running"]);
+    expect([engine.steps.at(-1), said]).toEqual([
+      "update shop-shop-1",
+      [expect.stringContaining("name the service shop again")],
+    ]);
+    const ups = engine.calls.filter(({ line }) => line.includes(" up "));
+    expect(new Set(ups.map(({ environment }) => environment["COMPOSE_REMOVE_ORPHANS"]))).toEqual(new Set(["false"]));
+  });
+
+  test("after a failure, the heir of a stopped container keeps its volume", async () => {
+    const { deploy, engine } = startProject({ shop: { ...shop, ...unnamedVolume } }, { "shop 1": ended(137) });
+    const { Mounts } = engine.find("shop-shop-1");
+    expect(await deploy("2", { cutover: "failed" })).toBe("the cutover is failed");
+    expect(engine.containers).toMatchObject([{ Mounts, State: { Status: "exited" } }]);
+  });
+
+  test.each([
+    ["writable", false],
+    ["read-only", true],
+  ])("a %s folder is not replaced by an empty one if Compose cannot say how it is written", async (name, read_only) => {
+    const music = join(root, name);
+    mkdirSync(join(music, "album"), { recursive: true });
+    const mounting = (source: string) => ({
+      shop: { ...shop, volumes: [{ type: "bind", source, target: "/music", read_only }] },
+    });
+    const { deploy, engine } = startProject(mounting(music));
+    engine.parts = mounting("/other/home/music");
+    engine.answers.push([/--no-interpolate/, { code: 1 }]);
+    expect([await deploy("2", { status: { isFirst: true } }), engine.steps]).toEqual([
+      expect.stringContaining("has its data in"),
+      [],
+    ]);
+  });
+});
+
+describe.concurrent("failures", () => {
+  const before = ["shop-shop-1 example/shop:1 running"];
+
+  test("an image that cannot be pulled changes nothing", async () => {
+    const { deploy, engine } = startProject({ shop });
+    expect([await deploy("absent"), engine.steps]).toEqual([expect.stringContaining("not found"), []]);
+  });
+
+  test("an engine that cannot show an image is not taken for one that lacks it", async () => {
+    const { deploy, engine } = startProject({ shop });
+    engine.answers.push([/^image inspect example/, { code: 1, stderr: "context deadline exceeded" }]);
+    expect([await deploy("2"), engine.steps]).toEqual([expect.stringContaining("deadline"), []]);
+  });
+
+  test.each([true, false])("a failed migration leaves the old container (in place: %s)", async (inPlace) => {
+    const fates = { "migrate 1": ended(0), "migrate 2": ended(1) };
+    const { deploy, engine, said, saved } = startProject({ shop: migrated, migrate: versioned }, fates);
+    expect([await deploy("2", { inPlace }), saved()]).toEqual([expect.stringContaining("has failed"), "VERSION=1"]);
+    expect(engine.state).toEqual(["shop-migrate-1 example/shop:2 exited", ...before]);
+    expect(said).toContain("  log of shop-migrate-1");
+  });
+
+  test("a failed cutover shows the log, and removes the new container", async () => {
+    const { deploy, engine, said, saved } = startProject({ shop });
+    expect(await deploy("2", { cutover: "failed" })).toBe("the cutover is failed");
+    expect([engine.state, saved(), said.at(-1)]).toEqual([before, "VERSION=1", "  log of shop-shop-2"]);
+  });
+
+  test("a cutover with an unknown result stops nothing", async () => {
+    const { deploy, engine, saved } = startProject({ shop });
+    expect(await deploy("2", { cutover: "unknown" })).toContain("The old and the new containers stay");
+    expect([engine.state, saved()]).toEqual([[...before, "shop-shop-2 example/shop:2 running"], "VERSION=1"]);
+  });
+
+  test.each([
+    ["a tag that has moved", { ...shop, image: "example/shop" }, "example/shop"],
+    ["a build", { labels: shop.labels, build: { context: "." } }, "shop_shop"],
+  ])("after a failure, %s gets its former image back", async (_, part, name) => {
+    const { deploy, engine } = startProject({ shop: part });
+    const former = { Id: "sha256:former" };
+    engine.images.set(name, former).set("kept", former);
+    await deploy("2", { cutover: "failed", variables: { COMPOSE_COMPATIBILITY: "true" } });
+    expect(engine.steps.at(-1)).toBe(`tag sha256:former ${name}`);
+  });
+
+  test.each([{}, crashing])("a dependency that the failed version has started goes with it: %j", async (fate) => {
+    const parts = { shop: { ...shop, ...needs("seeder") }, seeder: versioned };
+    const { deploy, engine } = startProject(parts, { "seeder 1": ended(0), "seeder 2": fate });
+    await deploy("2", { cutover: "failed" });
+    expect(engine.state).toEqual(before);
+  });
+
+  test.each([
+    [{}, ["shop-migrate-1 example/shop:2 running"]],
+    [crashing, []],
+  ])("a migration outlasts the failed deploy only if it does not crash: %j", async (fate, left) => {
+    const { deploy, engine } = startProject(
+      { shop: migrated, migrate: versioned },
+      { "migrate 1": ended(0), "migrate 2": fate },
+    );
+    await deploy("2");
+    expect(engine.state).toEqual([...left, ...before]);
+  });
+
+  test("a worker that crashes fails the deploy after the version is saved", async () => {
+    const { deploy, saved } = startProject({ shop, worker: versioned }, { "worker 2": crashing });
+    expect([await deploy("2"), saved()]).toEqual([
+      expect.stringMatching(/worker-1 has exited.*already serves/),
+      "VERSION=2",
+    ]);
+  });
+
+  test("a job that fails late is named, also if its former container has been pruned", async () => {
+    const { deploy, engine, said } = startProject({ shop, job: versioned });
+    engine.containers.pop();
+    const deployed = deploy("2");
+    await expect.poll(() => said, { timeout: 10_000 }).toContainEqual(expect.stringContaining("Waiting: shop-job-1"));
+    engine.find("shop-job-1").State = ended(3);
+    expect(await deployed).toMatch(/shop-job-1 has exited with code 3.*profiles: \[setup\]/);
+  });
+});
+
+describe.concurrent("the way back", () => {
+  const down = { old: [{ service: "shop", id: "a" }], down: ["shop/a"] };
+
+  test.each([
+    ["crashes", "service_started", crashing, {}],
+    ["is not healthy", "service_healthy", { Health: { Status: "unhealthy" } }, {}],
+    ["runs, while the service is down", "service_started", {}, down],
+  ])("a dependency that %s gets the version before the service", async (_, condition, state, status) => {
+    const parts = { shop: { ...shop, ...needs("api", condition) }, api: versioned };
+    const { deploy, engine } = startProject(parts, { "api 1": healthy, "api 0": healthy });
+    Object.assign(engine.find("shop-api-1").State, state);
+    expect(await deploy("0", { status })).toBe("ok");
+    expect(engine.steps.slice(1, 4)).toEqual(["replace shop-api-1", "start shop-api-1", "create shop-shop-2"]);
+  });
+
+  test("a repaired dependency stays if the service fails, and a database is not touched", async () => {
+    const depends_on = { api: { condition: "service_started" }, db: { condition: "service_started" } };
+    const { deploy, engine } = startProject({
+      shop: { ...shop, depends_on },
+      api: versioned,
+      db: { image: "postgres" },
+    });
+    await deploy("0", { cutover: "failed", status: down });
+    expect(engine.state).toContain("shop-api-1 example/shop:0 running");
+    expect(engine.steps.filter((step) => step.includes("db"))).toEqual([]);
+  });
+});
+
+describe.concurrent("guards", () => {
+  test.each([
+    [{ stdout: " Container shop-shop-1 Stopping" }, "a network of the Compose file has changed"],
+    [{ stdout: '{"id":"shop-shop-1"}' }, "does not say which containers it would stop"],
+    [{ code: 1, stderr: "no answer" }, "no answer"],
+  ])("a dry run that answers %j changes no container", async (answer, refusal) => {
+    const { deploy, engine } = startProject({ shop });
+    engine.answers.push([/--dry-run/, answer]);
+    expect(await deploy("2")).toContain(refusal);
+    expect(engine.steps).toEqual(["pull example/shop:2"]);
+  });
+
+  test("the agent's COMPOSE_PROGRESS hides no answer", async () => {
+    expect(await startProject({ shop }).deploy("2", { variables: { COMPOSE_PROGRESS: "quiet" } })).toBe("ok");
+  });
+
+  test("a project is refused if Compose cannot read it with its former variables, until their file is gone", async () => {
+    const { deploy, engine, folder } = startProject({ shop });
+    const envFile = join(folder, "prod.env");
+    writeFileSync(envFile, "");
+    engine.find("shop-shop-1").Config.Labels["com.docker.compose.project.environment_file"] = envFile;
+    engine.answers.push([/--env-file/, { code: 1 }]);
+    expect(await deploy("2")).toContain("and remove prod.env");
+    rmSync(envFile);
+    expect([await deploy("2"), existsSync(envFile)]).toEqual(["ok", false]);
+  });
+
+  test("a dependency with a Dockerfile of its own is named, and left alone", async () => {
+    const built = (dockerfile: string) => ({ build: { context: ".", dockerfile } });
+    const { deploy, engine, said } = startProject({
+      shop: { ...built("web"), labels: shop.labels, ...needs("php") },
+      php: built("php"),
+    });
+    expect(await deploy("2")).toBe("ok");
+    expect(said).toContainEqual(expect.stringMatching(/^Warning: php is not built.*image: shop-php:\$\{VERSION\}\.$/));
+    expect(engine.steps.filter((step) => step.includes("php"))).toEqual([]);
+  });
+
+  // The image store of containerd gives each image its ID as a digest.
+  test.each([
+    ["from the registry", "sha256:digest", "sha256:other", "docker login"],
+    ["in containerd's store, and runs already", undefined, undefined, "docker login"],
+    ["in containerd's store, and is new", undefined, "sha256:other", "ok"],
+  ])("a refused login with -force, for an image that is %s", async (_, digest, id, result) => {
+    const { deploy, engine } = startProject({ shop });
+    const imageOf = (Id: string) => ({ Id, RepoDigests: [`example/shop@${digest ?? Id}`] });
+    const runningId = engine.find("shop-shop-1").Image;
+    engine.images.set("running", imageOf(runningId)).set("example/shop:1", imageOf(id ?? runningId));
+    engine.answers.push([/ pull /, { code: 1, stderr: "Error response from daemon: error from registry: denied" }]);
+    expect(await deploy("1", { status: { isForced: true } })).toContain(result);
+  });
+});

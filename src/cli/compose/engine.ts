@@ -1,0 +1,33 @@
+/** Starts the program `docker`. Tests put a fake engine in its place. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { addAbortSignal } from "node:stream";
+import { text } from "node:stream/consumers";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+interface Call {
+  readonly folder: string;
+  readonly environment: Environment;
+  /** The output goes to the caller of the deploy, and the result has none. */
+  readonly showsOutput?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export type Engine = (args: readonly string[], call: Call) => Promise<{ code: number; stdout: string; stderr: string }>;
+
+export const realEngine: Engine = async (args, { environment, folder, showsOutput, signal }) => {
+  const output = showsOutput ? "inherit" : "pipe";
+  const env = { ...environment, PWD: folder };
+  const child = spawn("docker", args, { cwd: folder, env, signal, stdio: ["ignore", output, output] });
+  const ended = once(child, "close").catch(explainStart);
+  // If docker is a wrapper, the signal does not reach the real command, whose pipes would keep this process alive.
+  const read = (pipe: typeof child.stdout) => (pipe ? text(signal ? addAbortSignal(signal, pipe) : pipe) : "");
+  const [stdout, stderr, [code]] = await Promise.all([read(child.stdout), read(child.stderr), ended]);
+  return { code, stdout, stderr };
+};
+
+function explainStart(error: NodeJS.ErrnoException): never {
+  throw error.code === "ENOENT" ? new Error("docker is not in the agent's PATH. Install Docker with Compose") : error;
+}

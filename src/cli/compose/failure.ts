@@ -1,0 +1,53 @@
+/** Cleans up after a deploy that has failed before the end of its cutover. */
+
+import { messageOf } from "../../base/errors.ts";
+import type { CutoverResult } from "../../client/runs/cutover.ts";
+import { inheritedBy, isMounted } from "./changes.ts";
+import type { Container } from "./container.ts";
+import type { Images } from "./images.ts";
+import { reportOtherProjects } from "./neighbours.ts";
+import type { Project } from "./project.ts";
+import { isNew, listNew, listParts, remove, renewDependents, showLog, stop } from "./steps.ts";
+
+type Failure = Exclude<CutoverResult, { kind: "done" }>;
+
+/** Always rejects, with the reason of the failure. */
+export async function failDeploy(project: Project, images: Images, { kind, reason }: Failure): Promise<never> {
+  const { plan, script, startsFirst } = project;
+  const warn = (error: unknown) => script.say(`Warning: ${messageOf(error)}.`);
+  const added = await listNew(project);
+  const early = await listParts(project, [...plan.migrations, ...plan.missing]);
+  const logged = early.filter((one) => plan.migrations.includes(one.part) || hasCrashed(one));
+  for (const container of [...logged, ...added]) await showLog(project, container);
+  if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
+  if (startsFirst) await discard(project, [...added, ...early.filter((one) => mustGo(project, one))]).catch(warn);
+  // A repeat would not know which containers this deploy has replaced. In start_first, stopped ones have no successor.
+  const before = { ...project, containers: project.containers.filter(({ isStopped }) => !(startsFirst && isStopped)) };
+  await renewDependents(before, plan.untouched).catch(warn);
+  await images.restoreTags();
+  await reportOtherProjects(before).catch(warn);
+  throw new Error(reason);
+}
+
+function hasCrashed({ restarts, status }: Container): boolean {
+  return status === "restarting" || restarts > 0;
+}
+
+/**
+ * Whether a container that started before the service goes with the failed version. A migration must not stop halfway,
+ * and the successor of a running container is needed in its place. So these go only if they crash.
+ */
+function mustGo(project: Project, one: Container): boolean {
+  const { containers, plan } = project;
+  if (one.isStopped || !plan.versioned.includes(one.part)) return false;
+  const hasRun = containers.some(({ isStopped, part }) => part === one.part && !isStopped);
+  if (hasRun && !isNew(project, one)) return false;
+  return hasCrashed(one) || !(hasRun || plan.migrations.includes(one.part));
+}
+
+/** The heir of a stopped container is the last that has its volumes, and passes them on in the next deploy. So it only stops. */
+async function discard(project: Project, containers: readonly Container[]): Promise<void> {
+  const isHeir = (one: Container) => inheritedBy(one, project).some((mount) => !isMounted(mount, project.plan.old));
+  const others = containers.filter((one) => !isHeir(one));
+  await Promise.all([stop(project, containers.filter(isHeir)), remove(project, others)]);
+}

@@ -1,0 +1,40 @@
+/** The containers that can hold the address of one that the deploy has replaced, besides the project's proxies. */
+
+import { findMoved, hasHostName } from "./changes.ts";
+import { readUpstreams, reloadNginx } from "./nginx.ts";
+import type { Project } from "./project.ts";
+import { listParts } from "./steps.ts";
+
+const namedMax = 5;
+/** Containers have no names for each other in these networks. */
+const networksWithoutNames = ["bridge", "host", "none"];
+
+/** Reloads an nginx of the service itself, if it sends requests to a part that was replaced after the cutover. */
+export async function reloadOwn(project: Project): Promise<void> {
+  const { config, docker, plan, script } = project;
+  const moved = findMoved(project, await docker.list(config.name));
+  if (moved.length === 0) return;
+  const own = await listParts(project, [...plan.own.keys()]);
+  const upstreams = await readUpstreams(docker, own);
+  for (const one of own) {
+    const isStale = upstreams.get(one.id)!.some((host) => moved.some((server) => hasHostName(server, host)));
+    if (isStale && (await reloadNginx(docker, one))) script.say(`Reloaded nginx in ${one.name}`);
+  }
+}
+
+/** Names the containers of other projects. They belong to others, so the deploy neither asks nor restarts them. */
+export async function reportOtherProjects(project: Project): Promise<void> {
+  const { config, docker, script } = project;
+  const moved = findMoved(project, await docker.list(config.name));
+  const networks = moved.flatMap((one) => one.networks).filter((name) => !networksWithoutNames.includes(name));
+  const others = (await docker.listInNetworks([...new Set(networks)])).filter((one) => one.project !== config.name);
+  if (others.length === 0) return;
+  const lost = moved.filter((one) =>
+    others.some((other) => other.networks.some((name) => one.networks.includes(name))),
+  );
+  const names = others.slice(0, namedMax).map(({ name }) => name);
+  if (others.length > namedMax) names.push(`${others.length - namedMax} more`);
+  script.say(
+    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${names.join(", ")}. If one is a proxy that looks names up only at its start, reload it.`,
+  );
+}

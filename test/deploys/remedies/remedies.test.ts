@@ -1,0 +1,186 @@
+/**
+ * Each refusal of `serf compose-deploy` changes nothing, and its advice leads to a deploy. The comparison and the adoption
+ * follow the advice of the others.
+ */
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { sh } from "../../engines/programs.ts";
+import { completed, connected, type Files, project, steady, web, worker } from "../comparison/case.ts";
+import { build, deploy, image, projects, startAgent, startEngine } from "../machine.ts";
+
+interface Refusal {
+  /** "@name" stands for the service, here and in scripts. */
+  readonly files: Files;
+  /** A script that runs before the first deploy. */
+  readonly start?: string;
+  readonly edits?: Files;
+  readonly message: RegExp;
+  /** What the message asks for: files to write, or a script. */
+  readonly remedy: Files | string;
+  /** A script that must succeed after the deploy. */
+  readonly proof?: string;
+}
+
+const up = "docker compose up --detach";
+const plain = project({ web: web() });
+const running = (part: object, more = {}) => ({ files: project({ web: web(part) }, more), start: up, remedy: plain });
+const subnet = { networks: { default: { ipam: { config: [{ subnet: "10.77.0.0/24" }] } } } };
+const proxy = { image: `${image}:steady`, ports: ["8000"], depends_on: ["app"] };
+const staged = { environment: { STAGE: `\${STAGE}` } };
+const isProduction = "docker compose exec -T web sh -c '[ $STAGE = production ]'";
+const inBack = { networks: ["back"] };
+
+const refusals: Record<string, Refusal> = {
+  folder: { files: {}, message: /put its compose.yaml there/, remedy: plain },
+  "file-name": {
+    files: { "prod.yaml": plain["compose.yaml"]! },
+    message: /add COMPOSE_FILE=NAME/,
+    remedy: "echo COMPOSE_FILE=prod.yaml >>.env",
+  },
+  label: { ...running({ labels: {} }), message: /Add that label/ },
+  scale: { files: project({ web: web({ scale: 0 }) }), message: /has the scale 0/, remedy: plain },
+  port: { ...running({ ports: ["9000:8000"] }), message: /Write ports: \["8000"\]/ },
+  address: {
+    ...running({ ports: ["10.0.0.1:9001:8000"] }),
+    message: /Write ports: \["ADDRESS::8000"\]/,
+    remedy: project({ web: web({ ports: ["10.0.0.1::8000"] }) }),
+  },
+  mac: { ...running({ mac_address: "02:00:00:00:00:07" }), message: /mac_address. Remove that/ },
+  ip: {
+    ...running({ networks: { default: { ipv4_address: "10.77.0.9" } } }, subnet),
+    message: /fixed IP address. Remove that/,
+    remedy: project({ web: web() }, subnet),
+  },
+  "host-network": { ...running({ network_mode: "host", ports: [] }), message: /Remove that, and publish the port/ },
+  "pre-start": {
+    ...running({ pre_start: [{ command: ["sh", "-c", "exit"] }] }),
+    message: /Make it a service/,
+    remedy: project({ web: web({ depends_on: { init: completed } }), init: worker({ command: ["sh", "-c", "exit"] }) }),
+  },
+  proxy: {
+    files: project({ proxy: web(proxy), app: worker(connected) }),
+    start: up,
+    message: /Move the label serf.service to app, and publish its port/,
+    remedy: project({ proxy, app: web() }),
+    proof: "serf services @name | grep -c id= | grep -x 1",
+  },
+  "cut-off": {
+    files: project({ web: web(), db: steady(connected) }),
+    start: up,
+    edits: project({ web: web(inBack), db: steady({ ...connected, ...inBack }) }, { networks: { back: {} } }),
+    message: /would not reach.*Run "docker compose up -d"/,
+    remedy: up,
+  },
+  variable: {
+    files: project({ web: web(staged) }),
+    start: `STAGE=production ${up}`,
+    message: /STAGE is not set, but \S+ was started with it/,
+    remedy: "echo STAGE=production >>.env",
+    proof: isProduction,
+  },
+  "path-variable": {
+    files: project({ web: web({ environment: { STAGE: `\${HERE}` }, volumes: [`\${HERE}/run:/data`] }) }),
+    start: `HERE=$PWD ${up}`,
+    message: /HERE is not set/,
+    remedy: "echo HERE=$PWD >>.env",
+  },
+  "both-flags": {
+    files: { "ops/base.yaml": { services: { web: web(staged) } }, "prod.env": "VERSION=1\nSTAGE=production\n" },
+    start: "docker compose -p @name -f ops/base.yaml --env-file prod.env up --detach",
+    edits: { ".env": "VERSION=1\nCOMPOSE_FILE=ops/base.yaml\nCOMPOSE_PROJECT_NAME=@name\n" },
+    message: /--env-file \S*prod.env.*Give that file the same variables/,
+    remedy: "echo STAGE=production >>.env",
+    proof: isProduction,
+  },
+  "moved-folder": {
+    files: project({ web: web(), db: steady({ volumes: ["./db:/db"] }) }),
+    start: `cd ..; mv @name was-@name; (cd was-@name; ${up}); mv was-@name @name`,
+    message: /Add COMPOSE_PROJECT_NAME=was-\S+ to.*ln -s/,
+    remedy: 'echo COMPOSE_PROJECT_NAME=was-@name >>.env; ln -s "$PWD" ../was-@name',
+    proof: "docker ps --quiet --filter name=@name-db | wc -l | grep -x 1",
+  },
+  "read-only": {
+    files: { ...project({ web: web({ volumes: ["~/music:/music:ro"] }) }), "ann/music/song": "" },
+    start: `HOME=$PWD/ann ${up}`,
+    message: /has its data in.*Write the full path/,
+    remedy: 'sed -i "s#~#$PWD/ann#" compose.yaml',
+    proof: "docker compose exec -T web cat /music/song",
+  },
+};
+
+/** No name contains another one. */
+const nameOf = (title: string) => `the-${title}-case`;
+const ok = /^1 ok: web-1\nexit 0$/m;
+const run = (name: string, script: string) =>
+  sh(`cd ${projects}/${name}; exec </dev/null\n${script.replaceAll("@name", name)}`);
+
+function write(name: string, files: Files): void {
+  for (const [file, content] of Object.entries(files)) {
+    const path = join(projects, name, file);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, (typeof content === "string" ? content : JSON.stringify(content)).replaceAll("@name", name));
+  }
+}
+
+beforeAll(async () => {
+  await startEngine("--iptables=false");
+  for (const tag of ["1", "2", "steady"]) await build(tag);
+  await sh(`mkdir -p ${projects}`);
+  const names = [...Object.keys(refusals), "unbuilt", "backend"].map(nameOf);
+  const script = `serf compose-deploy ${projects}`;
+  await startAgent({ event_handlers: [{ events: "run:deploy", script, start_first: names }] });
+});
+
+test.each(Object.entries(refusals))("%s: the advice of the refusal works", async (title, one) => {
+  const name = nameOf(title);
+  const list = () => sh(`docker ps --all --filter name=${name} --format '{{.ID}} {{.State}}'`);
+  write(name, one.start ? { ".env": "VERSION=1\n", ...one.files } : one.files);
+  if (one.start) await run(name, one.start);
+  write(name, one.edits ?? {});
+  const before = await list();
+  const output = await deploy(`${name} 2`);
+  expect(output).toMatch(one.message);
+  expect([output.split("\n").at(-1), await list()]).toEqual(["exit 1", before]);
+
+  if (typeof one.remedy === "string") await run(name, one.remedy);
+  else write(name, one.remedy);
+  expect(await deploy(`${name} 2`)).toMatch(ok);
+  expect(await sh(`serf services ${name}`)).toMatch(/ up .*version=2/);
+  await run(name, `${one.proof ?? "true"}; docker compose down --timeout 0`);
+});
+
+test("a dependency with a Dockerfile of its own follows once it has the image that the warning names", async () => {
+  const name = nameOf("unbuilt");
+  const built = (dockerfile: string) => ({ image: undefined, build: { context: ".", dockerfile } });
+  const withPhp = (php: object) => project({ web: web({ ...built("web"), depends_on: ["php"] }), php: worker(php) });
+  const dockerfile = `FROM ${image}:1\nCOPY code /\n`;
+  write(name, { ...withPhp(built("php")), web: dockerfile, php: dockerfile, code: "old" });
+  await run(name, `${up}; printf new >code`);
+  const [, advised] = /Warning: php is not built.* image: (\S+)\.$/m.exec(await deploy(`${name} 2`)) ?? [];
+  expect(await run(name, "docker compose exec -T php cat /code")).toBe("old");
+  write(name, withPhp({ ...built("php"), image: advised }));
+  expect(await deploy(`${name} 3`)).toMatch(ok);
+  expect(await run(name, "docker compose exec -T php cat /code")).toBe("new");
+});
+
+test("a backend that breaks the service after the cutover fails the deploy, and the former version repairs it", async () => {
+  const name = nameOf("backend");
+  const script = `#!/bin/sh
+busybox wget -qO/dev/null api:8000/health && status=200 || status=502
+printf "HTTP/1.0 $status x\\r\\n\\r\\n"`;
+  const labels = { "serf.service": "@name:8000/cgi-bin/api" };
+  const command = ["sh", "-c", "[ $$RELEASE = 1 ] || RELEASE=fails; . /server"];
+  write(name, {
+    ...project({
+      web: web({ labels, depends_on: ["api"], volumes: ["./api:/cgi-bin/api"] }),
+      api: worker({ ...connected, command }),
+    }),
+    api: script,
+  });
+  await run(name, "chmod +x api");
+  expect(await deploy(`-health-timeout=10s ${name} 1`)).toMatch(ok);
+  expect(await deploy(`-health-timeout=10s ${name} 2`)).toMatch(/not healthy after.*502.*exit 1$/s);
+  expect(await deploy(`-health-timeout=10s ${name} 1`)).toMatch(ok);
+});

@@ -30,7 +30,7 @@ export async function startEngine(flags = ""): Promise<void> {
   const store = process.env["SERF_TS_STORE"] ? "--feature containerd-snapshotter=true --storage-driver native" : "";
   const init = '--init-path "$(command -v catatonit)"';
   const { host } = await startDocker("deploys", `--bip 172.18.0.1/16 ${init} ${store} ${flags}`);
-  if (store) await sh("docker info | grep io.containerd.snapshotter");
+  if (store) await sh(`docker --host ${host} info | grep io.containerd.snapshotter`);
   symlinkSync(host.slice("unix://".length), "/run/docker.sock");
   const [bin, files] = [join(tmpdir(), "bin"), join(tmpdir(), "image")];
   Object.assign(process.env, { DOCKER_HOST: host, PATH: `${bin}:${process.env["PATH"]}` });

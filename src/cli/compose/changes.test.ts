@@ -35,6 +35,13 @@ test("a port that closes and data that stays behind are named", () => {
   ]);
 });
 
+test("a port that closes with a follower is named too", () => {
+  const containers = [running("shop"), running("proxy", { hostPorts: ["80"] })];
+  expect(describeLosses(compare({ shop, proxy: shop }, containers))).toEqual([
+    expect.stringContaining("port 80 closes"),
+  ]);
+});
+
 test.each([
   [{ image: "front", depends_on: { app: {} } }, ["app"]],
   [{ image: "nginx:1" }, ["app"]],

@@ -95,8 +95,9 @@ export function describeLosses({ config, containers, plan }: Comparison): string
   const losesName = ({ name, part }: Container) => !names.includes(name) && !/^[-_]\d+$/.test(name.split(part).at(-1)!);
   // The former container of a renamed part can be stopped, or lack the label.
   const isPartNew = [...plan.own.keys()].some((own) => !containers.some(({ part }) => part === own));
+  const followers = containers.filter(({ isStopped, part }) => !isStopped && plan.followers.includes(part));
   return [
-    ...plan.old.flatMap((old) => [
+    ...[...plan.old, ...followers].flatMap((old) => [
       ...[...new Set(old.hostPorts)]
         .filter((port) => isFixedPort(port) && !published.includes(port))
         .map((port) => `the host port ${port} closes with ${old.name}. If clients use it, let a balancer listen there`),

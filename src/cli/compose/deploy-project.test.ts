@@ -245,8 +245,29 @@ describe.concurrent("failures", () => {
   test("a worker that crashes fails the deploy after the version is saved", async () => {
     const { deploy, saved } = startProject({ shop, worker: versioned }, { "worker 2": crashing });
     expect([await deploy("2"), saved()]).toEqual([
-      expect.stringMatching(/worker-1 has exited.*already serves/),
+      expect.stringMatching(/worker-1 has exited.*already has/),
       "VERSION=2",
+    ]);
+  });
+
+  test("a worker that has crashed twice is not advised as a job for which the cutover should wait", async () => {
+    const { deploy, said } = startProject({ shop, worker: versioned }, { "worker 1": ended(1), "worker 2": ended(1) });
+    expect(await deploy("2")).toContain("worker-1 has exited");
+    expect(said.join()).not.toContain("service_completed_successfully");
+  });
+
+  test("in place, a backend that crashes behind the labelled proxy is named with its log", async () => {
+    const parts = { shop: { ...shop, image: "nginx", ...needs("app") }, app: versioned };
+    const { deploy, said } = startProject(parts, { "app 2": crashing });
+    await deploy("2", { cutover: "failed", inPlace: true });
+    expect(said).toEqual(expect.arrayContaining(["  log of shop-app-1", "shop-app-1 has exited with code 1."]));
+  });
+
+  test("a build in place of an image that cannot be pulled says so", async () => {
+    const { deploy, said } = startProject({ shop: { ...shop, build: { context: "." } } });
+    expect(await deploy("absent")).toBe("ok");
+    expect(said).toEqual([
+      expect.stringMatching(/^Building example.shop:absent from the project's present.*not found/),
     ]);
   });
 

@@ -70,9 +70,10 @@ function refuseUnfit(project: Project): void {
       );
   }
   const [behind] = startsFirst ? findBehindProxy(project) : [];
+  const proxy = [...plan.own.keys()].join(", ");
   if (behind)
     throw new Error(
-      `${behind} gets the version behind ${[...plan.own.keys()].join(", ")}, so it would be replaced without a check. Move the label serf.service to ${behind}, and publish its port. ${inPlace}`,
+      `${behind} gets the version behind ${proxy}, so it would be replaced without a check. Move the label serf.service to ${behind}, and publish its port. Visitors still need ${proxy}, so let that keep the public port, or give it back. ${inPlace}`,
     );
   const cutOff = findCutOff(project);
   if (cutOff)

@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { inheritedBy, isMounted } from "./changes.ts";
-import type { Container } from "./container.ts";
+import { type Container, describeExit } from "./container.ts";
 import type { Images } from "./images.ts";
 import { reportOtherProjects } from "./neighbours.ts";
 import type { Project } from "./project.ts";
@@ -17,8 +17,13 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   const warn = (error: unknown) => script.say(`Warning: ${messageOf(error)}.`);
   const added = await listNew(project);
   const early = await listParts(project, [...plan.migrations, ...plan.missing]);
-  const logged = early.filter((one) => plan.migrations.includes(one.part) || hasCrashed(one));
-  for (const container of [...logged, ...added]) await showLog(project, container);
+  for (const one of await listParts(project, [...plan.migrations, ...plan.followers])) {
+    const isMigration = plan.migrations.includes(one.part);
+    const exit = !isMigration && isNew(project, one) && describeExit(one, {});
+    if (isMigration || exit) await showLog(project, one);
+    if (exit) script.say(`${exit}.`);
+  }
+  for (const container of added) await showLog(project, container);
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
   if (startsFirst) await discard(project, [...added, ...early.filter((one) => mustGo(project, one))]).catch(warn);
   // A repeat would not know which containers this deploy has replaced. In start_first, stopped ones have no successor.

@@ -61,7 +61,11 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   await sleep(followerMs);
   const parts = started.map(({ part }) => part);
   const settled = await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each));
-  for (const job of jobs.filter((name) => settled.some(({ isStopped, part }) => part === name && isStopped)))
+  // A worker that has crashed has ended too, and a cutover would wait for it for ever.
+  const succeeded = [...project.containers, ...settled].filter(
+    ({ exitCode, status }) => status === "exited" && exitCode === 0,
+  );
+  for (const job of jobs.filter((name) => succeeded.some(({ part }) => part === name)))
     script.say(
       `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
     );
@@ -70,7 +74,7 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
     if (!whyFailed(one)) continue;
     await showLog(project, one);
     const remedy = jobs.includes(one.part) ? `. If ${one.part} must run only once, give it profiles: [setup]` : "";
-    throw new Error(`${whyFailed(one)}. ${script.service} already serves the new version${remedy}`);
+    throw new Error(`${whyFailed(one)}. ${script.service} already has the new version${remedy}`);
   }
 }
 

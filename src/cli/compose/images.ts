@@ -11,6 +11,7 @@ import type { Project } from "./project.ts";
 /** Docker has one exit code for all failures of a pull. Its image stores agree only in the registry's own words. */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const unreachable = /dial tcp|timeout|deadline exceeded/i;
+const notPulled = "it is not from a registry";
 
 export class Images {
   private readonly project: Project;
@@ -57,6 +58,9 @@ export class Images {
     const isOnlyAway = hasSource && unreachable.test(failure) && (await this.originOf(part)) !== "machine";
     // A build that fails its deploy gets another tag, so that the repeat builds again.
     if (!former) this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
+    // The operator may have mistyped the version, or may want to go back to an image that is gone.
+    if (!former && failure !== notPulled)
+      script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
     if (!former || (hasSource && !isBuilt && !isOnlyAway)) return "build";
     script.say(
       `Going on with this machine's ${image}, because ${failure}${hasSource && !isOnlyAway ? ". To build it again, add -force" : ""}`,
@@ -71,7 +75,7 @@ export class Images {
       build &&
       (builtImagesOf(config.name, part).includes(image) || pull_policy === "build" || pull_policy === "never")
     )
-      return "it is not from a registry";
+      return notPulled;
     // Compose hides the failure for an image that it could build.
     const pull = build
       ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])

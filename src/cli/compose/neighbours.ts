@@ -35,6 +35,6 @@ export async function reportOtherProjects(project: Project): Promise<void> {
   const names = others.slice(0, namedMax).map(({ name }) => name);
   if (others.length > namedMax) names.push(`${others.length - namedMax} more`);
   script.say(
-    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${names.join(", ")}. If one is a proxy that looks names up only at its start, reload it.`,
+    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${names.join(", ")}. If one is a proxy that looks names up only at its start, reload it now. Each deploy can change the address, so send its requests through the balancer.`,
   );
 }

@@ -194,6 +194,10 @@ export const catalog = {
     "A load balancer is off, and another one has its services",
     "If it is not a standby, start it.",
   ),
+  "ports-shared": note(
+    "After a power cut, a load balancer can send one site's visitors to another",
+    'Give each service its own range of ports below 32768, as in ports: ["20000-20099:8000"], and deploy it with -force.',
+  ),
   "weight-zero": note(
     "A service gets no requests from load balancers",
     "Raise the member's weight with serf tags -set weight=1, or the instance's where it is declared.",

@@ -41,8 +41,8 @@ function faults(facts: Facts): Symptom[] {
   const { standby } = balancersOf(facts);
   const waitsForStandby = (name: string, detail: string) =>
     standby.some(({ member, reader }) => member === name && detail.startsWith(`${reader} (waiting)`));
-  const all = reportsOf(facts).flatMap(({ name, faults }) =>
-    faults
+  const all = reportsOf(facts).flatMap(({ name, faults, notes = [] }) =>
+    [...faults, ...notes.filter(({ kind }) => Object.hasOwn(catalog, kind))]
       .filter(({ kind, detail }) => kind !== "plugin-failed" || !waitsForStandby(name, detail))
       .filter(({ kind }) => kind !== "check-failed" || !inMaintenance.has(name))
       .map(({ kind, detail }) => ({

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { savedUrls, urlsIn, withoutUrl, withUrls } from "../agent/data-dir/saved-urls.ts";
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
+import { bootIdentity } from "../host/processes/processes.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
 import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
@@ -16,9 +17,14 @@ type Declare = (plugin: string, instances: readonly PluginServiceOptions[]) => r
 
 const schema = v.object({
   atMs: v.number(),
+  /** Absent before 0.8.0. */
+  boot: v.optional(v.string()),
   instances: v.array(v.custom<PluginServiceOptions>(() => true)),
   urls: v.optional(savedUrls),
 });
+
+/** Leaves out the start of process 1. An agent in a container of its own restarts while the other containers run on. */
+const machineBoot = () => bootIdentity().split(" ")[0];
 
 export class PluginServices {
   private readonly declare: Declare;
@@ -43,14 +49,15 @@ export class PluginServices {
     for (const [plugin, instances] of this.files ? this.declared : [])
       writeStateFile(this.pathOf(plugin), {
         atMs: Date.now(),
+        boot: machineBoot(),
         instances: instances.map(withoutUrl),
         urls: urlsIn(instances),
       });
   }
 
   /**
-   * Call it before the agent joins. A state file counts once, and only for a restart: after a pause, its ports are
-   * stale.
+   * Call it before the agent joins. A state file counts once, and only for a restart: after a pause or a boot, its
+   * ports can belong to other containers.
    */
   takeOver(): void {
     try {
@@ -58,7 +65,8 @@ export class PluginServices {
         const savedState = readStateFile(this.pathOf(name), { what: "note", schema, hint: "" });
         if (savedState === undefined) continue;
         writeStateFile(this.pathOf(name), undefined);
-        if (enabled && Math.abs(Date.now() - savedState.atMs) < restartMsMax)
+        const hasBooted = savedState.boot !== undefined && savedState.boot !== machineBoot();
+        if (enabled && !hasBooted && Math.abs(Date.now() - savedState.atMs) < restartMsMax)
           this.set(name, withUrls(savedState.instances, savedState.urls));
       }
     } catch {

@@ -90,6 +90,8 @@ export const selfReport = v.object({
   /** The number of events and queries that wait to be sent. */
   queued: v.number(),
   faults: v.array(fault),
+  /** They stand apart, because an older doctor takes a fault of an unknown kind for a problem. */
+  notes: v.exactOptional(v.array(fault)),
   /** The members that failed and soon came back in the last 10 minutes. */
   flaps: v.array(v.object({ name: v.string(), count: v.number() })),
   /** The members whose packets go over TCP. */

@@ -1,5 +1,7 @@
 /** The plugin `docker` against a fake engine. A bench runs no checks, so nothing connects to the instances. */
 
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -327,6 +329,26 @@ test("instances outlast an upgrade of the engine, and the plugin subscribes in i
   expect(engine.paths).toEqual(["/_ping", "/v1.60/events", "/v1.60/containers/json", "/v1.60/containers/blue/json"]);
   expect([calls, bench.problem]).toEqual([["blue"], undefined]);
 });
+
+test.runIf(process.platform === "linux")(
+  "while the engine is away, a container leaves when its process ends",
+  async () => {
+    const { engine, bench, ids } = await setUp();
+    const main = spawn("sleep", ["60"]);
+    onTestFinished(() => void main.kill());
+    // The file of each process's control groups has this ID. The agent cannot see the other container's process.
+    Object.assign(engine.add("0").State, { Pid: main.pid });
+    Object.assign(engine.add("hidden").State, { Pid: main.pid });
+    await bench.start();
+    await engine.stop();
+    await bench.advance(10_000);
+    expect(ids()).toBe("0 hidden");
+    main.kill();
+    await once(main, "exit");
+    await bench.advance(200);
+    expect(ids()).toBe("hidden");
+  },
+);
 
 test("without an engine, an installation fails and says what to do", async () => {
   const { engine, bench } = await setUp();

@@ -17,6 +17,7 @@ import type { ExaminedParts } from "./examined-parts.ts";
 import { findHandlerFaults, findRefusingHandlers } from "./handler-faults.ts";
 import { stepLimitMs } from "./network-tests.ts";
 import { findPluginFaults } from "./plugin-faults.ts";
+import { findPortNotes } from "./port-notes.ts";
 import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
@@ -43,7 +44,8 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     overTcp: memberlist.tcpFallback.members(),
   };
   const seeds = testSeeds(parts);
-  const faults = await Promise.all([
+  const [notes, ...faults] = await Promise.all([
+    findPortNotes(parts.agent.plugins, stepLimitMs(memberlist)),
     joinFaults(serf),
     keyFaults(keys, config),
     rpcFaults(rpcAddress, config),
@@ -56,7 +58,12 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     findRefusingHandlers(config.eventScripts, serf.localMember),
     checkAndPluginFaults(parts.agent, isTrusted),
   ]);
-  return { ...state, faults: faults.flat(), surroundings: await describeSurroundings(parts, await seeds) };
+  return {
+    ...state,
+    faults: faults.flat(),
+    ...(notes.length > 0 && { notes }),
+    surroundings: await describeSurroundings(parts, await seeds),
+  };
 }
 
 export function fingerprint(content: Uint8Array | string): string {

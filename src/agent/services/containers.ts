@@ -1,4 +1,4 @@
-/** What a deploy learns from the plugin `docker`. */
+/** What a deploy and the doctor learn from the plugin `docker`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
@@ -15,6 +15,8 @@ interface ListedContainer {
   readonly name: string;
   readonly services: readonly string[];
   readonly problems: readonly string[];
+  /** Docker chooses its port among all free ones. */
+  readonly any_port?: boolean;
 }
 
 /**
@@ -27,7 +29,17 @@ export async function readContainers(
   signal = AbortSignal.timeout(answerMsMax),
 ): Promise<string> {
   const mayConcern = ({ services }: ListedContainer) => services.length === 0 || services.includes(service);
-  const problems: string[] = [];
+  const { containers, failures } = await listContainers(plugins, signal);
+  const named = containers
+    .filter(mayConcern)
+    .flatMap(({ name, problems }) => problems.map((problem) => `container ${name}: ${problem}`));
+  return [...named, ...failures].slice(0, namedMax).join("; ");
+}
+
+/** Asks each instance of the plugin. `failures` names those that have not answered. */
+export async function listContainers(plugins: AgentPlugins | undefined, signal: AbortSignal) {
+  const containers: ListedContainer[] = [];
+  const failures: string[] = [];
   for (const name of plugins === undefined ? [] : await instancesOfPlugin(plugins, "docker").catch(() => [])) {
     try {
       const ask = async () => {
@@ -35,13 +47,12 @@ export async function readContainers(
         return plugins!.perform("call", { name, action: "list", words: [] });
       };
       const { result } = (await untilAborted(signal, ask)) as { result: { json: readonly ListedContainer[] } };
-      for (const one of result.json.filter(mayConcern))
-        problems.push(...one.problems.map((problem) => `container ${one.name}: ${problem}`));
+      containers.push(...result.json);
     } catch (error) {
-      problems.push(`plugin ${name}: ${messageOf(error)}`);
+      failures.push(`plugin ${name}: ${messageOf(error)}`);
     }
   }
-  return problems.slice(0, namedMax).join("; ");
+  return { containers, failures };
 }
 
 /** After a crash of the agent, the containers are unknown until the plugin runs. */

@@ -6,8 +6,11 @@ import { stateOf } from "./container.ts";
 import { Crashes } from "./crashes.ts";
 import type { Container, Engine, EngineEvent } from "./engine.ts";
 import { isLabelled } from "./labels.ts";
+import { runsInContainer } from "./main-process.ts";
 
 const tickMs = 1_000;
+/** The interval at which the containers' processes are looked for, while the engine is away. */
+const processesMs = 100;
 const ticksPerList = 5;
 const ticksPerInspection = 30;
 const inspectionsAtOnce = 4;
@@ -18,6 +21,8 @@ interface Known {
   readonly container: Container | undefined;
   /** Why the last inspection has failed. `container` is then from an earlier one. */
   readonly failure?: string;
+  /** The agent could see its process at the last inspection. */
+  readonly isVisible?: boolean;
 }
 
 export class ContainerWatch {
@@ -34,6 +39,7 @@ export class ContainerWatch {
   private readonly signals = new Map<string, Map<number, number>>();
   private readonly crashes = new Crashes();
   private events = { destroyed: true };
+  private followsProcesses = false;
   private reading = Promise.resolve();
   private nextReading: Promise<void> | undefined;
 
@@ -89,6 +95,7 @@ export class ContainerWatch {
   private async readEngine(): Promise<void> {
     // The subscription comes first, so that no container can start unseen.
     if (this.events.destroyed) {
+      if (!this.followsProcesses) this.followProcesses();
       this.events = await this.engine.subscribe((event) => this.receive(event));
       this.current.clear();
     }
@@ -109,6 +116,23 @@ export class ContainerWatch {
     for (const ids of [this.current, this.signals]) for (const id of ids.keys()) if (!known.has(id)) ids.delete(id);
   }
 
+  /**
+   * While the engine is away, forgets the containers whose processes have ended. A Docker that starts again gives their
+   * ports to others, before it answers.
+   */
+  private followProcesses(): void {
+    const ended = [...(this.known ?? [])].filter(
+      ([id, { container, isVisible }]) => isVisible && !runsInContainer(container!.State.Pid, id),
+    );
+    if (ended.length > 0) {
+      this.known = new Map([...this.known!].filter(([id]) => !ended.some(([other]) => other === id)));
+      this.scheduler.after(0, this.changed);
+    }
+    const isAway = this.events.destroyed || this.problem !== undefined;
+    this.followsProcesses = isAway && [...(this.known?.values() ?? [])].some(({ isVisible }) => isVisible);
+    if (this.followsProcesses) this.scheduler.after(processesMs, () => this.followProcesses());
+  }
+
   private async inspect(id: string, name: string): Promise<Known> {
     const before = this.known?.get(id);
     // The events of another container can change the ports of one that uses its network.
@@ -123,11 +147,16 @@ export class ContainerWatch {
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;
       this.crashes.record(id, container?.RestartCount ?? 0, Date.now());
-      return { name, container };
+      return { name, container, isVisible: container !== undefined && runsInContainer(container.State.Pid, id) };
     } catch (error) {
       // If the whole engine has failed, so has the reading.
       await this.engine.ping();
-      return { name, container: before?.container, failure: `the engine cannot inspect it: ${messageOf(error)}` };
+      return {
+        ...before,
+        name,
+        container: before?.container,
+        failure: `the engine cannot inspect it: ${messageOf(error)}`,
+      };
     }
   }
 

@@ -39,7 +39,10 @@ export function instancesIn(container: Container, id: string, state: string, nod
     if ("problem" in found) problems.push(found.problem);
     else instances.push({ ...service, ...found.value, id, health: verdicts[state] });
   }
-  return { instances, problems, services: services.map(({ name }) => name) };
+  const hasAnyPort = services.some(({ port }) =>
+    container.HostConfig.PortBindings[`${port}/tcp`]?.some(({ HostPort }) => ["", "0"].includes(HostPort)),
+  );
+  return { instances, problems, services: services.map(({ name }) => name), hasAnyPort };
 }
 
 function withoutPort(service: string, state: string): Checked<{ port: number }> {

@@ -19,9 +19,17 @@ const containerSchema = v.object({
   Name: text,
   Created: timeMs,
   RestartCount: v.nullish(v.number(), 0),
-  State: v.object({ Status: text, StartedAt: timeMs, Health: v.nullish(v.object({ Status: text }), {}) }),
+  State: v.object({
+    Status: text,
+    Pid: v.nullish(v.number(), 0),
+    StartedAt: timeMs,
+    Health: v.nullish(v.object({ Status: text }), {}),
+  }),
   Config: v.object({ Labels: strings, StopSignal: text, StopTimeout: v.nullish(v.number(), 10) }),
-  HostConfig: v.object({ NetworkMode: text, PortBindings: v.nullish(v.record(v.string(), v.unknown()), {}) }),
+  HostConfig: v.object({
+    NetworkMode: text,
+    PortBindings: v.nullish(v.record(v.string(), v.nullish(v.array(v.object({ HostPort: text })), [])), {}),
+  }),
   NetworkSettings: v.object({
     Ports: v.nullish(v.record(v.string(), v.nullish(v.array(v.object({ HostIp: text, HostPort: text })))), {}),
     Networks: v.nullish(v.record(v.string(), v.object({ IPAddress: text, GlobalIPv6Address: text })), {}),

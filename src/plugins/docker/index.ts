@@ -47,6 +47,8 @@ interface Entry {
   readonly services: readonly string[];
   readonly instances: readonly PluginServiceOptions[];
   readonly problems: readonly string[];
+  /** Docker chooses its port among all free ones, at each start. */
+  readonly hasAnyPort: boolean;
 }
 
 class Registrar {
@@ -86,6 +88,7 @@ class Registrar {
         instances = [],
         problems = [],
         services: named = [],
+        hasAnyPort = false,
       } = container ? instancesIn(container, name, state, members.self().address) : {};
       const crashing = isCrashing ? `it crashes again and again. "docker logs ${name}" shows why` : [];
       return {
@@ -95,6 +98,7 @@ class Registrar {
         startedMs: container?.State.StartedAt ?? 0,
         services: named,
         instances,
+        hasAnyPort,
         problems: problems.concat(failure ?? [], crashing),
       };
     });
@@ -136,7 +140,7 @@ class Registrar {
           problems.push(
             `${one.service} fails its check at ${formatEndpoint(one)}. Check its log, the label's port and path, and that it listens on 0.0.0.0`,
           );
-      return { name, state, services, instances, problems };
+      return { name, state, services, instances, problems, ...(entry.hasAnyPort && { any_port: true }) };
     });
   }
 

@@ -58,6 +58,7 @@ export async function startMachine(
     command,
     file: () => readFileSync(config, "utf8"),
     install: (...words: string[]) => command("plugin", "install", plugin, ...own, ...words),
+    configure: (...words: string[]) => command("plugin", "configure", plugin, ...words),
     setPools: (pools: readonly object[]) => command("plugin", "configure", plugin, `pools=${JSON.stringify(pools)}`),
     until: (what: string, holds: () => unknown) => waitFor(holds, { what, witnesses: [agent] }),
     async stateOf(name = plugin) {

@@ -193,6 +193,23 @@ function describeSites(plugin: string, program: string, run: "child" | "service"
     });
   });
 
+  test("www is redirected, and one pool without a host gets the challenges of all sites", async () => {
+    const challenge = "/.well-known/acme-challenge";
+    await setPools(...example, pool("acme", { service: "api", bind: [`127.0.0.1:${http}`], path: challenge }));
+    const changed = await machine.configure('pools.shop={ "redirect_host": "WWW.shop.example" }');
+    expect(changed).toMatch(/^0 .* is running/);
+    await machine.until("the new workers", async () => {
+      for (const { answer, headers } of [
+        await visit(https, "www.shop.example/a?b"),
+        await visit(http, "www.shop.example/a?b", {}, getPlain),
+      ])
+        expect([answer, headers.location]).toEqual([308, `https://shop.example:${https}/a?b`]);
+      for (const host of ["shop.example", "www.shop.example", "new.example"])
+        expect((await visit(http, `${host}${challenge}/token`, {}, getPlain)).answer).toBe("api");
+      expect([await shop(), (await visit(http, "shop.example/", {}, getPlain)).answer]).toEqual(["shop", 308]);
+    });
+  });
+
   test("64 sites with a certificate each share an address", async () => {
     const pools = Array.from({ length: 63 }, (_, index) => {
       const certificate = `${machine.folder}/private/${index}.pem`;

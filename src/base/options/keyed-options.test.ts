@@ -106,3 +106,32 @@ describe("keyed options", () => {
     });
   });
 });
+
+describe("one object of a list", () => {
+  const web = { name: "web", Port: 81, password: "secret" };
+  const change = (...texts: [string, string][]) => withTexts(declarations, { pools: [web] }, texts)["pools"];
+
+  test("is added, changed and removed by its name", () => {
+    expect(change(["pools.a.b", "{}"], ["Pools.c", '{"port": 82}'])).toEqual([
+      web,
+      { name: "a.b" },
+      { name: "c", port: 82 },
+    ]);
+    expect(change(["pools.web", '{"port": 82, "password": null}'])).toEqual([{ name: "web", port: 82 }]);
+    expect(change(["pools.api", "{}"], ["pools.web", ""])).toEqual([{ name: "api" }]);
+  });
+
+  test.each([
+    ["pools.api", "", "no entry of that name"],
+    ["pools.web", "{", "must be a JSON object"],
+    ["pools.web", "[{}, {}]", "must be one JSON object"],
+    ["pools.web", '{"prot": 1}', 'did you mean "port"'],
+    ["tags.web", "{}", "unknown option"],
+  ])("%s=%s is refused", (key, text, problem) => {
+    expect(() => change([key, text])).toThrow(problem);
+  });
+
+  test("does not begin a list, which would replace the plugin's other options", () => {
+    expect(() => withTexts(declarations, {}, [["pools.web", "{}"]])).toThrow("there is no list yet");
+  });
+});

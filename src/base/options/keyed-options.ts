@@ -61,7 +61,7 @@ export function readByKeys(
 
 /**
  * Applies the `key=value` arguments of a command to the options of a file. Other keys stay, an empty value restores the
- * default, and a repeated key makes a list. Throws PLUGIN_INVALID.
+ * default, and a repeated key makes a list. `key.NAME` changes one object of a list. Throws PLUGIN_INVALID.
  */
 export function withTexts(
   declarations: OptionDeclarations,
@@ -70,7 +70,8 @@ export function withTexts(
 ): KeyedOptions {
   const changed: Record<string, unknown> = { ...stored };
   const source: OptionSource = {};
-  for (const [key, text] of texts) {
+  for (const given of texts) {
+    const [key, text] = asWholeList(declarations, changed, given);
     const name = findByKey(declarations, key);
     if (name === undefined) throw new SerfError("PLUGIN_INVALID", unknownKey(declarations, key));
     const option = declarations[name]!;
@@ -85,6 +86,37 @@ export function withTexts(
   );
   const stays = (name = "") => name in source || !replaced.includes(name);
   return Object.fromEntries(Object.entries(changed).filter(([key]) => stays(findByKey(declarations, key))));
+}
+
+/**
+ * Turns `pools.blog={"host": "x"}` into the argument for the whole list. That sets these keys in the object with the name
+ * "blog", or adds one. An empty value removes the object, and `null` a key. Other arguments stay as they are.
+ */
+function asWholeList(declarations: OptionDeclarations, stored: KeyedOptions, given: readonly [string, string]) {
+  const [, key = "", entryName] = /^([^.]+)\.(.+)$/.exec(given[0]) ?? [];
+  const option = declarations[findByKey(declarations, key) ?? ""];
+  if (option === undefined || fieldsOf(option.type)?.["name"] === undefined) return given;
+  const invalid = (problem: string) => new SerfError("PLUGIN_INVALID", `${given[0]}: ${problem}`);
+  const list = valueOfKey(stored, key);
+  // The first list replaces what the other options describe.
+  if (!Array.isArray(list) || list.length === 0) throw invalid(`there is no list yet. Set all of it with ${key}=`);
+  const former = list.find((entry) => valueOfKey(entry, "name") === entryName);
+  if (given[1] === "") {
+    if (former === undefined) throw invalid("the list has no entry of that name");
+    return [key, JSON.stringify(list.filter((entry) => entry !== former))] as const;
+  }
+  const json = readJsonList(given[1]);
+  const [fields, ...further] = "value" in json ? json.value : [];
+  if (typeof fields !== "object" || fields === null || further.length > 0)
+    throw invalid("problem" in json ? json.problem.replace("list of objects", "object") : "must be one JSON object");
+  const kept = Object.entries(former ?? { name: entryName }).filter(([one]) => valueOfKey(fields, one) === undefined);
+  const entry = Object.fromEntries([...kept, ...Object.entries(fields).filter(([, value]) => value !== null)]);
+  return [key, JSON.stringify(former ? list.map((one) => (one === former ? entry : one)) : [...list, entry])] as const;
+}
+
+/** Keys match in any case. */
+function valueOfKey(object: unknown, key: string): unknown {
+  return Object.entries(object ?? {}).find(([one]) => one.toLowerCase() === key.toLowerCase())?.[1];
 }
 
 /** Lists every option with its default and its configured value. */

@@ -30,6 +30,11 @@ export const siteOptions = {
     [],
     'Address at which HTTP requests for this pool are redirected to HTTPS: "*:80". Repeatable.',
   ),
+  redirectHost: option(
+    words(word(hostForm, 'a host name such as "www.shop.example", without a port, in ASCII')),
+    [],
+    'Host names whose requests are redirected to the first `host`: "www.shop.example". The certificate must have them too. Repeatable.',
+  ),
   forwarded: option<boolean | undefined>(
     boolean(),
     undefined,
@@ -50,8 +55,8 @@ export interface Site extends ResolvedOptions<typeof siteOptions> {
 
 /** Whether the pool uses any of these options. The text of other pools never depends on them. */
 export function isSite(pool: Site): boolean {
-  const { host, path, certificate, certificateKey, redirectFrom, trustedProxies, forwarded } = pool;
-  const given = [host, path, certificate, certificateKey, redirectFrom, trustedProxies];
+  const { host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies, forwarded } = pool;
+  const given = [host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies];
   return forwarded === true || given.some(({ length }) => length > 0);
 }
 

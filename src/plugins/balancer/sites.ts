@@ -13,6 +13,8 @@ export interface Route {
   readonly host: string;
   readonly path: string;
   readonly isRedirect: boolean;
+  /** The host of a redirect's URL, if that is not the request's own. */
+  readonly toHost?: string;
 }
 
 export interface Frontend {
@@ -26,6 +28,8 @@ export interface Frontend {
   readonly routes: readonly Route[];
 }
 
+const challengePath = "/.well-known/acme-challenge";
+
 /** HAProxy tells sockets on one address apart by their interface and namespace. */
 export function addressKey(address: string, settings = ""): string {
   const plain = address.toLowerCase().replace(/^ipv[46]@|[[\]]/g, "");
@@ -34,13 +38,19 @@ export function addressKey(address: string, settings = ""): string {
 }
 
 export function routesOf(pool: Site): Route[] {
-  const hosts = new Set(pool.host.map((host) => host.toLowerCase().replace(/\.$/, "")));
+  const hosts = pool.host.length === 0 ? [""] : hostsOf(pool.host);
   const path = pool.path.replace(/\/$/, "");
-  const at = (bind: string, isRedirect: boolean) =>
-    addressesOf(bind).flatMap((place) =>
-      (hosts.size === 0 ? [""] : [...hosts]).map((host) => ({ pool, ...place, host, path, isRedirect })),
-    );
-  return [...pool.bind.flatMap((bind) => at(bind, false)), ...pool.redirectFrom.flatMap((bind) => at(bind, true))];
+  const at = (binds: readonly string[], some: readonly string[], kind: Pick<Route, "isRedirect" | "toHost">) =>
+    binds.flatMap(addressesOf).flatMap((place) => some.map((host) => ({ pool, ...place, host, path, ...kind })));
+  return [
+    ...at(pool.bind, hosts, { isRedirect: false }),
+    ...at(pool.redirectFrom, hosts, { isRedirect: true }),
+    ...at([...pool.bind, ...pool.redirectFrom], hostsOf(pool.redirectHost), { isRedirect: true, toHost: hosts[0]! }),
+  ];
+}
+
+export function hostsOf(names: readonly string[]): string[] {
+  return [...new Set(names.map((host) => host.toLowerCase().replace(/\.$/, "")))];
 }
 
 /** Returns a frontend for each address of a site. An exact host wins over a wildcard, and then the longest path. */
@@ -48,7 +58,7 @@ export function frontendsOf(pools: readonly Site[]): Frontend[] {
   const all = pools.flatMap(routesOf);
   const rank = ({ host }: Route) => (host === "" || host.startsWith("*") ? host.length : 1_000);
   return [...new Set(all.filter(({ pool }) => isSite(pool)).map(({ key }) => key))].map((key) => {
-    const routes = all.filter((route) => route.key === key);
+    const routes = withChallenges(all.filter((route) => route.key === key));
     const served = new Set(routes.filter(({ isRedirect }) => !isRedirect).map(({ pool }) => pool));
     const { address, settings } = routes.find((route) => route.settings !== "") ?? routes[0]!;
     const certified = portOf(address) === "80" ? [] : [...served].filter(({ certificate }) => certificate !== "");
@@ -56,6 +66,15 @@ export function frontendsOf(pools: readonly Site[]): Frontend[] {
     routes.sort((a, b) => rank(b) - rank(a) || b.path.length - a.path.length);
     return { key, address, settings: (ssl + settings).trim(), certified, routes };
   });
+}
+
+/** A pool without `host` for ACME's challenges gets those of each host that would be redirected. So no new site needs it changed. */
+function withChallenges(routes: readonly Route[]): Route[] {
+  const own = routes.filter(({ path }) => path === challengePath);
+  const general = own.find(({ host, isRedirect }) => host === "" && !isRedirect);
+  const redirected = routes.filter(({ isRedirect, path }) => isRedirect && path === "");
+  const lacking = new Set(redirected.flatMap(({ host }) => (own.some((one) => one.host === host) ? [] : host)));
+  return [...routes, ...(general ? [...lacking].map((host) => ({ ...general, host })) : [])];
 }
 
 /** Returns, by the pool's name, its entries of `bind` that are not in a frontend. */
@@ -107,7 +126,15 @@ function siteProblem(pool: Site, frontends: readonly Frontend[]): string | undef
     return `${name} needs mode=http for host, path, redirect_from and forwarded`;
   if (pool.bind.length === 0 && (pool.host.length > 0 || pool.path !== ""))
     return `${name} needs bind for host and path`;
-  if ((certificate !== "" || pool.redirectFrom.length > 0) && httpsPortOf(pool, frontends) === undefined)
+  const hosts = hostsOf(pool.host);
+  if (pool.redirectHost.length > 0 && (hosts[0] ?? "*").startsWith("*"))
+    return `${name} has redirect_host, and needs a first host without "*" to redirect to`;
+  const twice = hostsOf(pool.redirectHost).find((host) => hosts.includes(host));
+  if (twice) return `${name} has ${twice} in both host and redirect_host`;
+  if (
+    (certificate !== "" || pool.redirectFrom.length + pool.redirectHost.length > 0) &&
+    httpsPortOf(pool, frontends) === undefined
+  )
     return `${name} has no HTTPS. Set certificate, and a bind such as "*:443"`;
   return undefined;
 }
@@ -118,7 +145,7 @@ function frontendProblem(frontend: Frontend): string | undefined {
     return `pools have different settings after ${address}. Write them in one pool`;
   if (routes.length > 1 && routes.some(({ pool }) => pool.mode === "tcp"))
     return `a pool with mode=tcp cannot share ${address}`;
-  if (hasTls(frontend) && routes.some(({ isRedirect }) => isRedirect))
+  if (hasTls(frontend) && routes.some(({ isRedirect, toHost }) => isRedirect && !toHost))
     return `redirect_from needs an address without TLS, and not ${address}`;
   return findSameClaim(routes);
 }

@@ -74,6 +74,12 @@ backend {{name}}:redirect
     http-request redirect prefix https://%[req.hdr(host)]{{port}} code 308
 
 {{/each}}
+{{#each canonicals}}
+backend {{name}}:canonical
+    mode http
+    http-request redirect prefix https://{{host}}{{port}} code 308
+
+{{/each}}
 {{#each pools}}
 {{#if (lookup @root.ownBinds name)}}
 frontend {{frontend}}

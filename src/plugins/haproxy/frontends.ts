@@ -5,7 +5,7 @@ import { mkdir, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { forgeableHeaders, type Site } from "../balancer/site-options.ts";
-import { type Frontend, frontendsOf, httpsPortOf, ownBinds, type Route } from "../balancer/sites.ts";
+import { type Frontend, frontendsOf, hostsOf, httpsPortOf, ownBinds, type Route } from "../balancer/sites.ts";
 import { writeFileChecked } from "../files/checked-file.ts";
 import { digestOf } from "../members/known-members.ts";
 
@@ -22,7 +22,7 @@ export async function siteVariables(pools: readonly Site[], config: string) {
     mode: frontend.routes[0]!.pool.mode,
     bind: [frontend.address, frontend.settings, await certificatesOf(frontend, folder)].filter(Boolean).join(" "),
     routes: frontend.routes.map((route) => ({
-      backend: route.pool.name + (route.isRedirect ? ":redirect" : ""),
+      backend: route.pool.name + (route.toHost ? ":canonical" : route.isRedirect ? ":redirect" : ""),
       condition: conditionOf(route),
     })),
     hasDefault: frontend.routes.some(({ host, path }) => host + path === ""),
@@ -33,6 +33,11 @@ export async function siteVariables(pools: readonly Site[], config: string) {
     frontends: await Promise.all(described),
     redirects: pools.flatMap((pool) =>
       pool.redirectFrom.length > 0 ? { name: pool.name, port: httpsPortOf(pool, frontends) } : [],
+    ),
+    canonicals: pools.flatMap((pool) =>
+      pool.redirectHost.length > 0
+        ? { name: pool.name, host: hostsOf(pool.host)[0], port: httpsPortOf(pool, frontends) }
+        : [],
     ),
     ownBinds: ownBinds(pools, frontends),
     forgeable: `^(${forgeable.toLowerCase().replaceAll("-", "[-_]")})$`,

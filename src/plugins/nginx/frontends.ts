@@ -32,12 +32,12 @@ function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend
     host,
     certificate,
     certificateKey: certificateKey || certificate,
-    locations: routes.flatMap(({ pool, path, isRedirect }) => {
+    locations: routes.flatMap(({ pool, path, isRedirect, toHost = "$host" }) => {
       const matches = [...(path === "" ? [] : [`= ${path}`]), `${path}/`, ...(isRedirect ? [] : [`@${pool.name}`])];
       return matches.map((match) => ({
         match,
         pool: pool.name,
-        redirect: isRedirect && `https://$host${httpsPortOf(pool, frontends)}$request_uri`,
+        redirect: isRedirect && `https://${toHost}${httpsPortOf(pool, frontends)}$request_uri`,
         isWebSocket: match.startsWith("@"),
         isForwarded: isForwarded(pool),
       }));

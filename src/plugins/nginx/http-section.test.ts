@@ -50,6 +50,6 @@ test.each([
     "z also claims shop.example at *:80",
   ],
 ])("a pool with the hosts %j beside %j has the problem %j", (host, texts, problem) => {
-  const routes = routesOf({ bind: ["*:80"], host, path: "", redirectFrom: [] } as never);
+  const routes = routesOf({ bind: ["*:80"], host, path: "", redirectFrom: [], redirectHost: [] } as never);
   expect(findRivalServer(sectionOf(texts), routes)?.split(/[,.] /)[0]).toBe(problem);
 });

@@ -85,6 +85,13 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
     expect(results).toMatchObject([{ status: "failed", output: expect.stringContaining('not in "start_first"') }]);
   });
 
+  test("an entry of start_first can stand for all services that begin with it", async () => {
+    const { client } = await start(startFirst, [{}], { start_first: ["web", "sh*"] });
+    expect(statuses(await client.deploy("shop", "1", { handler: "job", nodes: ["web-1"] }))).toBe("ok");
+    const other = await client.deploy("cash", "1", { handler: "job", nodes: ["web-1"] });
+    expect(other.results[0]!.output).toContain('not in "start_first"');
+  });
+
   test("a caller before 0.6.0 is told that its drain is complete, and nothing is drained", async () => {
     const bench = new TargetBench();
     bench.scripts = [{ ...bench.scripts[0]!, startFirst: ["shop"] }];
@@ -96,6 +103,7 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
 
   test.each([
     [{ events: "user:deploy", start_first: ["shop"] }, 'works only with "events" like "run:deploy"'],
+    [{ events: "run:deploy", start_first: ["*"] }, "must be a list of services"],
     [{ events: "run:deploy", start_first: true }, "must be a list of services"],
     [{ events: "run:deploy", start_first: ["shop,blog"] }, "must be a list of services"],
   ])("the handler %j is refused", (keys, problem) => {

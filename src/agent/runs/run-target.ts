@@ -17,7 +17,7 @@ import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../
 import { scopeOfRun } from "../../services/own/drains.ts";
 import type { Former } from "../../services/own/own-versions.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
-import type { EventScript } from "../scripts/event-handler.ts";
+import { type EventScript, startsFirst } from "../scripts/event-handler.ts";
 import { chooseHandler } from "./admission.ts";
 import type { Answer, FormerVersion, ReceivedRequest, Rejection, Report } from "./answers.ts";
 import { newCutover } from "./cutover.ts";
@@ -320,7 +320,7 @@ export class RunTarget {
 
   private startsFirst({ Deploy, Name }: ReceivedRequest): boolean {
     const handler = chooseHandler(this.deps.scripts(), Name, this.deps.serf.localMember);
-    return Deploy !== undefined && typeof handler !== "string" && handler.startFirst?.includes(Deploy.Service) === true;
+    return Deploy !== undefined && typeof handler !== "string" && startsFirst(handler, Deploy.Service);
   }
 
   private newReservation(request: ReceivedRequest, nonce: string, takesSignedRequest: boolean): Reservation {

@@ -115,6 +115,11 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
   return ofRuns.startFirst ? { problem: '"start_first" works only with "events" like "run:deploy"' } : scripts;
 }
 
+/** An entry of `start_first` such as "site-*" stands for all services that begin so. */
+export function startsFirst({ startFirst = [] }: Pick<EventScript, "startFirst">, service: string): boolean {
+  return startFirst.some((name) => (name.endsWith("*") ? service.startsWith(name.slice(0, -1)) : name === service));
+}
+
 function readKeysOfRuns({
   signers,
   start_first: names,
@@ -123,7 +128,8 @@ function readKeysOfRuns({
     return { problem: '"signers" must be the path of a file' };
   const given = names === undefined ? [] : [names].flat().filter((name) => name !== "");
   const startFirst = given.map((name) => (typeof name === "string" ? name.trim().toLowerCase() : ""));
-  if (!startFirst.every(isServiceName)) return { problem: '"start_first" must be a list of services, like ["shop"]' };
+  if (!startFirst.every((name) => isServiceName(name.replace(/(?<=.)\*$/, "x"))))
+    return { problem: '"start_first" must be a list of services, like ["shop"]' };
   return { ...(signers !== undefined && { signers }), ...(startFirst.length > 0 && { startFirst }) };
 }
 

@@ -85,6 +85,10 @@ export class Rejoiner {
   start(needsMore: () => boolean, tried: () => void): void {
     const { former, joining, memberlist } = this.deps;
     this.startedAtMs = this.host.clock.monotonicMs();
+    const self = memberlist().localMember;
+    // A node that has got another name must not wait for its former self.
+    if (!former.formerAlive.some(({ name }) => name === self.name))
+      this.missing = this.missing.filter((one) => this.isStillMissing(one, one.address === formatEndpoint(self)));
     const [first] = this.missing;
     if (first === undefined) {
       tried();
@@ -99,7 +103,6 @@ export class Rejoiner {
         tried();
       });
     // If this node has another address now, a former member may have got its old one.
-    const self = memberlist().localMember;
     const left = former.formerAlive.find(({ name, address }) => name === self.name && address !== formatEndpoint(self));
     this.isOnFirstTry = true;
     tryAll(left ? [...this.missing, { name: first.name, address: left.address }] : this.missing);

@@ -160,5 +160,5 @@ function filesIn(folder) {
 }
 
 function stamp(date) {
-  return date.toISOString().slice(0, 10).replaceAll("-", "");
+  return date.toISOString().slice(0, 19).replaceAll(/\D/g, "");
 }

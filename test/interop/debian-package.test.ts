@@ -53,6 +53,17 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(readFileSync(again).equals(readFileSync(packageFile))).toBe(true);
   });
 
+  test("a later build of the same day has a higher version", async () => {
+    const versionAt = async (seconds: number) => {
+      const build = [join(root, "scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
+      const env = { ...process.env, SOURCE_DATE_EPOCH: String(seconds) };
+      return execFileSync(process.execPath, build, { encoding: "utf8", env }).trim().split("_").at(-2)!;
+    };
+    const [first, later] = [await versionAt(1_800_000_000), await versionAt(1_800_000_001)];
+    // A tagged release has only its own version.
+    run(`dpkg --compare-versions ${later} ${first === version ? "eq" : "gt"} ${first}`);
+  });
+
   test("the Debian package replaces the package serf, whose remaining files can be purged", () => {
     const hadSerf = system.run("dpkg -s serf").status === 0;
     run(install);

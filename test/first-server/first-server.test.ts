@@ -4,7 +4,7 @@ import { execSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { readSteps } from "../support/pages/production-guide.ts";
+import { operationSteps, readSteps } from "../support/pages/production-guide.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Machines, quote } from "./machines.ts";
@@ -17,6 +17,8 @@ const build = "npm run package:deb";
 const ntfy = "http://127.0.0.1:8099";
 const sandbox = useSandbox();
 const followed = new Set<unknown>();
+/** The sites that serve by now. */
+const sites = ["shop"];
 let machines: Machines;
 
 const run = (name: string, script: string) => machines.run(name, script);
@@ -25,7 +27,28 @@ const until = (name: string, script: string) =>
 const job = (version: string) => run("computer", stepsOf(/^4/).at(-1)!.script.replace("1.0", version));
 const site = () => run("computer", "curl -fsS -m 10 https://shop.example");
 const untilSite = () => until("computer", "curl -fsS -m 10 https://shop.example");
-const untilBothServe = () => until("web-1", "[ $(serf services -available web | grep -c ' up ') = 2 ]");
+const untilBothServe = () => until("web-1", "[ $(serf services -available | grep -c ' up ') = 4 ]");
+const untilSites = async () => [await untilSite(), await until("computer", "curl -fsS -m 10 https://blog.example")];
+const countCommands = (some: typeof steps) =>
+  some.flatMap(({ script }) =>
+    script
+      .replace(/<<'?END.*?^END|'\{.*?\}'/gms, "")
+      .trim()
+      .split(/\n|&&|;|\|/),
+  ).length;
+const certificateOf = (name: string) =>
+  run(
+    "computer",
+    `openssl s_client -connect ${name}.example:443 </dev/null 2>/dev/null | openssl x509 -noout -serial -ext subjectAltName`,
+  );
+const query = (sql: string) => run("web-1", `docker exec web-db-1 psql -U postgres -tc ${quote(sql)}`);
+/** No public registry can be reached. */
+const importPostgres = () =>
+  run(
+    "computer",
+    `ssh root@shop.example "docker import -c 'CMD [\\"sh\\", \\"/start\\"]' -c 'USER postgres' -c 'STOPSIGNAL INT' \\
+      -c 'ENV PGDATA=/var/lib/postgresql/data' - postgres:17" </srv/postgres.tar`,
+  );
 
 async function follow(some: typeof steps): Promise<void> {
   const key = await run("computer", "cat ci.pub");
@@ -45,17 +68,27 @@ function blockOf(page: string, words: string): string {
 
 async function losingNoRequest(work: () => Promise<unknown>): Promise<void> {
   await run("computer", "touch asking");
-  const request = "curl -fsS -m 20 https://shop.example/cgi-bin/slow";
+  const request = `curl -fsS -m 20 ${sites.map((name) => `https://${name}.example/cgi-bin/slow`).join(" ")}`;
   const answers = run("computer", `while [ -e asking ]; do ${request} & sleep 0.4; done; wait; ${request} || true`);
   await work().finally(() => run("computer", "rm asking"));
-  expect((await answers).split("\n").filter((line) => !/^shop 1\.\d$/.test(line))).toEqual([]);
+  expect((await answers).split("\n").filter((line) => !/^(shop|blog) 1\.\d$/.test(line))).toEqual([]);
 }
 
 async function renew(): Promise<void> {
-  const serial = "openssl s_client -connect shop.example:443 2>/dev/null | openssl x509 -noout -serial";
-  const before = await run("computer", serial);
+  const before = await Promise.all(sites.map(certificateOf));
   await run("web-1", "systemctl is-active certbot.timer; certbot renew --force-renewal --no-random-sleep-on-renew");
-  await until("computer", `${serial} | grep ^serial | grep -v ${before}`);
+  for (const [at, name] of sites.entries())
+    await expect.poll(() => certificateOf(name), { timeout: 60_000 }).not.toBe(before[at]);
+}
+
+/** Resolves to the different pages that the sites have answered with during `work`, as "SITE: APPLICATION". */
+async function pagesDuring(work: () => Promise<unknown>): Promise<string[]> {
+  await run("computer", "touch asking");
+  const ask = `curl -fs -m 2 https://$site.example | sed "s/ .*//; s/^/$site: /"`;
+  const loops = `for site in shop blog; do while [ -e asking ]; do ${ask} & sleep 0.25; done & done; wait; sleep 2`;
+  const answers = run("computer", loops);
+  await work().finally(() => run("computer", "rm asking"));
+  return [...new Set((await answers).split("\n"))].sort();
 }
 
 beforeAll(async () => {
@@ -66,8 +99,7 @@ beforeAll(async () => {
 });
 
 test("twelve commands lead to the site, and only SSH and HAProxy listen to the network", async () => {
-  const scripts = stepsOf(/^\d/).map(({ script }) => script.replace(/<<'?END.*?^END/gms, ""));
-  expect(scripts.flatMap((script) => script.trim().split(/\n|&&|;|\|/))).toHaveLength(12);
+  expect(countCommands(stepsOf(/^\d/))).toBe(12);
   const openPorts = "ss -Hltun | awk '$5 !~ /^127/ { print $5 }' | sed 's/.*://' | sort -un | xargs";
   await follow(stepsOf(/^1/));
   expect(await run("web-1", openPorts)).toBe("22");
@@ -78,6 +110,12 @@ test("twelve commands lead to the site, and only SSH and HAProxy listen to the n
   expect(await run("computer", "curl -s -w %{redirect_url} shop.example/a")).toBe("https://shop.example/a");
   expect(await run("web-1", openPorts)).toBe("22 80 443");
   await run("web-1", "serf doctor");
+  expect(await run("web-1", "docker inspect --format {{.HostConfig.LogConfig.Type}} $(docker ps -q)")).toBe("local");
+});
+
+test("the package's lists keep the mode of a folder that exists", async () => {
+  const again = "chmod 700 /srv/web; systemd-tmpfiles --create /usr/share/serf-ts/setup/docker.conf";
+  expect(await run("web-1", `${again}; stat -c %a /srv/web`)).toBe("700");
 });
 
 test("a deploy and a broken version lose no request, and the job's key takes only a version", async () => {
@@ -112,17 +150,83 @@ test("the only machine keeps serving while its agent is stopped", async () => {
   });
 });
 
-test("a further site gets its certificate as in SITES.md, and the error without it names the user's path", async () => {
-  const [web] = JSON.parse(await run("web-1", "cat /var/lib/serf/plugins/haproxy.json")).options.pools;
-  const acme = JSON.parse(blockOf("guides/SITES.md", '"acme"'));
-  const blog = { ...JSON.parse(blockOf("guides/SITES.md", '"blog"')).at(-1), service: "web" };
-  const apply = (...pools: unknown[]) =>
-    run("web-1", `echo ${quote(JSON.stringify(pools))} >pools.json; ${blockOf("guides/SITES.md", "pools=")}`);
-  await expect(apply(web, acme, blog)).rejects.toThrow(`'${blog.certificate}'`);
-  await apply(web, acme);
-  await run("web-1", "certbot certonly --standalone --http-01-port 8402 -d blog.example");
-  await apply(web, acme, blog);
-  expect(await run("computer", "curl -fsS https://blog.example")).toBe(await site());
+test("the job still deploys after the server has got another host name", async () => {
+  for (const [hostName, version] of [
+    ["shop-1", "1.2"],
+    ["web-1", "1.1"],
+  ] as const) {
+    await machines.shutDown("web-1");
+    await machines.boot("web-1", { hostName });
+    await until("web-1", "serf wait -service web");
+    expect(await job(version)).toContain(`1 ok: ${hostName}`);
+  }
+  await run("web-1", "serf doctor");
+});
+
+test("five commands add a second site with its own certificate, and both renew", async () => {
+  const [add, www] = stepsOf(/^Add a second site/);
+  expect(countCommands([add!])).toBe(5);
+  const before = await certificateOf("shop");
+  await losingNoRequest(() => follow([add!]));
+  expect([await untilSites(), await certificateOf("shop")]).toEqual([["shop 1.1", "blog 1.0"], before]);
+  expect(await certificateOf("blog")).toMatch(/\sDNS:blog.example$/);
+  sites.push("blog");
+  await losingNoRequest(async () => {
+    await follow([www!]);
+    await renew();
+    await run("web-1", "serf deploy -force site-blog 1.0");
+  });
+  for (const scheme of ["http", "https"])
+    expect(await run("computer", `curl -s -w %{redirect_url} ${scheme}://www.shop.example/a`)).toBe(
+      "https://shop.example/a",
+    );
+  expect(await run("web-1", "serf doctor")).not.toContain("power cut");
+});
+
+test("in ten power cuts, a reboot and a crash of Docker, no site gets the other's page", async () => {
+  const pages = await pagesDuring(async () => {
+    for (let cut = 0; cut < 10; cut++) {
+      await machines.cutPower("web-1");
+      await machines.boot("web-1");
+      await untilSites();
+      // The next boot must find a file with this boot's ports.
+      await until("web-1", "[ $(grep -c 'server web-1.*:20[01]' /etc/haproxy/serf/web.cfg) = 2 ]");
+    }
+    await machines.shutDown("web-1");
+    await machines.boot("web-1");
+    await untilSites();
+    await run("web-1", "systemctl kill --kill-whom=main --signal=KILL docker");
+    await until("web-1", "systemctl show -p NRestarts docker | grep -v =0; systemctl is-active docker");
+    await untilSites();
+  });
+  expect(pages).toEqual(["blog: blog", "shop: shop"]);
+});
+
+test("a database comes without a lost request, and the migration gets its password", async () => {
+  await until("web-1", "serf wait -service web; serf wait -service site-blog");
+  await importPostgres();
+  await losingNoRequest(() => follow(stepsOf(/^Add a database/)));
+  expect(await run("web-1", "docker logs web-migrate-1")).toMatch(
+    /^migrating postgres:\/\/postgres:\w{32}@db\/postgres$/,
+  );
+  await query("create table orders as select 'a book' as item");
+});
+
+test("a backup brings the sites, their certificates, the data and the job's key onto a bare server", async () => {
+  const look = async () => [await untilSites(), await Promise.all(sites.map(certificateOf))];
+  const before = await look();
+  const all = stepsOf(/^Back up/);
+  await follow(all.slice(0, 3));
+  await machines.replace("web-1");
+  await follow(all.slice(3, 5));
+  await importPostgres();
+  await follow(all.slice(5));
+  expect([await look(), await query("select item from orders")]).toEqual([before, "a book"]);
+  await until("web-1", "serf doctor");
+  await losingNoRequest(async () => {
+    await renew();
+    await job("1.2");
+  });
 });
 
 test("a deploy works with hardened.conf", async () => {
@@ -141,20 +245,69 @@ test("one command sets up alerts, which can be sent with hardened.conf", async (
   expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
 });
 
+test("an alert comes within two minutes if only the site's URL fails, and another when it works again", async () => {
+  const untilAlert = (words: string) =>
+    waitFor(() => run("web-1", `grep ${quote(words)} /run/alert`), {
+      what: words,
+      deadlineMs: 120_000,
+      intervalMs: 1_000,
+    });
+  // Only the server itself gets a wrong address for the blog, so its check and its pool still work.
+  await run(
+    "web-1",
+    "cp /etc/hosts hosts; sed 's/ blog.example//' hosts >/etc/hosts; echo 192.0.2.2 blog.example >>/etc/hosts",
+  );
+  expect(await untilAlert("site-blog is down")).toContain("https://blog.example/health");
+  await run("web-1", "cat hosts >/etc/hosts");
+  await untilAlert("site-blog is up again");
+});
+
 test("the only machine moves to its private address, and as its own seed needs no -node", async () => {
   await losingNoRequest(async () => {
-    await follow(stepsOf(/^Add/).slice(0, 1));
+    await follow(stepsOf(/^Add a second machine/).slice(0, 2));
     await run("web-1", "serf wait -joined -service web; serf deploy web 1.0");
   });
 });
 
 test("a second machine joins, and the job deploys to both", async () => {
   await losingNoRequest(async () => {
-    await follow(stepsOf(/^Add/).slice(1));
+    await follow(stepsOf(/^Add a second machine/).slice(2));
     expect(await job("1.1")).toContain("2 of 2 machines have web 1.1");
     await renew();
   });
   expect(followed.size).toBe(steps.length);
+  await untilBothServe();
+  const url = await run("web-2", "docker logs web-migrate-1 | cut -d ' ' -f 2; ! docker ps --all | grep web-db");
+  const client = `docker exec web-db-1 psql ${url} -tc 'select item from orders'`;
+  expect([url, await run("web-1", client)]).toEqual([expect.stringContaining("@10.0.0.1/"), "a book"]);
+});
+
+test("the sites return from a reboot if the private address comes after Docker has started", async () => {
+  for (const name of ["web-2", "web-1"]) {
+    await machines.shutDown(name);
+    await machines.boot(name, { isLate: true });
+    await run(name, "systemctl is-active docker; sleep 5");
+    await machines.addPrivateAddress(name);
+    await untilBothServe();
+  }
+  expect([await untilSites(), await query("select item from orders")]).toEqual([["shop 1.1", "blog 1.0"], "a book"]);
+});
+
+test("Daily operation's alerts, key change and upgrade work on these machines", async () => {
+  const play = (name: string, script: string) => run(name, script.replace("-members 3", "-members 2"));
+  const before = await run("web-2", "cat /etc/serf/serf.json");
+  await losingNoRequest(async () => {
+    for (const { machines: names, script } of operationSteps) {
+      await play("web-1", script);
+      if (script.includes("/dev/stdin new.key"))
+        await run("web-2", `echo ${await run("web-1", "cat new.key")} >new.key`);
+      if (names.length > 1) await play("web-2", script);
+    }
+  });
+  const key = await run("web-1", "cat serf.key");
+  expect(await run("web-2", "cat /etc/serf/serf.json")).toBe(before.replace(/(?<="encrypt_key": ")[^"]+/, key));
+  expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[2\/2\])/g)).toEqual([key]);
+  await until("web-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep site-blog");
 });
 
 test("with a second machine, a stopped agent's instances leave its pool", async () => {

@@ -12,7 +12,7 @@ const addresses: Readonly<Record<string, readonly string[]>> = {
   "web-1": ["192.0.2.1/24", "10.0.0.1/24"],
   "web-2": ["192.0.2.2/24", "10.0.0.2/24"],
 };
-const hosts = `192.0.2.1 shop.example blog.example
+const hosts = `192.0.2.1 shop.example www.shop.example blog.example
 192.0.2.2 web-2.example
 192.0.2.9 registry.example acme.example`;
 
@@ -22,30 +22,55 @@ export class Machines {
   readonly systems = new Map<string, SpareSystem>();
   private readonly disks = new Map<string, string>();
   private readonly room: MachineRoom;
+  private readonly sandbox: Sandbox;
 
-  private constructor(room: MachineRoom) {
+  private constructor(room: MachineRoom, sandbox: Sandbox) {
     this.room = room;
+    this.sandbox = sandbox;
   }
 
   /** The computer has the package as /package.deb, and can log in to both servers. */
   static async open(sandbox: Sandbox, packageFile: string): Promise<Machines> {
-    const machines = new Machines(await MachineRoom.open(sandbox, packageFile));
+    const machines = new Machines(await MachineRoom.open(sandbox, packageFile), sandbox);
     for (const name of Object.keys(addresses)) machines.disks.set(name, await sandbox.folder());
-    await Promise.all([machines.boot("computer", packageFile), machines.boot("web-1"), machines.boot("web-2")]);
+    await Promise.all([machines.boot("computer", { packageFile }), machines.boot("web-1"), machines.boot("web-2")]);
     await machines.run("computer", readFileSync(join(import.meta.dirname, "outside.sh"), "utf8"));
-    const key = await machines.run("computer", "cat .ssh/id_ed25519.pub");
-    // Node trusts Let's Encrypt, so the servers must trust Pebble.
-    const authority = await machines.run("computer", "curl -fsS https://acme.example:15000/roots/0");
-    const trust = `echo ${quote(authority)} >/usr/local/share/ca-certificates/pebble.crt; update-ca-certificates`;
-    for (const name of ["web-1", "web-2"])
-      await machines.run(name, `echo ${quote(key)} >.ssh/authorized_keys; ${trust}`);
+    for (const name of ["web-1", "web-2"]) await machines.deliver(name);
     return machines;
   }
 
-  async boot(name: string, packageFile = ""): Promise<void> {
-    const prepare = `echo ${name} >etc/hostname; echo "127.0.0.1 localhost ${name}\n${hosts}" >etc/hosts`;
+  /** `isLate` leaves out the private address, which `addPrivateAddress` adds. */
+  async boot(name: string, { packageFile = "", isLate = false, hostName = name } = {}): Promise<void> {
+    const prepare = `echo ${hostName} >etc/hostname; echo "127.0.0.1 localhost ${hostName}\n${hosts}" >etc/hosts`;
     const options = { lower: debian, disk: this.disks.get(name)!, packageFile, prepare };
-    this.systems.set(name, await this.room.start(name, addresses[name]!, options));
+    this.systems.set(name, await this.room.start(hostName, addresses[name]!.slice(0, isLate ? 1 : 2), options));
+  }
+
+  async addPrivateAddress(name: string): Promise<void> {
+    await this.run(name, `ip address add ${addresses[name]![1]} dev eth0`);
+  }
+
+  async cutPower(name: string): Promise<void> {
+    await this.systems.get(name)!.close();
+  }
+
+  /** Puts a bare server in the place of this one. */
+  async replace(name: string): Promise<void> {
+    await this.cutPower(name);
+    this.disks.set(name, await this.sandbox.folder());
+    await this.boot(name);
+    await this.deliver(name);
+  }
+
+  /** Does what the provider of a server does. Node trusts Let's Encrypt, so the server must trust Pebble. */
+  private async deliver(name: string): Promise<void> {
+    const key = await this.run("computer", "cat .ssh/id_ed25519.pub");
+    const authority = await this.run("computer", "curl -fsS https://acme.example:15000/roots/0");
+    await this.run(
+      name,
+      `echo ${quote(key)} >.ssh/authorized_keys
+      echo ${quote(authority)} >/usr/local/share/ca-certificates/pebble.crt; update-ca-certificates`,
+    );
   }
 
   /** The first half of a reboot. `boot` is the second. */

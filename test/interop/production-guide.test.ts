@@ -1,4 +1,4 @@
-/** Follows docs/guides/PRODUCTION.md word by word, on machines with systemd. Each test continues the one before. */
+/** Follows docs/guides/PRODUCTION.md and OPERATION.md word by word, on machines with systemd. Each test continues the one before. */
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -195,7 +195,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   });
 
   test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
-    await follow(stepsOf(/^5\./));
+    await follow(stepsOf(/^Get alerts/));
     await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
     expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
     expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);

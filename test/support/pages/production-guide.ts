@@ -11,7 +11,11 @@ export interface GuideStep {
 
 const page = readFileSync(new URL("../../../docs/guides/PRODUCTION.md", import.meta.url), "utf8");
 
-export const guideSteps = readSteps(page);
+const operation = readFileSync(new URL("../../../docs/guides/OPERATION.md", import.meta.url), "utf8");
+
+/** The sections of Daily operation that change a machine. They name the machines of the production guide. */
+export const operationSteps = readSteps(operation.slice(operation.indexOf("## Get alerts")));
+export const guideSteps = [...readSteps(page), ...operationSteps];
 
 export function readSteps(guide: string): readonly GuideStep[] {
   return guide.split(/^## /m).flatMap((text) =>

@@ -98,6 +98,15 @@ test("a binding without a port of the host does not count as published", async (
   expect(bench.problem).toContain("port 8000 is not published");
 });
 
+test("the advice for a port on loopback keeps the container's range of ports", async () => {
+  const { engine, bench } = await setUp();
+  const { HostConfig, NetworkSettings } = engine.add("blue");
+  Object.assign(HostConfig, { PortBindings: { "8000/tcp": [{ HostPort: "20000-20099" }] } });
+  NetworkSettings.Ports["8000/tcp"] = [{ HostIp: "127.0.0.1", HostPort: "20000" }];
+  await bench.start();
+  expect(bench.problem).toContain("-p 10.0.0.1:20000-20099:8000");
+});
+
 test("a port that Docker was asked to publish in vain is not advised again", async () => {
   const { engine, bench } = await setUp();
   const HostConfig = { NetworkMode: "internal", PortBindings: { "8000/tcp": [{ HostIp: "", HostPort: "" }] } };

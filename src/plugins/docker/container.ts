@@ -83,7 +83,10 @@ function findEndpoint(container: Container, port: number, node: string): Checked
   const how = bindings[0] ? `published only on ${bindings[0].HostIp}` : "not published";
   const publisher = networkOwner ? `${networkOwner.name}, whose network it uses,` : "it";
   const ifNat = isOwnAddress(node) ? "" : `, or with -p ${port} if ${node} is not an address of its machine`;
-  return { problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}::${port}${ifNat}` };
+  const range = HostConfig.PortBindings[`${port}/tcp`]?.find(({ HostPort }) => HostPort.includes("-"))?.HostPort ?? "";
+  return {
+    problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}:${range}:${port}${ifNat}`,
+  };
 }
 
 /** Docker cannot publish a port on an address that only a NAT has. */

@@ -120,6 +120,11 @@ export function startsFirst({ startFirst = [] }: Pick<EventScript, "startFirst">
   return startFirst.some((name) => (name.endsWith("*") ? service.startsWith(name.slice(0, -1)) : name === service));
 }
 
+/** A lone "*" is refused, because it would start a database twice too. A name cannot end in a dash, so a letter is added. */
+function isServicePrefix(entry: string): boolean {
+  return entry.length > 1 && entry.endsWith("*") && isServiceName(`${entry.slice(0, -1)}x`);
+}
+
 function readKeysOfRuns({
   signers,
   start_first: names,
@@ -128,7 +133,7 @@ function readKeysOfRuns({
     return { problem: '"signers" must be the path of a file' };
   const given = names === undefined ? [] : [names].flat().filter((name) => name !== "");
   const startFirst = given.map((name) => (typeof name === "string" ? name.trim().toLowerCase() : ""));
-  if (!startFirst.every((name) => isServiceName(name.replace(/(?<=.)\*$/, "x"))))
+  if (!startFirst.every((name) => isServiceName(name) || isServicePrefix(name)))
     return { problem: '"start_first" must be a list of services, like ["shop"]' };
   return { ...(signers !== undefined && { signers }), ...(startFirst.length > 0 && { startFirst }) };
 }

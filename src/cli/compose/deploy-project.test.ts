@@ -102,6 +102,19 @@ describe.concurrent("the order of the steps", () => {
     );
   });
 
+  test("an nginx of the service that does not reload is named", async () => {
+    const { deploy, engine, said } = startProject({ shop: { ...shop, ...needs("backend") }, backend: versioned });
+    engine.answers.push([/nginx -T/, { stdout: "proxy_pass http://backend:8000;" }]);
+    await deploy("2");
+    expect(said).toEqual([expect.stringContaining("nginx in shop-shop-2 was not reloaded")]);
+  });
+
+  test("an engine that cannot list other projects gives a warning, and does not fail a finished deploy", async () => {
+    const { deploy, engine, said } = startProject({ shop });
+    engine.answers.push([/--filter=network/, { code: 1, stderr: "no answer" }]);
+    expect([await deploy("2"), said]).toEqual(["ok", [expect.stringMatching(/^Warning: it is not known.*no answer/)]]);
+  });
+
   test("a part that has lost the label is replaced after the cutover", async () => {
     const proxy = { image: "proxy", ...needs("app") };
     const { deploy, engine } = startProject({ proxy: { ...proxy, labels: shop.labels }, app: versioned });

@@ -48,12 +48,7 @@ export async function deployProject(project: Project): Promise<void> {
     project,
     old.filter((one) => !isKept(one)),
   );
-  // This report must not hide why a follower has failed.
-  await updateFollowers(project).catch(async (error: unknown) => {
-    await reportOtherProjects(project).catch(() => undefined);
-    throw error;
-  });
-  await reportOtherProjects(project);
+  await updateFollowers(project).finally(() => reportOtherProjects(project));
   await reportOutdated(project);
 }
 

@@ -16,8 +16,9 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   const { plan, script, startsFirst } = project;
   const warn = (error: unknown) => script.say(`Warning: ${messageOf(error)}.`);
   const added = await listNew(project);
-  const early = await listParts(project, [...plan.migrations, ...plan.missing]);
-  for (const one of await listParts(project, [...plan.migrations, ...plan.followers])) {
+  const others = await listParts(project, [...plan.migrations, ...plan.followers]);
+  const early = others.filter(({ part }) => plan.migrations.includes(part) || plan.missing.includes(part));
+  for (const one of others) {
     const isMigration = plan.migrations.includes(one.part);
     const exit = !isMigration && isNew(project, one) && describeExit(one, {});
     if (isMigration || exit) await showLog(project, one);
@@ -26,11 +27,12 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   for (const container of added) await showLog(project, container);
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
   if (startsFirst) await discard(project, [...added, ...early.filter((one) => mustGo(project, one))]).catch(warn);
-  // A repeat would not know which containers this deploy has replaced. In start_first, stopped ones have no successor.
+  // The dependents are renewed now, because a repeat would not know what this deploy has replaced. In start_first,
+  // a container that was stopped has no successor, so it is no reason to restart a proxy that serves.
   const before = { ...project, containers: project.containers.filter(({ isStopped }) => !(startsFirst && isStopped)) };
   await renewDependents(before, plan.untouched).catch(warn);
   await images.restoreTags();
-  await reportOtherProjects(before).catch(warn);
+  await reportOtherProjects(before);
   throw new Error(reason);
 }
 

@@ -1,5 +1,6 @@
 /** The containers that can hold the address of one that the deploy has replaced, besides the project's proxies. */
 
+import { messageOf } from "../../base/errors.ts";
 import { findMoved, hasHostName } from "./changes.ts";
 import { readUpstreams, reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
@@ -18,12 +19,21 @@ export async function reloadOwn(project: Project): Promise<void> {
   const upstreams = await readUpstreams(docker, own);
   for (const one of own) {
     const isStale = upstreams.get(one.id)!.some((host) => moved.some((server) => hasHostName(server, host)));
-    if (isStale && (await reloadNginx(docker, one))) script.say(`Reloaded nginx in ${one.name}`);
+    if (!isStale) continue;
+    if (await reloadNginx(docker, one)) script.say(`Reloaded nginx in ${one.name}`);
+    else script.say(`Warning: nginx in ${one.name} was not reloaded, and may use a former address. Restart it.`);
   }
 }
 
 /** Names the containers of other projects. They belong to others, so the deploy neither asks nor restarts them. */
-export async function reportOtherProjects(project: Project): Promise<void> {
+export function reportOtherProjects(project: Project): Promise<void> {
+  // A report that fails must not replace the result of the deploy.
+  return nameOtherProjects(project).catch((error: unknown) =>
+    project.script.say(`Warning: it is not known whether other projects hold a former address: ${messageOf(error)}.`),
+  );
+}
+
+async function nameOtherProjects(project: Project): Promise<void> {
   const { config, docker, script } = project;
   const moved = findMoved(project, await docker.list(config.name));
   const networks = moved.flatMap((one) => one.networks).filter((name) => !networksWithoutNames.includes(name));

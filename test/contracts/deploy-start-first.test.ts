@@ -88,7 +88,7 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
   test("an entry of start_first can stand for all services that begin with it", async () => {
     const { client } = await start(startFirst, [{}], { start_first: ["web", "sh*"] });
     expect(statuses(await client.deploy("shop", "1", { handler: "job", nodes: ["web-1"] }))).toBe("ok");
-    const other = await client.deploy("cash", "1", { handler: "job", nodes: ["web-1"] });
+    const other = await client.deploy("cash", "1", { handler: "job", nodes: ["web-1"], healthTimeoutMs: 100 });
     expect(other.results[0]!.output).toContain('not in "start_first"');
   });
 

@@ -7,12 +7,14 @@ import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../shared/hosts.ts";
 import { requirePrograms, skip } from "../shared/programs.ts";
 import { type Machine, openMachine } from "./machine.ts";
 import { readSteps, Session, type Step } from "./session.ts";
 
 const patienceMs = 150_000;
+const lateReloadMs = 2_000;
 const withCompose = process.argv.includes("--all");
 
 if (withCompose) requirePrograms("docker-compose");
@@ -31,7 +33,9 @@ try {
   const end = steps.findIndex(({ section }) => section === "Clean up");
   let load: Load | undefined;
   for (const step of steps.slice(0, end)) {
-    await follow(step, session);
+    await load?.announce(step.command);
+    if (step.command === "docker stop appserver3" && machine.hasRegistry) await followWithLateReload(step);
+    else await follow(step, session);
     if (step.command.endsWith('/hello"')) load ??= await startLoad(machine);
   }
   const statuses = await load?.end();
@@ -63,6 +67,16 @@ async function follow({ command, shown }: Step, session: Session): Promise<void>
   console.log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${command}`);
 }
 
+/** On a busy machine, nginx can still list a container that is gone. Its workers go on while their master is stopped. */
+async function followWithLateReload(step: Step): Promise<void> {
+  const signalMaster = (signal: string) =>
+    session.type(`docker exec frontserver1 sh -c 'kill -${signal} $(cat /srv/nginx.pid)'`);
+  await signalMaster("STOP");
+  await follow(step, session);
+  await sleep(lateReloadMs);
+  await signalMaster("CONT");
+}
+
 /** Of tables, only the names of the page's images and containers, because all else differs each time, like addresses. */
 function comparable(command: string, output: string): string {
   if (/^[\d.]+$/.test(output)) return "an address";
@@ -80,6 +94,8 @@ function toPattern(shown: string): RegExp {
 }
 
 interface Load {
+  /** Sets the command that a failed request is reported with. */
+  announce(command: string): Promise<void>;
   /** Resolves with the number of answers by HTTP status; 000 is no answer. */
   end(): Promise<Readonly<Record<string, number>>>;
 }
@@ -87,9 +103,12 @@ interface Load {
 async function startLoad(machine: Machine): Promise<Load> {
   const flag = join(tmpdir(), `elastic-web-${process.pid}`);
   await writeFile(flag, "");
-  const request = "curl -s -o /dev/null -w '%{http_code}\\n' --max-time 10 http://localhost/hello";
-  const done = machine.run("bash", "-c", `while [ -e ${flag} ]; do ${request}; sleep 0.02; done; true`);
+  const request = `curl -fs -o /dev/null -w '%{http_code}' --max-time 10 http://localhost/hello ||
+    printf ', exit code %s of curl, begun during: %s' $? "$command"`;
+  const loop = `while command=$(cat ${flag} 2>/dev/null); do ${request}; echo; sleep 0.02; done`;
+  const done = machine.run("bash", "-c", loop);
   return {
+    announce: (command) => writeFile(flag, command),
     async end() {
       await rm(flag);
       const statuses: Record<string, number> = {};

@@ -105,7 +105,7 @@ export const serfOptions = {
   reconnectIntervalMs: option(
     durationMs(1),
     30 * secondMs,
-    "Time between two attempts to reach a failed member again. All nodes together try each failed member about once per interval.",
+    "Time between two attempts to reach a failed member again. All nodes together try each failed member about once per interval. If more have failed than are alive, the latest failures come first.",
   ),
   reconnectTimeoutMs: option(durationMs(0), dayMs, "How long to keep a failed member in the list and try to reach it."),
   tombstoneTimeoutMs: option(

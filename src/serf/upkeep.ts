@@ -78,7 +78,7 @@ export class Upkeep {
   private handleReconnect(): void {
     const { membership, memberlist, joining } = this.deps;
     joining().handleReconnect();
-    const failed = membership.withStatus("failed");
+    const failed = membership.latestFailed();
     if (failed.length === 0) return;
     const goneCount = failed.length + membership.withStatus("left").length;
     const target = decideReconnect(failed, membership.size - goneCount, this.host.random);

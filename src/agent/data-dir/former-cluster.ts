@@ -101,20 +101,19 @@ export class FormerCluster {
   }
 
   private describe(): Saved {
-    const { joining, localMember, memberlist } = this.serf;
+    const { joining, localMember, memberlist, membership } = this.serf;
     if (!memberlist.joiner.hasReachedSelf && !this.isRecalled) return { version: 1 };
     // The saved ones come first, so that the file rarely changes.
     const kept = new Set(this.saved?.seed?.alive.map(({ name }) => name));
-    const choose = (status: SerfMember["status"], count: number) =>
-      this.serf
-        .members()
-        .filter((member) => member.status === status && member.name !== localMember.name && !isProgram(member))
-        .sort((a, b) => Number(kept.has(b.name)) - Number(kept.has(a.name)))
-        .slice(0, count)
+    const choose = (members: readonly SerfMember[]) =>
+      members
+        .filter((member) => member.name !== localMember.name && !isProgram(member))
+        .slice(0, membersMax)
         .map((member) => ({ name: member.name, address: formatEndpoint(member) }));
-    const alive = choose("alive", membersMax);
+    const keptFirst = (a: SerfMember, b: SerfMember) => Number(kept.has(b.name)) - Number(kept.has(a.name));
+    const alive = choose(membership.withStatus("alive").sort(keptFirst));
     // Those that it has not met since its start may be behind a partition.
-    const failed = [...joining.unmet, ...choose("failed", membersMax)].slice(0, membersMax - alive.length);
+    const failed = [...joining.unmet, ...choose(membership.latestFailed())].slice(0, membersMax - alive.length);
     return {
       version: 1,
       seed: { address: formatEndpoint(localMember), seeds: [...joining.status.seeds], alive, failed },

@@ -6,16 +6,20 @@ import { shuffle } from "../../memberlist/members/random-choice.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { StateExchange } from "../../wire/messages.ts";
 import type { SerfDeps } from "../deps.ts";
+import { chooseLikely } from "../members/reconnector.ts";
 import { decodePushPull } from "../push-pull-message.ts";
 import type { PreviousMember } from "../snapshots/snapshot.ts";
 import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
+/** The start waits for its tries, so older failures are left to the retries. */
+const failedAtStartMax = 32;
 
 /** The members from before a node's start. */
 export interface FormerMembers {
   readonly formerAlive: readonly PreviousMember[];
+  /** In the order of their failures. */
   readonly formerFailed: readonly PreviousMember[];
   /**
    * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists it. It counts on
@@ -31,7 +35,7 @@ export interface RejoinerDeps extends SerfDeps {
 }
 
 /**
- * Brings a restarted node back to its cluster. It tries all former members until one answers. Former members that are
+ * Brings a restarted node back to its cluster. It tries its former members until one answers. Former members that are
  * unknown afterwards may be the other half of a split cluster, so it tries one of them from time to time.
  */
 export class Rejoiner {
@@ -42,6 +46,7 @@ export class Rejoiner {
   private readonly expected: Set<PreviousMember>;
   /** A retry can overlap a slow attempt, so that a member answers twice. */
   private readonly answered = new Set<PreviousMember>();
+  /** The likeliest first: those that were alive, then the latest failures. */
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
   private isOnFirstTry = false;
@@ -52,7 +57,7 @@ export class Rejoiner {
     const isOther = ({ name }: PreviousMember) => name !== deps.options.nodeName;
     const alive = deps.former.formerAlive.filter(isOther);
     this.expected = new Set(alive);
-    this.missing = [...this.shuffled(alive), ...this.shuffled(deps.former.formerFailed.filter(isOther))];
+    this.missing = [...this.shuffled(alive), ...deps.former.formerFailed.filter(isOther).reverse()];
     this.former = this.missing;
     this.formerNames = new Set(this.missing.map(({ name }) => name));
   }
@@ -104,8 +109,9 @@ export class Rejoiner {
       });
     // If this node has another address now, a former member may have got its old one.
     const left = former.formerAlive.find(({ name, address }) => name === self.name && address !== formatEndpoint(self));
+    const likely = this.missing.slice(0, this.expected.size + failedAtStartMax);
     this.isOnFirstTry = true;
-    tryAll(left ? [...this.missing, { name: first.name, address: left.address }] : this.missing);
+    tryAll(left ? [...likely, { name: first.name, address: left.address }] : likely);
   }
 
   /** Tries some of the members that are still missing. */
@@ -115,8 +121,17 @@ export class Rejoiner {
     const isTooLate = this.host.clock.monotonicMs() - this.startedAtMs > options.reconnectTimeoutMs;
     const taken = new Set(membership.withStatus("alive").map(formatEndpoint));
     this.missing = this.missing.filter((member) => this.isStillMissing(member, isTooLate || taken.has(member.address)));
-    const targets = this.shuffled(this.missing).slice(0, joining().hasJoined ? 1 : triesAloneMax);
+    const targets = this.chooseMissing(joining().hasJoined ? 1 : triesAloneMax);
     if (targets.length > 0) this.join(targets, () => undefined);
+  }
+
+  private chooseMissing(count: number): PreviousMember[] {
+    const wereAlive = this.shuffled(this.missing.filter((member) => this.expected.has(member)));
+    const others = [...wereAlive, ...this.missing.filter((member) => !this.expected.has(member))];
+    const chosen: PreviousMember[] = [];
+    while (chosen.length < count && others.length > 0)
+      chosen.push(...others.splice(chooseLikely(others.length, count, this.host.random), 1));
+    return chosen;
   }
 
   private isUnknown({ name }: PreviousMember): boolean {

@@ -26,4 +26,13 @@ describe("reconnecting", () => {
     }
     for (const name of ["a", "b", "c"]) expect(Math.abs((tries.get(name) ?? 0) - 1000)).toBeLessThan(150);
   });
+
+  test("if most members have failed, the latest gets a third of the tries, and the oldest a third of an even share", () => {
+    const many = Array.from({ length: 100 }, (_, index) => serfMember(`${index}`, { status: "failed" }));
+    const tries = Array<number>(many.length).fill(0);
+    for (let round = 0; round < 90_000; round++) tries[Number(decideReconnect(many, 5, random)!.name)]! += 1;
+    expect(tries[0]).toBeGreaterThan(29_500);
+    expect(tries[1]).toBeGreaterThan(9_500);
+    expect(Math.min(...tries)).toBeGreaterThan(250);
+  });
 });

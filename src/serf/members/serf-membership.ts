@@ -124,6 +124,14 @@ export class SerfMembership implements MemberDelegate {
     return this.members().filter((member) => member.status === status);
   }
 
+  /** @internal The failed members, the latest failure first. */
+  latestFailed(): SerfMember[] {
+    return [...this.records.values()]
+      .filter(({ view }) => view.status === "failed")
+      .sort((a, b) => b.goneAtMs! - a.goneAtMs!)
+      .map(({ view }) => view);
+  }
+
   /**
    * Returns the leave intents to gossip again, because their members should have left by now. The member may never have
    * received the intent, or its refutation was lost. It now refutes the intent or leaves. A HashiCorp agent may do

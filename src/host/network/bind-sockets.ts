@@ -67,15 +67,20 @@ function bindTcp(address: string, port: number): Promise<Server> {
   });
 }
 
+/** Creates a UDP socket for the family of this address. */
+export function createGossipSocket(address: string): UdpSocket {
+  const family = isIP(address);
+  return createSocket({
+    type: family === 6 ? "udp6" : "udp4",
+    // Addresses are always literals of this family. Node's own lookup would delay each packet by one turn of the event
+    // loop.
+    lookup: (literal, _options, callback) => callback(null, literal, family),
+  });
+}
+
 function bindUdp(address: string, port: number): Promise<UdpSocket> {
   return new Promise((resolve, reject) => {
-    const family = isIP(address);
-    const socket = createSocket({
-      type: family === 6 ? "udp6" : "udp4",
-      // Addresses are always literals of this family. Node's own lookup would delay each packet by one turn of the
-      // event loop.
-      lookup: (literal, _options, callback) => callback(null, literal, family),
-    });
+    const socket = createGossipSocket(address);
     socket.once("error", (error) => {
       socket.close();
       reject(listenError(`${formatEndpoint({ address, port })} (UDP)`, error));

@@ -18,6 +18,7 @@ import type { BoundSockets } from "./bind-sockets.ts";
 import { PacketGate } from "./packet-gate.ts";
 import { sendAgainIfRefused } from "./send-again.ts";
 import { SocketStream } from "./socket-stream.ts";
+import { isBlocked, SpareSocket } from "./spare-socket.ts";
 import { toTransportFailure } from "./transport-failure.ts";
 
 /**
@@ -46,6 +47,7 @@ export class SocketTransport implements Transport {
   screen: (remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string) => string | undefined = () =>
     undefined;
   private udp: UdpSocket;
+  private spare: SpareSocket | undefined;
   private tcp: Server;
   private readonly options: SocketTransportOptions;
   private readonly clock: Clock;
@@ -86,6 +88,7 @@ export class SocketTransport implements Transport {
   /** Continues with other sockets. Open streams stay. */
   replaceSockets(sockets: BoundSockets): void {
     for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
+    this.closeSpare();
     if (this.closed) return;
     this.bound = { address: sockets.address, port: sockets.port };
     this.udp = sockets.udp;
@@ -136,8 +139,24 @@ export class SocketTransport implements Transport {
       const failed = (error: Error) => this.failPacket(to, toTransportFailure(error));
       sendAgainIfRefused(() => (this.closed ? undefined : this.udp), packet, to.port, address, failed);
     } else {
-      this.udp.send(packet, to.port, address, this.packetSent);
+      this.sendUnblocked(packet, to.port, address);
     }
+  }
+
+  /** The packet that finds the socket full leaves twice: from the spare one now, and from this one later. */
+  private sendUnblocked(packet: Uint8Array, port: number, address: string): void {
+    if (!isBlocked(this.udp)) this.udp.send(packet, port, address, this.packetSent);
+    if (isBlocked(this.udp)) {
+      this.spare ??= new SpareSocket(this.udp.address().address);
+      this.spare.send(packet, port, address);
+    } else {
+      this.closeSpare();
+    }
+  }
+
+  private closeSpare(): void {
+    this.spare?.close();
+    this.spare = undefined;
   }
 
   openStream(to: Endpoint, timeoutMs: number, handler: StreamHandler): Stream {
@@ -176,6 +195,7 @@ export class SocketTransport implements Transport {
     this.closed = true;
     this.receiver = undefined;
     this.udp.close();
+    this.closeSpare();
     this.tcp.close();
     for (const stream of [...this.streams]) stream.destroy();
   }

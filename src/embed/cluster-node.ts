@@ -24,6 +24,8 @@ import { type QueryOptions, QueryResults } from "./query-results.ts";
 
 /** The default number of events that can wait for a slow reader. */
 const waitingMaxDefault = 4_096;
+/** Long enough for one lost packet. With the broadcast after it, a forced leave ends before RPC clients give up. */
+const alivePingMs = 1_500;
 
 /** Options for joining a cluster. */
 export interface JoinOptions {
@@ -200,10 +202,25 @@ export abstract class ClusterNode extends CallingNode {
     return this.serf.query(name, payload, params, to);
   }
 
-  /** Marks a failed member as left. */
+  /** Marks a failed member as left. A member that answers would refute that, but pools would drop it until then. */
   protected async removeMember(name: string, prune: boolean): Promise<void> {
     expectText("the name of a member", name);
+    const member = this.serf.member(name);
+    if (this.serf.state === "alive" && member?.status === "alive" && (await this.answersPing(member))) {
+      this.logger.log("WARN", `serf: ${name} is alive, so it is not forced to leave`);
+      return;
+    }
     await completed((done) => this.serf.forceLeave(name, prune, done));
+  }
+
+  private async answersPing(member: SerfMember): Promise<boolean> {
+    if (member.name === this.serf.options.nodeName) return true;
+    const pinged = new Promise<boolean>((resolve) =>
+      this.serf.memberlist.paths.testTcp(member, alivePingMs, (outcome) =>
+        resolve(outcome.kind === "reply" && outcome.message.kind === "ack"),
+      ),
+    );
+    return Promise.race([pinged, this.ended.then(() => false)]);
   }
 
   /** Returns `tags` without some of them, and with others. */

@@ -10,7 +10,7 @@ export const forceLeaveCommand = defineCommand({
   synopsis: "Mark a failed member as left",
   description: [
     "Mark a failed member as left, so that agents stop trying to reconnect to it.",
-    "Use it for a machine that will not come back. A member that is still alive refutes this and stays. An unknown name is not an error.",
+    "Use it for a machine that will not come back. A member that is still alive stays, and the command says so on standard error. An unknown name is not an error.",
   ],
   example: "force-leave web-3",
   argument: "members",
@@ -36,6 +36,10 @@ export const forceLeaveCommand = defineCommand({
         const effect = options.prune ? " If this agent still knew a balancer of that name, it has forgotten it." : "";
         terminal.printError(`No member named ${JSON.stringify(name)}.${effect}`);
       }
+      if ((await client.members()).some((member) => member.name === name && member.status === "alive"))
+        terminal.printError(
+          `${JSON.stringify(name)} is alive, so it stays a member. To remove it, run "serf leave" there.`,
+        );
       await warnIfNotJoined(client, terminal);
       return 0;
     });

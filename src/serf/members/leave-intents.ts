@@ -73,6 +73,9 @@ export class LeaveIntents {
     const intent = { kind: "leave", lamportTime: membership.clock.time, node, prune } as const;
     membership.receiveLeaveIntent(intent);
     if (!membership.hasOthersAlive()) {
+      // The only other member may be the one that this is about. It can refute only what it hears.
+      if (node !== options.nodeName && membership.member(node)?.status === "leaving")
+        broadcasts.intents.queue({ message: encodeSerfMessage(intent) });
       done();
       return;
     }

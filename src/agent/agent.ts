@@ -37,7 +37,7 @@ import { withSeedCommands } from "./discovery/seed-commands.ts";
 import { Examiner } from "./doctor/examiner.ts";
 import { openDiscovery, openRpc } from "./listeners.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
-import { describeEvent, keyInitiations } from "./messages.ts";
+import { describeEvent, keyInitiations, keysRefusal } from "./messages.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
 import type { RpcServer } from "./rpc/rpc-server.ts";
 import type { AgentExaminer, AgentPlugins, PluginAccess, ServedAgent } from "./rpc/served-agent.ts";
@@ -122,6 +122,8 @@ export class Agent extends ClusterNode implements ServedAgent {
       },
     });
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
+    // Otherwise a stranger could read the key, or install one that outlasts the change.
+    if (this.serf.encrypted && !this.serf.demandsKey) this.serf.keysRefusal = keysRefusal;
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
       scripts: config.eventScripts,

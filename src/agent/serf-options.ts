@@ -1,4 +1,5 @@
 import type { Endpoint } from "../base/address.ts";
+import { SerfError } from "../base/errors.ts";
 import { readMemoryLimit } from "../host/processes/process-limits.ts";
 import { type MemberlistOptions, memberlistOptions } from "../memberlist/options.ts";
 import type { SerfOptions } from "../serf/options.ts";
@@ -17,12 +18,20 @@ const quiescentPeriodMs = 1000;
 /** The minimum that the membership layer accepts. */
 const fastFailureDwellMsMin = 1000;
 
-/** Converts an agent's configuration to the options of its node. */
+/** Converts an agent's configuration to the options of its node. Throws INVALID_OPTION. */
 export function createSerfOptions(
   config: AgentConfig,
   { tags, keys }: RestoredState,
   advertise: Endpoint,
 ): Partial<SerfOptions> {
+  if (keys.length > 0 && config.verifyIncoming && !config.verifyOutgoing)
+    throw new SerfError(
+      "INVALID_OPTION",
+      "With encrypt_verify_outgoing off, the agent would refuse what its peers send",
+      {
+        hint: "Turn off encrypt_verify_incoming too.",
+      },
+    );
   return {
     nodeName: config.nodeName,
     validateNodeNames: config.validateNodeNames,
@@ -66,6 +75,8 @@ export function createSerfOptions(
       fastFailureTruceMs: config.fastFailureTruceMs,
       ...fastFailureDwell(config),
       keys,
+      verifyIncoming: config.verifyIncoming,
+      verifyOutgoing: config.verifyOutgoing,
       ...unfinishedStreamsFor(readMemoryLimit()),
     },
   };

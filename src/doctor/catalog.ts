@@ -227,6 +227,10 @@ export const catalog = {
     "Traffic is not encrypted",
     "Create a key with serf keygen, and set it as encrypt_key in the configuration of all agents.",
   ),
+  "encryption-unfinished": note(
+    "Members have a key, but any machine can still join",
+    "When all members have the key, turn on encrypt_verify_outgoing on each. When all send encrypted, turn on encrypt_verify_incoming. Until then, they count as unencrypted for runs.",
+  ),
   "rpc-open": note(
     "RPC is open to the network",
     "Bind -rpc-addr to 127.0.0.1 or a Unix socket, or protect it with rpc_auth and a firewall.",

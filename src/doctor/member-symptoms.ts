@@ -12,10 +12,11 @@ const healthScoreMin = 4;
 const queuedMin = 1_024;
 /** One return is an ordinary restart. */
 const flapsMin = 2;
+const keylessText = "has no key, so any machine that reaches its port can join";
 
 /** The network explains the health scores of the members in `missesAcks`. */
 export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
-  const finders = [maintenance, cutOff, faults, unguarded, keys, lists, flaps, checks, versions, gaps];
+  const finders = [maintenance, cutOff, faults, unguarded, encryption, keyrings, lists, flaps, checks, versions, gaps];
   return [...finders.flatMap((find) => find(facts)), ...load(facts, missesAcks)];
 }
 
@@ -77,11 +78,18 @@ function unguarded(facts: Facts): Symptom[] {
   return grouped("plugins-open", pairs);
 }
 
-function keys(facts: Facts): Symptom[] {
-  if (facts.stats["encrypted"] === "false")
-    return grouped("no-encryption", [["has no key, so any machine that reaches its port can join", facts.agent]]);
+function encryption(facts: Facts): Symptom[] {
+  // Members with and without a key can talk while a cluster is being encrypted.
+  const keyless = reportsOf(facts).flatMap((report) => (report.keys.length === 0 ? report.name : []));
+  return grouped(
+    "no-encryption",
+    (facts.stats["encrypted"] === "false" ? [facts.agent] : keyless).map((name) => [keylessText, name]),
+  );
+}
+
+function keyrings(facts: Facts): Symptom[] {
   // Keys are numbered, so that the output can be shared.
-  const reports = reportsOf(facts);
+  const reports = reportsOf(facts).filter((report) => report.keys.length > 0);
   const known = [...new Set(reports.flatMap((report) => report.keys))];
   const describe = (ring: readonly string[]) => {
     const numbers = ring.map((key) => `#${known.indexOf(key) + 1}`);

@@ -68,6 +68,8 @@ export class Serf {
   readonly reach: Reach;
   /** @internal */
   readonly tags: LocalTags;
+  /** @internal While it is set, this node sends no request for keys, and answers each with this reason. */
+  keysRefusal: string | undefined;
 
   private readonly host: Host;
   private readonly pipeline: EventPipeline;
@@ -288,6 +290,11 @@ export class Serf {
     return this.memberlist.keyring !== undefined;
   }
 
+  /** @internal Whether only holders of a key can send to this node. */
+  get demandsKey(): boolean {
+    return this.encrypted && this.memberlist.options.verifyIncoming;
+  }
+
   /** The version of Serf's protocol, not memberlist's. */
   get protocolVersion(): number {
     return this.options.protocolVersion;
@@ -350,7 +357,8 @@ export class Serf {
 
   private createQueries(deps: SerfDeps): Queries {
     const tags = () => this.tags.announced;
-    return new Queries({ ...deps, tags, keyStore: () => this.keepKeys, shutdown: () => this.shutdown() }, this.host);
+    const keyDeps = { keyStore: () => this.keepKeys, keysRefusal: () => this.keysRefusal };
+    return new Queries({ ...deps, ...keyDeps, tags, shutdown: () => this.shutdown() }, this.host);
   }
 
   private createGossip(deps: NodeDeps): GossipDelegate {

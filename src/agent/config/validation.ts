@@ -66,6 +66,8 @@ export async function validateConfig(config: AgentConfig): Promise<Validation> {
   for (const check of checks) await attempt<unknown>(check);
   if (restored?.keys.length === 0 && network !== undefined && !isLoopback(network.bind.address))
     warnings.push("There is no key, so everyone who reaches the agent's port can join");
+  if (restored?.keys.length && !config.verifyIncoming)
+    warnings.push("encrypt_verify_incoming is off, so everyone who reaches the agent's port can join");
   return { problems, warnings: [...warnings, ...(await reviewFiles({ ...config, tags: (restored ?? config).tags }))] };
 }
 

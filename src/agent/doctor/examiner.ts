@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
+import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import { type Examination, examinedMax, type PathFacts, type SeedList } from "../../rpc/examination.ts";
 import { peersMax, seedsMax } from "../../rpc/member-reports.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 import { testLoss } from "./loss-test.ts";
@@ -79,7 +80,7 @@ export class Examiner {
   }
 
   private async examineMember(
-    member: ChannelPeer,
+    member: SerfMember,
     request: Required<Pick<Request, "digest" | "peers">>,
     mayLookCloser: () => boolean,
   ): Promise<Examination> {
@@ -88,7 +89,7 @@ export class Examiner {
     const tcp = await testTcp(this.memberlist, member);
     if (tcp.tcp !== "ok") {
       const [udp, occupant] = await Promise.all([
-        testUdp(this.memberlist, member),
+        testUdp(this.memberlist, member, tcp),
         tcp.tcp === "closed" && mayLookCloser() ? findOccupant(this.parts, member) : undefined,
       ]);
       const path = { to: name, ...tcp, ...udp, ...(await testLoss(this.memberlist, member, udp, pathCount)) };
@@ -99,9 +100,10 @@ export class Examiner {
     const asked = this.ask(member, request).finally(() => {
       isAnswered = true;
     });
-    let udp = await testUdp(this.memberlist, member);
+    let udp = await testUdp(this.memberlist, member, tcp);
     // The member can tell that pings do not arrive only if some are sent while it listens.
-    while (!udp.udp && !isAnswered) udp = await Promise.race([testUdp(this.memberlist, member), asked.then(() => udp)]);
+    while (!udp.udp && !isAnswered)
+      udp = await Promise.race([testUdp(this.memberlist, member, tcp), asked.then(() => udp)]);
     const [answer, loss] = await Promise.all([asked, testLoss(this.memberlist, member, udp, pathCount)]);
     const path = { to: name, ...tcp, ...udp, ...loss, heard: stopListening() };
     if ("kind" in answer) return { name, path, failure: answer };
@@ -138,7 +140,7 @@ export class Examiner {
     return "kind" in answer ? [] : (answer.seeds ?? []);
   }
 
-  private async findDifference(member: ChannelPeer, theirs: readonly string[]) {
+  private async findDifference(member: SerfMember, theirs: readonly string[]) {
     const first = compareLists(this.alive(), theirs);
     await sleep(settleMs, undefined, { ref: false });
     const ours = this.alive();
@@ -148,7 +150,7 @@ export class Examiner {
     return { lacking: lasting("lacking"), extra: lasting("extra") };
   }
 
-  private ask(member: ChannelPeer, request: Request): Promise<Answer | Failure> {
+  private ask(member: SerfMember, request: Request): Promise<Answer | Failure> {
     return new Promise((resolve) => {
       const finish = (result: Answer | Failure) => {
         clearTimeout(timer);
@@ -197,7 +199,7 @@ export class Examiner {
     if (seeds !== undefined) return { seeds: await readSeedLists(this.parts, seeds) };
     if (peers === undefined) return list;
     const [report, ...paths] = await Promise.all([
-      reportSelf(this.parts, this.serf.encrypted),
+      reportSelf(this.parts, this.serf.demandsKey),
       ...[asker, ...peers]
         .flatMap((name) => this.find(name) ?? [])
         .map((member) => this.testPath(member, member.name === asker, peers.length + 1)),
@@ -205,10 +207,10 @@ export class Examiner {
     return { ...list, report: { ...report, paths } };
   }
 
-  private async testPath(member: ChannelPeer, isTestingToo: boolean, pathCount: number): Promise<PathFacts> {
+  private async testPath(member: SerfMember, isTestingToo: boolean, pathCount: number): Promise<PathFacts> {
     const stopListening = this.listenTo(member.name);
     const tcp = await testTcp(this.memberlist, member);
-    const udp = await testUdp(this.memberlist, member);
+    const udp = await testUdp(this.memberlist, member, tcp);
     const heard = stopListening();
     const loss = await testLoss(this.memberlist, member, udp, pathCount);
     return { to: member.name, ...tcp, ...udp, ...loss, ...(isTestingToo && { heard }) };
@@ -227,7 +229,7 @@ export class Examiner {
   }
 
   /** Requests have names and no addresses, so tests reach only members. */
-  private find(name: string): ChannelPeer | undefined {
+  private find(name: string): SerfMember | undefined {
     const member = this.serf.member(name);
     return member?.status === "alive" || member?.status === "failed" ? member : undefined;
   }

@@ -5,6 +5,7 @@ import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { UdpTest } from "../../memberlist/paths/path-tests.ts";
 import { refusedSilently, type StreamOutcome } from "../../memberlist/sync/stream-client.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
 
 /** Sizes that pass most tunnels, and nearly all networks. */
 const smallerPacketBytes = [1200, 512];
@@ -38,12 +39,19 @@ export function describePing(outcome: StreamOutcome): TcpFacts {
   return failure !== undefined || detail === refusedSilently ? closed : { tcp: "rejected", detail };
 }
 
-/** Call it after `testTcp`. Otherwise a member that pauses for a moment would seem to answer only over TCP. */
+/**
+ * Call it after `testTcp`. Otherwise a member that pauses for a moment would seem to answer only over TCP.
+ *
+ * Packets for a machine that is switched off fill the gossip socket while they wait for ARP. So if TCP does not reach
+ * the machine, it first gets only small pings, and just one if it is listed as failed.
+ */
 export async function testUdp(
   memberlist: Memberlist,
-  peer: ChannelPeer,
+  peer: SerfMember,
+  { tcp }: TcpFacts,
 ): Promise<Pick<PathFacts, "udp" | "sizeLimit">> {
   const passes = (test: UdpTest) => new Promise<boolean>((done) => memberlist.paths.testUdp(peer, test, done));
+  if (tcp === "unreachable" && !(await passes(peer.status === "failed" ? { pings: 1 } : {}))) return { udp: false };
   const fullBytes = memberlist.options.packetBytesMax;
   if (await passes({ packetBytes: fullBytes, pings: 1, waitMs: firstPingWaitMs })) return { udp: true };
   const sizes = [fullBytes, ...smallerPacketBytes.filter((bytes) => bytes < fullBytes), 0];

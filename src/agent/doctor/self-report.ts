@@ -44,7 +44,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     overTcp: memberlist.tcpFallback.members(),
   };
   const seeds = testSeeds(parts);
-  const [notes, ...faults] = await Promise.all([
+  const [portNotes, ...faults] = await Promise.all([
     findPortNotes(parts.agent.plugins, stepLimitMs(memberlist)),
     joinFaults(serf),
     keyFaults(keys, config),
@@ -58,6 +58,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     findRefusingHandlers(config.eventScripts, serf.localMember),
     checkAndPluginFaults(parts.agent, isTrusted),
   ]);
+  const notes = [...portNotes, ...encryptionNotes(serf)];
   return {
     ...state,
     faults: faults.flat(),
@@ -75,6 +76,12 @@ function joinFaults(serf: Serf): Fault[] {
   if (holder) return [{ kind: "not-joined", detail: `the node at ${holder} has its name` }];
   if (serf.state !== "alive") return [{ kind: "not-joined", detail: "is leaving the cluster" }];
   return isLooking(serf.joining.status.state) ? [{ kind: "not-joined", detail: notJoinedText() }] : [];
+}
+
+function encryptionNotes({ demandsKey, encrypted, memberlist }: Serf): Fault[] {
+  if (demandsKey || !encrypted) return [];
+  const detail = `${memberlist.options.verifyOutgoing ? "accepts" : "sends and accepts"} unencrypted messages`;
+  return [{ kind: "encryption-unfinished", detail }];
 }
 
 /** Loads the keys as a restart would. This also finds a file that could not be written, or was replaced. */

@@ -63,6 +63,12 @@ export const networkOptions = {
     suggests: "files",
     key: "keyring_file",
   },
+  verifyIncoming: {
+    ...memberlistOptions.verifyIncoming,
+    doc: `${memberlistOptions.verifyIncoming.doc} Until it is on again, runs count the agent as unencrypted, and it refuses \`serf keys\`.`,
+    key: "encrypt_verify_incoming",
+  },
+  verifyOutgoing: { ...memberlistOptions.verifyOutgoing, key: "encrypt_verify_outgoing" },
   profile: {
     type: choice("lan", "wan", "local"),
     default: "lan",

@@ -9,14 +9,17 @@ import { serveRuns } from "./agent-runs.ts";
 test.each([
   ["10.0.0.1", 0, false, /^refused: .*accepts runs only with an encryption key/],
   ["0.0.0.0", 0, false, /^refused: .*accepts runs only with an encryption key/],
+  ["10.0.0.1", 1, false, /^refused: .*only when encrypt_verify_incoming is on/, false],
   ["127.0.0.1", 0, false, /^ok$/],
   ["10.0.0.1", 1, false, /^ok$/],
   ["10.0.0.1", 0, true, /^ok$/],
 ])(
   "an agent bound to %s with %i keys and -allow-unencrypted-runs=%s answers %s",
-  async (address, keys, allowUnencryptedRuns, verdict) => {
+  async (address, keys, allowUnencryptedRuns, verdict, verifyIncoming = true) => {
     const cluster = new SerfCluster(1);
-    const { host, serf } = cluster.start("web-1", { memberlist: { keys: Array(keys).fill(new Uint8Array(16)) } });
+    const { host, serf } = cluster.start("web-1", {
+      memberlist: { keys: Array(keys).fill(new Uint8Array(16)), verifyIncoming },
+    });
     const { config } = loadConfig({ allowUnencryptedRuns }, "web-1");
     const bound = Object.create(host, { transport: { value: { bound: { address } } } });
     const runs = serveRuns(

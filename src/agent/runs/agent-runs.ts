@@ -65,8 +65,12 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
     markReady = resolve;
   });
   const target = new RunTarget(targetDeps(agent, records, host, config), isReady);
-  const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
-  serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
+  const whyNoRuns = () => {
+    if (serf.demandsKey || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns) return undefined;
+    const condition = serf.encrypted ? "when encrypt_verify_incoming is on" : "with an encryption key";
+    return `this agent accepts runs only ${condition}, when bound to loopback, or with -allow-unencrypted-runs`;
+  };
+  serf.memberlist.channels.serve(runService, new RunServer(target, whyNoRuns));
   const channels = new CachedChannels(serf);
   const handleChange = pingAfterChanges(serf);
   const reservations = new ClientReservations(async (request) => {

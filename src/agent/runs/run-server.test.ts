@@ -22,7 +22,7 @@ test.each<[string, (Uint8Array | "rival")[], string[]]>([
     sent.push(Status || Type);
   };
   const channel = { peer: { name: "ops" }, send, end() {}, abort: (reason: string) => sent.push(reason) };
-  const handler = new RunServer(bench.served, () => true).accept(channel as never) as ChannelHandler;
+  const handler = new RunServer(bench.served, () => undefined).accept(channel as never) as ChannelHandler;
   for (const step of steps) {
     if (step === "rival") bench.start({ ID: "2" });
     else handler.received(step);

@@ -12,21 +12,19 @@ import { decodeRunMessage } from "./run-messages.ts";
 import type { RunTarget } from "./run-target.ts";
 import { answerRecord, progressRecord, stepOf } from "./wire-answers.ts";
 
-const notAccepted =
-  "this agent accepts runs only with an encryption key, when bound to loopback, or with -allow-unencrypted-runs";
-
 export class RunServer implements ChannelService {
   readonly channelsMax = 64;
   private readonly target: RunTarget;
-  private readonly acceptsRuns: () => boolean;
+  private readonly whyNoRuns: () => string | undefined;
 
-  constructor(target: RunTarget, acceptsRuns: () => boolean) {
+  constructor(target: RunTarget, whyNoRuns: () => string | undefined) {
     this.target = target;
-    this.acceptsRuns = acceptsRuns;
+    this.whyNoRuns = whyNoRuns;
   }
 
   accept(channel: Channel): ChannelHandler | string {
-    if (!this.acceptsRuns()) return notAccepted;
+    const refusal = this.whyNoRuns();
+    if (refusal !== undefined) return refusal;
     let run: LocalRun | undefined;
     let isOpen = true;
     /** The caller may send its next renewal on this channel. */

@@ -15,6 +15,8 @@ const keyBytesMin = 25;
 export interface KeyAnswersDeps extends SerfDeps {
   /** The function that stores the keys and returns what went wrong, if the node has one. */
   keyStore(): ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
+  /** The reason why the node neither changes nor lists its keys now. */
+  keysRefusal(): string | undefined;
 }
 
 interface KeyChange {
@@ -46,9 +48,15 @@ export class KeyAnswers {
   handlers(): Readonly<Record<string, InternalQueryHandler>> {
     const changing = changes.map((change): [string, InternalQueryHandler] => [
       change.query,
-      (query) => this.respond(query, this.change(change, query.payload)),
+      (query) => this.respond(query, this.refuse() ?? this.change(change, query.payload)),
     ]);
-    return { ...Object.fromEntries(changing), [keyCommands.list]: (query) => this.respondWithKeys(query, this.list()) };
+    const listing: InternalQueryHandler = (query) => this.respondWithKeys(query, this.refuse() ?? this.list());
+    return { ...Object.fromEntries(changing), [keyCommands.list]: listing };
+  }
+
+  private refuse(): KeyResponse | undefined {
+    const reason = this.deps.keysRefusal();
+    return reason === undefined ? undefined : this.fail(reason);
   }
 
   private change({ query, what, apply }: KeyChange, payload: Uint8Array): KeyResponse {

@@ -11,9 +11,9 @@ import { goBase64Decode } from "../../base/go/base64.ts";
 import type { Logger } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
 import { keyIsUnknown } from "../../memberlist/keyring.ts";
-import type { SerfDeps } from "../deps.ts";
 import type { SerfMember } from "../members/member.ts";
 import { internalQueryPrefix } from "./internal-queries.ts";
+import type { KeyAnswersDeps } from "./key-answers.ts";
 import { keyMessageTypes, keyRequest, keyResponse } from "./key-messages.ts";
 import type { OpenQueries } from "./open-queries.ts";
 
@@ -37,14 +37,14 @@ interface PendingOperation {
 
 /** Changes the keys of all members, one change after another, because a key must be installed before its use. */
 export class KeyManager {
-  private readonly deps: SerfDeps;
+  private readonly deps: KeyAnswersDeps;
   private readonly queries: OpenQueries;
   private readonly logger: Logger;
   private readonly waiting: PendingOperation[] = [];
   private isBusy = false;
   private isStopped = false;
 
-  constructor(deps: SerfDeps, queries: OpenQueries, logger: Logger) {
+  constructor(deps: KeyAnswersDeps, queries: OpenQueries, logger: Logger) {
     this.deps = deps;
     this.queries = queries;
     this.logger = logger;
@@ -76,8 +76,9 @@ export class KeyManager {
 
   private run({ operation, key }: PendingOperation, done: (report: KeyReport) => void): void {
     const decoded = goBase64Decode(key);
+    const refusal = this.isStopped ? "the node is shut down" : this.deps.keysRefusal();
     if ("problem" in decoded) done(conclude(emptyTally(), decoded.problem));
-    else if (this.isStopped) done(conclude(emptyTally(), "the node is shut down"));
+    else if (refusal !== undefined) done(conclude(emptyTally(), refusal));
     else if (operation === "use") this.useIfKnown(decoded.bytes, done);
     else this.perform(operation, decoded.bytes, done);
   }

@@ -63,7 +63,7 @@ export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScr
     isInMaintenance: () => false,
     ...given,
   };
-  return new RunServer(new RunTarget(deps, Promise.resolve()), () => true);
+  return new RunServer(new RunTarget(deps, Promise.resolve()), () => undefined);
 }
 
 /** A request of ann@ops for the run "1" of "job". */

@@ -10,71 +10,68 @@ const clearCode = 1 << literalBits;
 const endCode = clearCode + 1;
 const codeBitsMax = 12;
 const codesMax = 1 << codeBitsMax;
-const noCode = 0xffff;
 
 /**
  * A hash table with open addressing that maps a prefix code and the next byte to a code. Four slots for each code keep
  * the probe sequences short.
  */
 const hashBitsMax = codeBitsMax + 2;
-const hashTable = new Uint32Array(1 << hashBitsMax);
+const hashTable = new Int32Array(1 << hashBitsMax);
 /** Knuth's factor for multiplicative hashing, which mixes the upper bits of the product well. */
 const hashFactor = 0x9e37_79b1;
 
 /** Compresses bytes. The result can be longer than the input. */
 export function compressLzw(input: Uint8Array): Uint8Array {
   const output = new BitWriter(Math.ceil((input.length * codeBitsMax) / 8) + 16);
-  let codeBits = literalBits + 1;
-  let latestCode = endCode;
-  let widensAt = 2 * clearCode;
-  output.write(clearCode, codeBits);
+  output.write(clearCode);
   // There are at most as many codes as bytes. Clearing the whole table would take most of the time for a small packet.
   const hashBits = Math.min(hashBitsMax, 34 - Math.clz32(input.length));
-  const hashShift = 32 - hashBits;
-  const hashMask = (1 << hashBits) - 1;
-  hashTable.fill(0, 0, hashMask + 1);
-
-  /** Counts the code that was just written. Returns false if the code table was full and starts again. */
-  const advance = (): boolean => {
-    latestCode++;
-    if (latestCode === widensAt) {
-      codeBits++;
-      widensAt *= 2;
-    }
-    if (latestCode < codesMax - 1) return true;
-    output.write(clearCode, codeBits);
-    codeBits = literalBits + 1;
-    latestCode = endCode;
-    widensAt = 2 * clearCode;
-    hashTable.fill(0, 0, hashMask + 1);
-    return false;
-  };
-
-  if (input.length > 0) {
-    let prefix = input[0]!;
-    for (let i = 1; i < input.length; i++) {
-      const byte = input[i]!;
-      const key = (prefix << 8) | byte;
-      let slot = Math.imul(key, hashFactor) >>> hashShift;
-      // A slot holds the key in its upper bits and the code in its lower 12. Codes are never 0, so 0 marks an empty
-      // slot.
-      while (hashTable[slot] !== 0 && hashTable[slot]! >>> 12 !== key) slot = (slot + 1) & hashMask;
-      if (hashTable[slot] !== 0) {
-        prefix = hashTable[slot]! & (codesMax - 1);
-        continue;
-      }
-      output.write(prefix, codeBits);
-      if (advance()) hashTable[slot] = (key << 12) | latestCode;
-      prefix = byte;
-    }
-    output.write(prefix, codeBits);
-    advance();
-  }
-  output.write(endCode, codeBits);
+  for (let position = 0; position < input.length; ) position = compressPart(input, position, hashBits, output);
+  output.write(endCode);
   return output.finish();
 }
 
+/** Compresses from `start` until the input ends or the table of codes is full. Returns the position after that part. */
+function compressPart(input: Uint8Array, start: number, hashBits: number, output: BitWriter): number {
+  const hashShift = 32 - hashBits;
+  const hashMask = (1 << hashBits) - 1;
+  const table = hashTable.fill(0, 0, hashMask + 1);
+  let latestCode = endCode;
+  let prefix = input[start]!;
+  for (let i = start + 1; i < input.length; i++) {
+    const byte = input[i]!;
+    const key = (prefix << 8) | byte;
+    let slot = Math.imul(key, hashFactor) >>> hashShift;
+    // A slot holds the key in its upper bits and the code in its lower 12. Codes are never 0, so 0 marks an empty slot.
+    let entry = table[slot]!;
+    while (entry !== 0 && entry >>> 12 !== key) {
+      slot = (slot + 1) & hashMask;
+      entry = table[slot]!;
+    }
+    if (entry !== 0) {
+      prefix = entry & (codesMax - 1);
+      continue;
+    }
+    if (!writeCode(output, prefix, ++latestCode)) return i;
+    table[slot] = (key << 12) | latestCode;
+    prefix = byte;
+  }
+  writeCode(output, prefix, latestCode + 1);
+  return input.length;
+}
+
+/** Writes a code, which defines `newCode`. Returns false if the table is full with that, and starts again. */
+function writeCode(output: BitWriter, code: number, newCode: number): boolean {
+  output.write(code);
+  if (newCode === 1 << output.codeBits) output.codeBits++;
+  if (newCode < codesMax - 1) return true;
+  output.write(clearCode);
+  output.codeBits = literalBits + 1;
+  return false;
+}
+
 class BitWriter {
+  codeBits = literalBits + 1;
   private readonly bytes: Uint8Array;
   private length = 0;
   private pending = 0;
@@ -84,9 +81,9 @@ class BitWriter {
     this.bytes = new Uint8Array(capacityBytes);
   }
 
-  write(code: number, bits: number): void {
+  write(code: number): void {
     this.pending |= code << this.pendingBits;
-    this.pendingBits += bits;
+    this.pendingBits += this.codeBits;
     while (this.pendingBits >= 8) {
       this.bytes[this.length++] = this.pending;
       this.pending >>>= 8;
@@ -101,24 +98,24 @@ class BitWriter {
 }
 
 /**
- * For each code from 258: the code of all bytes but the last, and the last byte. Entries are always written before they
- * are read, so the arrays need no clearing.
+ * For each code from 258: where its bytes stand in the output so far. Entries are always written before they are read,
+ * so the arrays need no clearing.
  */
 export class LzwCodes {
-  readonly prefixes: Uint16Array;
-  readonly suffixes: Uint8Array;
+  readonly starts: Uint32Array;
+  readonly lengths: Uint16Array;
 
   /** An input of `inputBytes` cannot define more codes than it has bytes. */
   constructor(inputBytes = codesMax) {
     const length = Math.min(codesMax, endCode + 1 + inputBytes);
-    this.prefixes = new Uint16Array(length);
-    this.suffixes = new Uint8Array(length);
+    this.starts = new Uint32Array(length);
+    this.lengths = new Uint16Array(length);
   }
 }
 
 /**
- * Inflates to at most `bytesMax` bytes, in slices if needed. Inflating 40 MiB at once would block the node for about
- * 250 ms, and it could not answer pings. The output buffer grows with the data that was actually inflated.
+ * Inflates to at most `bytesMax` bytes, in slices if needed. Inflating 40 MiB at once would block the node for so
+ * long that it could not answer pings. The output buffer grows with the data that was actually inflated.
  */
 export class LzwInflater {
   private readonly input: Uint8Array;
@@ -132,7 +129,8 @@ export class LzwInflater {
   private codeBits = literalBits + 1;
   /** The code that the next code in the input defines. */
   private nextCode = endCode;
-  private previous = noCode;
+  /** The number of bytes of the previous code. 0 if the next code defines none. */
+  private previousLength = 0;
   /** True after the end code was read. */
   isDone = false;
 
@@ -146,7 +144,7 @@ export class LzwInflater {
 
   /** Returns all inflated bytes. Call it after `isDone` is true. */
   result(): Uint8Array {
-    return this.output.slice(0, this.length);
+    return this.output.subarray(0, this.length);
   }
 
   /** Inflates at least `bytes` more bytes, or to the end. Rejects with "too-large" if the output exceeds `bytesMax`. */
@@ -162,13 +160,12 @@ export class LzwInflater {
       if (code === clearCode) {
         this.codeBits = literalBits + 1;
         this.nextCode = endCode;
-        this.previous = noCode;
+        this.previousLength = 0;
         continue;
       }
       if (code > this.nextCode) return rejected("malformed", `LZW code ${code} before it was defined`);
-      const first = this.expand(code);
-      if (first === undefined) return rejected("too-large", `inflates to more than ${this.bytesMax} bytes`);
-      this.define(code, first);
+      if (!this.expand(code)) return rejected("too-large", `inflates to more than ${this.bytesMax} bytes`);
+      this.countCode();
     }
     return undefined;
   }
@@ -186,48 +183,36 @@ export class LzwInflater {
     return pending & ((1 << codeBits) - 1);
   }
 
-  /** Defines the next code as the previous expansion followed by `first`. */
-  private define(code: number, first: number): void {
-    if (this.previous !== noCode) {
-      this.codes.prefixes[this.nextCode] = this.previous;
-      this.codes.suffixes[this.nextCode] = first;
+  /** Appends the bytes of `code`. False if the output would exceed `bytesMax`. */
+  private expand(code: number): boolean {
+    const { starts, lengths } = this.codes;
+    const start = this.length;
+    // The next code stands for the previous bytes and the first of these, which follows them in the output.
+    if (this.previousLength > 0) {
+      starts[this.nextCode] = start - this.previousLength;
+      lengths[this.nextCode] = this.previousLength + 1;
     }
-    this.previous = code;
+    const end = start + (code < clearCode ? 1 : lengths[code]!);
+    if (end > this.bytesMax) return false;
+    if (end > this.output.length) this.grow(end);
+    const { output } = this;
+    if (code < clearCode) output[start] = code;
+    else for (let from = starts[code]!, to = start; to < end; ) output[to++] = output[from++]!;
+    this.length = end;
+    this.previousLength = end - start;
+    return true;
+  }
+
+  private countCode(): void {
     this.nextCode++;
     if (this.nextCode < 1 << this.codeBits) return;
     if (this.codeBits < codeBitsMax) {
       this.codeBits++;
     } else {
       // The table is full. No codes are defined until the writer clears it.
-      this.previous = noCode;
+      this.previousLength = 0;
       this.nextCode--;
     }
-  }
-
-  /**
-   * Appends the expansion of `code` and returns its first byte. Returns undefined if the output would exceed
-   * `bytesMax`.
-   */
-  private expand(code: number): number | undefined {
-    const { prefixes, suffixes } = this.codes;
-    // The code that is being defined expands to the previous expansion followed by its own first byte.
-    const isBeingDefined = code === this.nextCode && this.previous !== noCode;
-    let walk = isBeingDefined ? this.previous : code;
-    let length = isBeingDefined ? 2 : 1;
-    for (let c = walk; c >= clearCode; c = prefixes[c]!) length++;
-    const end = this.length + length;
-    if (end > this.bytesMax) return undefined;
-    if (end > this.output.length) this.grow(end);
-    const { output } = this;
-    let at = isBeingDefined ? end - 2 : end - 1;
-    while (walk >= clearCode) {
-      output[at--] = suffixes[walk]!;
-      walk = prefixes[walk]!;
-    }
-    output[at] = walk;
-    if (isBeingDefined) output[end - 1] = walk;
-    this.length = end;
-    return walk;
   }
 
   private grow(bytes: number): void {

@@ -190,17 +190,20 @@ class StructSchema<T extends object> extends Schema<T> {
   /** Consumes the next key in any encoding. Returns the index of its field in `byKey`, or -1 if the key is unknown. */
   private findKey(reader: MsgpackReader): number {
     const { byKey } = this;
-    for (let index = 0; index < byKey.length; index++) if (reader.take(byKey[index]!.wireKey)) return index;
     if (!reader.atRaw()) {
       reader.skip();
       return -1;
     }
-    // The key is not in its shortest encoding, so compare only its characters.
-    const text = reader.raw();
-    return byKey.findIndex(({ wireKey }) => {
-      if (wireKey.length !== text.length + 1) return false;
-      return text.every((byte, i) => byte === wireKey[i + 1]);
-    });
+    const length = reader.takeRaw();
+    const { bytes, position } = reader;
+    for (let index = 0; index < byKey.length; index++) {
+      const { wireKey } = byKey[index]!;
+      if (wireKey.length !== length + 1) continue;
+      let left = length;
+      while (left > 0 && wireKey[left] === bytes[position - length + left - 1]) left--;
+      if (left === 0) return index;
+    }
+    return -1;
   }
 
   private countWritten(values: Record<string, unknown>): number {

@@ -34,8 +34,8 @@ type Progress = StreamMessage | Rejected | "continue" | "busy" | undefined;
 type Step = () => Progress;
 
 /** The work of one call of `next` on a large message. It takes a few milliseconds. */
-const sliceInflatedBytes = 1024 * 1024;
-const sliceRecords = 5000;
+const sliceInflatedBytes = 512 * 1024;
+const sliceRecords = 1000;
 
 /** Decodes one message. After the message or a `Rejected`, all further input is ignored. */
 export class StreamDecoder {

@@ -129,6 +129,7 @@ class VersionVectorSchema extends Schema<VersionVector | undefined> {
   readonly zero = undefined;
   /** The versions read last. Most nodes in a cluster send the same six bytes, so they can share one object. */
   private latest: VersionVector = unknownVersions;
+  private written = { value: unknownVersions, bytes: encodeVersions(unknownVersions) };
 
   read(reader: MsgpackReader): VersionVector | undefined {
     const length = reader.takeRaw();
@@ -148,8 +149,9 @@ class VersionVectorSchema extends Schema<VersionVector | undefined> {
   }
 
   write(writer: MsgpackWriter, value: VersionVector | undefined): void {
+    if (value !== undefined && value !== this.written.value) this.written = { value, bytes: encodeVersions(value) };
     if (value === undefined) writer.nil();
-    else writer.raw(encodeVersions(value));
+    else writer.raw(this.written.bytes);
   }
 }
 

@@ -8,7 +8,7 @@ import type { MemberDeps } from "../members/membership.ts";
 import type { OwnName } from "../members/own-name.ts";
 
 /** The cost of a record that may be new, compared with one that is known already. */
-const newRecordCost = 128;
+const newRecordCost = 16;
 /**
  * Work for about ten milliseconds. Then packets and timers have their turn. A state of up to 512 new members is merged
  * at once.
@@ -67,7 +67,10 @@ export class StateMerger {
     }
     this.waiting.push(state);
     this.waitingRecords += state.nodes.length;
-    if (this.waiting.length === 1) this.begin(state);
+    if (this.waiting.length > 1) return;
+    // The same turn has read the end of this state, and composed the answer.
+    if (state.nodes.length > costPerTurn) this.timer = this.deps.timers.after(0, () => this.begin(state));
+    else this.begin(state);
   }
 
   stop(): void {

@@ -2,8 +2,8 @@ import type { Endpoint } from "../../base/address.ts";
 import type { Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected } from "../../base/rejected.ts";
 import { messageTypes, type StreamMessage } from "../../wire/messages.ts";
-import { sealStreamMessage } from "../../wire/stream-envelope.ts";
 import type { Deps } from "../deps.ts";
+import { sealInTurn } from "./seal-in-turn.ts";
 import { StreamReader } from "./stream-reader.ts";
 
 /** A member closes without an answer if the label is wrong, or if it is overloaded. */
@@ -60,6 +60,7 @@ export class StreamConversation implements StreamHandler {
   private readonly reader: StreamReader;
   private readonly stream: Stream;
   private timer: Timer | undefined;
+  private sealing: Timer | undefined;
   private open = false;
   /** The answer has come, and the stream stays open. */
   private isIdle = false;
@@ -82,20 +83,22 @@ export class StreamConversation implements StreamHandler {
     if (this.finished) return;
     this.finished = true;
     this.timer?.cancel();
+    this.sealing?.cancel();
     this.reader.stop();
     this.stream.destroy();
   }
 
   opened(): void {
-    const { envelopes, metrics, timers } = this.deps;
+    const { metrics, timers } = this.deps;
     this.open = true;
     metrics.increment("memberlist.tcp.connect");
     this.timer = timers.after(this.request.limitMs, () => this.fail("i/o timeout", { kind: "timeout", detail: "" }));
-    const bytes = sealStreamMessage(this.request.compose(), envelopes.sealing());
-    metrics.increment("memberlist.tcp.sent", bytes.length);
-    this.stream.write(bytes);
-    // The end of the stream shows the peer that the message is complete.
-    if (!this.request.answered) this.stream.end();
+    this.sealing = sealInTurn(this.deps, this.request.compose(), (bytes) => {
+      metrics.increment("memberlist.tcp.sent", bytes.length);
+      this.stream.write(bytes);
+      // The end of the stream shows the peer that the message is complete.
+      if (!this.request.answered) this.stream.end();
+    });
   }
 
   received(bytes: Uint8Array): void {
@@ -150,10 +153,7 @@ export class StreamConversation implements StreamHandler {
   }
 
   private finish(outcome: StreamOutcome): void {
-    this.finished = true;
-    this.timer?.cancel();
-    this.reader.stop();
-    this.stream.destroy();
+    this.abandon();
     this.request.done(outcome);
   }
 }

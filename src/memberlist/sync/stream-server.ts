@@ -5,12 +5,12 @@ import type { LogLevel, Stream, StreamHandler, Timer, TransportFailure } from ".
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { Ping, StateExchange, StreamMessage } from "../../wire/messages.ts";
-import { sealStreamMessage } from "../../wire/stream-envelope.ts";
 import { HeldStreams } from "../crash/held-streams.ts";
 import { heldPayload } from "../crash/watched-peer.ts";
 import type { Deps } from "../deps.ts";
 import { decideAnswerLabel } from "./answer-label.ts";
 import type { PushPull } from "./push-pull.ts";
+import { sealInTurn } from "./seal-in-turn.ts";
 import { reportPing } from "./seed-pinger.ts";
 import type { StreamConversation } from "./stream-client.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -96,6 +96,7 @@ class IncomingStream implements StreamHandler {
   /** Gets the rest of the stream after a ping that opens a channel. */
   private channel: StreamHandler | undefined;
   private labelCheck: StreamConversation | undefined;
+  private sealing: Timer | undefined;
 
   constructor(server: StreamServer, stream: Stream) {
     this.server = server;
@@ -142,6 +143,7 @@ class IncomingStream implements StreamHandler {
     this.reader.stop();
     this.timer.cancel();
     this.labelCheck?.abandon();
+    this.sealing?.cancel();
     this.server.forget(this, this.isPushPull, this.watcher);
   }
 
@@ -233,16 +235,17 @@ class IncomingStream implements StreamHandler {
   }
 
   private reply(message: Uint8Array, isLabelled = false): void {
-    this.write(message, isLabelled);
-    this.stream.end();
+    this.write(message, isLabelled, () => this.stream.end());
   }
 
-  private write(message: Uint8Array, isLabelled = false): void {
+  private write(message: Uint8Array, isLabelled = false, written?: () => void): void {
     const { envelopes, metrics } = this.server.deps;
-    const sealing = envelopes.sealing();
-    const bytes = sealStreamMessage(message, sealing).subarray(isLabelled ? 0 : sealing.label.header.length);
-    metrics.increment("memberlist.tcp.sent", bytes.length);
-    this.stream.write(bytes);
+    this.sealing = sealInTurn(this.server.deps, message, (sealed) => {
+      const bytes = sealed.subarray(isLabelled ? 0 : envelopes.sealing().label.header.length);
+      metrics.increment("memberlist.tcp.sent", bytes.length);
+      this.stream.write(bytes);
+      written?.();
+    });
   }
 
   private record(problem: Rejected): void {

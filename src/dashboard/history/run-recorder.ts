@@ -13,6 +13,8 @@ import { historyLimits } from "./history.ts";
 const lookEveryMs = 1_000;
 /** A list can be this old, for each member. So it is read again for this long after a sign of a change. */
 const listAgeMs = { least: 3_000, perMember: 100 };
+/** A list costs a connection to each member. A larger cluster is not asked before a ping shows that it has runs. */
+const askedAtStartMax = 1_000;
 
 interface RecorderDeps {
   readonly cluster: Pick<Cluster, "telemetry">;
@@ -24,6 +26,7 @@ interface RecorderDeps {
 export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promise<void> {
   const { cluster, runs, watch } = deps;
   let pings: number | undefined = -1;
+  let wasPinged = false;
   let dueUntilMs = 0;
   const look = async (): Promise<void> => {
     const count = await countPings(cluster);
@@ -31,8 +34,9 @@ export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promi
       dueUntilMs = performance.now() + Math.max(listAgeMs.least, listAgeMs.perMember * watch.members.size);
     };
     if (count !== pings) keepLooking();
+    wasPinged ||= pings !== -1 && count !== pings;
     pings = count;
-    if (performance.now() > dueUntilMs) return;
+    if (performance.now() > dueUntilMs || (!wasPinged && watch.members.size > askedAtStartMax)) return;
     const listed = (await runs.list()).runs;
     if (listed.some(({ state }) => state === "running")) keepLooking();
     if (!closed.aborted) record(deps, listed);

@@ -22,6 +22,12 @@ export function residentMB(pid: number): number {
   return (residentMiB(pid) * 1024 * 1024) / 1e6;
 }
 
+/** The most memory that has been resident since it started, in MB. */
+export function highestMB(pid: number): number {
+  const line = /^VmHWM:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
+  return (Number(line?.[1] ?? Number.NaN) * 1024) / 1e6;
+}
+
 /** Memory that is resident now, in MB; what several processes share, such as a program's code, is divided among them. */
 export function proportionalMB(pid: number): number {
   const line = /^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"));

@@ -176,6 +176,8 @@ describe("configuration", () => {
       "restartOnTerminate",
       "allowUnencryptedRuns",
       "label",
+      "verifyIncoming",
+      "verifyOutgoing",
       "dissemination",
       "fallbackStreamsMax",
       "flapDampingMs",

@@ -23,7 +23,7 @@ const nameHashesMax = 65_536;
  * members or names, in any order. Members with a status other than "alive" own nothing.
  *
  * All nodes with the same members find the same owners. If a member joins or fails, only its own keys move. An owner
- * is not a lock: each side of a partition has one. Throws INVALID_OPTION.
+ * is not a lock: each side of a partition has one. For the keys of calls, use `Service.ownersOf`. Throws INVALID_OPTION.
  */
 export function ownersOf<Member extends string | { readonly name: string; readonly status?: string }>(
   key: string,

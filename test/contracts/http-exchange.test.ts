@@ -14,24 +14,26 @@ async function begin(init: RequestInit = {}) {
   onTestFinished(() => void server.close().closeAllConnections());
   await once(server, "listening");
   let [nowMs, isUnderWay] = [0, false];
-  const exchange = new HttpExchange(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, init, {
+  const exchange = new HttpExchange({
     clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
     began: () => (isUnderWay = true),
     ended: () => (isUnderWay = false),
   });
+  const result = exchange.send(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, init);
+  result.catch(() => undefined);
   const [request, response] = (await once(server, "request")) as [IncomingMessage, ServerResponse];
-  const survives = (seconds: number): boolean => {
+  const survives = (seconds: number, isReached = true): boolean => {
     nowMs += seconds * 1_000;
-    exchange.cutIfSilent(10_000, reason);
+    exchange.cutIfSilent(10_000, isReached ? nowMs : 0, reason);
     return isUnderWay;
   };
-  return { exchange, request, response, survives };
+  return { exchange, result, request, response, survives };
 }
 
 test("a download goes on while bytes arrive, and ends when they stop", async () => {
-  const { exchange, response, survives } = await begin();
+  const { result, response, survives } = await begin();
   response.flushHeaders();
-  const reader = (await exchange.response).body!.getReader();
+  const reader = (await result).body!.getReader();
   for (const part of "abc") {
     response.write(part);
     await reader.read();
@@ -42,10 +44,10 @@ test("a download goes on while bytes arrive, and ends when they stop", async () 
 });
 
 test("a download that the caller does not read is not silent, until the caller waits again", async () => {
-  const { exchange, response, survives } = await begin();
+  const { exchange, result, response, survives } = await begin();
   const size = 1_000_000;
   response.write(Buffer.alloc(size));
-  const reader = (await exchange.response).body!.getReader();
+  const reader = (await result).body!.getReader();
   await expect.poll(() => exchange["control"]?.paused).toBe(true);
   expect(survives(60)).toBe(true);
   for (let count = 0; count < size; ) count += (await reader.read()).value.length;
@@ -57,7 +59,7 @@ test("a download that the caller does not read is not silent, until the caller w
 test("a streamed upload goes on while bytes leave, and ends when they stop", async () => {
   const body = new PassThrough();
   body.write("a");
-  const { exchange, request, survives } = await begin({ method: "PUT", body });
+  const { result, request, survives } = await begin({ method: "PUT", body });
   await once(request, "data");
   for (const part of "bcd") {
     body.write(part);
@@ -65,7 +67,19 @@ test("a streamed upload goes on while bytes leave, and ends when they stop", asy
     expect(survives(9)).toBe(true);
   }
   expect(survives(1)).toBe(false);
-  await expect(exchange.response).rejects.toBe(reason);
+  await expect(result).rejects.toBe(reason);
+});
+
+test("writes do not keep an upload alive while its machine does not answer", async () => {
+  const body = new PassThrough();
+  body.write("a");
+  const { result, request, survives } = await begin({ method: "PUT", body });
+  await once(request, "data");
+  expect(survives(9, false)).toBe(true);
+  body.write("b");
+  await once(request, "data");
+  expect(survives(1, false)).toBe(false);
+  await expect(result).rejects.toBe(reason);
 });
 
 test("the upload of one large buffer goes on while the server reads it", async () => {

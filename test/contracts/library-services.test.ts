@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
+import type { Socket } from "node:net";
 import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,6 +12,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
+import type { ServiceClient } from "../../src/embed/services/service-client.ts";
 import { type CreateSerfOptions, createSerf } from "../../src/index.ts";
 import { toPluginMember } from "../../src/plugin-host/hosted-agent.ts";
 import { commandHere } from "../support/agents/command-here.ts";
@@ -131,29 +133,47 @@ test("an upload is read no faster than the instance takes it, and no copy of it 
   expect(Math.max(aheadMax, heldBytes)).toBeLessThan(64 * chunkBytes);
 });
 
-test("when a member is marked as failed, its silent requests and responses end, and a download goes on", async () => {
+test("when a member is marked as failed, its silent requests and responses end, and a download and an upload go on", async () => {
   const caller = await start({ nodeName: "caller", memberlist: { fastFailure: true } });
   const seen = vi.fn<RequestListener>((request, response) => request.url === "/body" && response.write("half"));
   const trickle = new PassThrough();
-  const timer = setInterval(() => trickle.write("."), 100);
+  const lines = new PassThrough();
+  const timer = setInterval(() => trickle.write(".") && lines.write("."), 100);
   onTestFinished(() => clearInterval(timer));
   const port = await listen((request, response) =>
-    request.url === "/download" ? trickle.pipe(response) : seen(request, response),
+    request.url === "/download" ? trickle.pipe(response) : (request.method === "PUT" ? echo : seen)(request, response),
   );
   const services = [{ name: "users", port }];
   const owner = await start({ services, join: [formatEndpoint(caller.localMember)] });
   const users = caller.service("users");
   await users.ready();
   const download = (await users.fetch("/download")).text();
+  const upload = users.fetch("/upload", { method: "PUT", body: lines });
   const outcomes = Promise.allSettled([users.fetch("/headers"), (await users.fetch("/body")).text()]);
   await expect.poll(() => seen.mock.calls.length).toBe(2);
   await owner.shutdown();
   const code = "CALL_RESULT_UNKNOWN";
   expect(await outcomes).toMatchObject([{ reason: { code } }, { reason: { cause: { code } } }]);
   await expect.poll(() => seen.mock.calls.map(([request]) => request.socket.destroyed)).toEqual([true, true]);
+  await sleep(3_000);
   clearInterval(timer);
-  trickle.end("end");
+  for (const stream of [trickle, lines]) stream.end("end");
+  expect(await (await upload).text()).toMatch(/^\/upload \.+end$/);
   expect(await download).toMatch(/^\.+end$/);
+});
+
+test("a response that nobody reads frees its connection when it is collected, and is not under way any more", async () => {
+  const sockets: Socket[] = [];
+  const port = await listen(
+    (request, response) => sockets.push(request.socket) && response.write(Buffer.alloc(200_000)),
+  );
+  const users = (await usersAt(port)) as ServiceClient;
+  const exists = async () => (await users.fetch("/")).ok;
+  for (let count = 0; count < 5; count++) await exists();
+  v8.setFlagsFromString("--expose-gc");
+  const collect = vm.runInNewContext("gc");
+  await expect.poll(() => collect() ?? sockets.map(({ destroyed }) => destroyed)).toEqual(Array(5).fill(true));
+  expect(users.routesTo([`127.0.0.1:${port}`])).toMatchObject([{ requests: 0 }]);
 });
 
 test("a request that waits for an instance keeps the headers and the body of its call", async () => {

@@ -23,6 +23,9 @@ let seen: object[] = [];
 /** Each run of a case has its own path, because a request can arrive after its caller has failed. */
 let runs = 0;
 const tunnelPorts = new Set<number | undefined>();
+/** The proxy opens no tunnel to this port. */
+const refusedPort = 2;
+let refusedTunnels = 0;
 const withoutRun = (text: string) => text.replace(/\/run-\d+/g, "");
 const digest = (text: string) => `${text.length} ${createHash("sha256").update(text).digest("hex")}`;
 const withoutBoundary = (text: string) => text.replace(/formdata-undici-\d+/g, "BOUNDARY");
@@ -45,7 +48,12 @@ const server = createServer(async (request, response) => {
   else if (url === "/large") response.end(Buffer.alloc(2_000_000));
   else if (url !== "/silent")
     response.writeHead(isOnce && ofCase.length > 1 ? 200 : Number(status), { location: "/other" }).end("answer");
-}).on("connect", (_, socket) => {
+}).on("connect", ({ url }, socket) => {
+  if (url!.endsWith(`:${refusedPort}`)) {
+    refusedTunnels += 1;
+    socket.end("HTTP/1.1 503 Service Unavailable\r\n\r\n");
+    return;
+  }
   const tunnel = connect(port, "127.0.0.1", () => {
     const { localPort } = tunnel;
     tunnelPorts.add(localPort);
@@ -221,7 +229,8 @@ describe("service.fetch behaves as Node's fetch", () => {
 });
 
 // `test/support/peers/undici.sh` downloads these.
-for (const version of ["undici-6", "undici-7"]) {
+// Node's `fetch` takes the dispatchers of its own interface, which changed with undici 8.
+for (const version of Number.parseInt(process.versions["undici"]!, 10) >= 8 ? ["undici-8"] : ["undici-6", "undici-7"]) {
   const folder = join(cacheFolder, "peers/undici/node_modules", version);
   describe.skipIf(!existsSync(folder))(`service.fetch behaves as Node's fetch with ${version}`, () => {
     const undici = () => createRequire(import.meta.url)(folder);
@@ -234,12 +243,26 @@ for (const version of ["undici-6", "undici-7"]) {
       MockAgent: () => {
         const agent = new (undici().MockAgent)();
         const echo = ({ body }: { body: string }) => new Response(body).text();
+        agent.get(origin).intercept({ path: /\/$/, method: "PUT", body: "Grüße" }).reply(200, "matched");
         agent.get(origin).intercept({ path: /\/$/, method: "PUT" }).reply(200, echo);
         agent.disableNetConnect();
         return agent;
       },
     };
     const chosen = /^(a string|a Blob|a Readable) |^\/(307|503|reset|large)|Expect|abort during the response|cancelled/;
+
+    test("a request for which a proxy refuses the tunnel goes to the next instance", async () => {
+      const services = [port, refusedPort].map((port) => ({ name: "api", id: `${port}`, port }));
+      const other = await createSerf({ nodeName: "other", bind: "127.0.0.1:0", services });
+      onTestFinished(() => other.shutdown());
+      const api = other.service("api");
+      await api.ready();
+      const key = [..."abcdefghijklmnopqrstuvwxyz"].find((one) => api.ownersOf(one)[0]!.port === refusedPort)!;
+      const dispatcher = new (undici().ProxyAgent)({ uri: origin, proxyTunnel: true });
+      const before = refusedTunnels;
+      expect(await (await api.fetch("/", { key, dispatcher } as RequestInit)).text()).toBe("answer");
+      expect(refusedTunnels).toBe(before + 1);
+    });
 
     describe.each(Object.entries(dispatchers))("and its %s", (_, create) => {
       test.each(Object.entries(cases).filter(([name]) => chosen.test(name)))("for %s", async (_, run) => {

@@ -182,6 +182,16 @@ describe("using", () => {
     expect(hang).toHaveBeenCalledOnce();
   });
 
+  test("ownersOf names the instance that a call with the key reaches, and those that would follow it", async () => {
+    const { users } = await setUpUsers({ id: "green" }, { id: "blue" }, {});
+    await users.ready();
+    for (const key of "abcdefghij") {
+      expect(users.ownersOf(key).map(({ node }) => node)).toEqual([String(await users.call("who", "", { key }))]);
+      expect(users.ownersOf(key, 5)).toHaveLength(3);
+      expect(users.ownersOf(key, 5)[0]).toEqual(users.ownersOf(key)[0]);
+    }
+  });
+
   test("all nodes choose the same instance for a key, and only the keys of a drained one move", async () => {
     const { cluster, a, provided } = await setUpUsers({ port: 80 }, { id: "blue" }, {});
     const owners = (node: SerfNode) =>

@@ -73,3 +73,18 @@ test.each(["a machine pauses for 10 s", "the balancer stalls for 10 s", "the bal
     expect(agents).toBeLessThanOrEqual(failuresOf([0, 0, 0], name, true).agents);
   },
 );
+
+test("the channels to the programs of a machine without power end when they leave the pools", () => {
+  const cluster = new MachineCluster([0, 30], 1);
+  const silent = { received: () => undefined, closed: () => undefined };
+  const closed = vi.fn();
+  for (const { serf } of cluster.victim) {
+    serf.memberlist.channels.serve("wait", { channelsMax: 1, accept: () => silent });
+    cluster.reader.serf.memberlist.channels.open(serf.localMember, "wait", { ...silent, closed });
+  }
+  cluster.network.run(1_000);
+  expect(closed).not.toHaveBeenCalled();
+  cluster.timePowerLoss();
+  cluster.network.run(1);
+  expect(closed.mock.calls.map(([{ kind }]) => kind)).toEqual(Array(31).fill("lost"));
+});

@@ -13,6 +13,11 @@ export function toTarget(instance: ListedInstance): Target {
   return { name: id === service ? node : `${node}:${id}`, instance };
 }
 
+/** Returns the member whose process answers for an instance. */
+export function memberOf({ node, program = node }: ListedInstance): string {
+  return program;
+}
+
 /** A failure counts as load for twice the usual time of a success, within these limits. */
 const heldMsMin = 100;
 const heldMsMax = 60_000;

@@ -47,49 +47,61 @@ const dialects = [
 const partBytes = 64 * 1024;
 
 export class HttpExchange {
-  readonly response: Promise<Response>;
   /** "waiting": the request has no connection yet. */
   private state: "unknown" | "waiting" | "sent" = "unknown";
   private hasReadBody = false;
   private isBodyTaken = false;
   private control: Control | undefined;
-  private reject: Abort = () => undefined;
+  /** Only until the headers have arrived. It holds the `Response`, whose collection must free the connection. */
+  private reject: Abort | undefined;
   private cutBy: Error | undefined;
-  private activeMs: number;
+  private receivedMs: number;
+  private wroteMs = Number.NEGATIVE_INFINITY;
+  private hasEnded = false;
   private readonly deps: ExchangeDeps;
 
-  constructor(url: string, init: RequestInit, deps: ExchangeDeps) {
+  constructor(deps: ExchangeDeps) {
     this.deps = deps;
-    this.activeMs = deps.clock.monotonicMs();
+    this.receivedMs = deps.clock.monotonicMs();
+  }
+
+  /** Call it once. */
+  async send(url: string, init: RequestInit): Promise<Response> {
     const { body, dispatcher: own } = init as RequestInit & { readonly dispatcher?: Dispatcher };
     const isMockActive = (own ?? findDispatcher())?.isMockActive;
     const stream = usableStreamOf(init);
+    const standIn = stream && ReadableStream.from(this.standIn(stream));
     const dispatcher: Dispatcher = {
       isMockActive,
       dispatch: (options, handler) => {
-        this.watch(handler);
-        const real = own ?? findDispatcher(handler)!;
-        if (isMockActive || !(Symbol.asyncIterator in Object(options.body))) return real.dispatch(options, handler);
+        const real = own ?? findDispatcher(dialects[0].start in handler)!;
+        if (isMockActive || !(Symbol.asyncIterator in Object(options.body)))
+          return this.dispatch(real, options, handler);
         // `fetch` keeps a copy of all that it has read of a body, so it must not read a long one itself.
         const direct = stream ? this.takeBody(stream) : body instanceof Blob ? body.stream() : undefined;
-        return real.dispatch({ ...options, body: this.inParts(direct ?? (options.body as BodyStream)) }, handler);
+        // A wrapper of `fetch` that repeats the request must find the body used, and not empty.
+        if (direct && standIn?.locked === false) void standIn.cancel();
+        return this.dispatch(real, { ...options, body: this.inParts(direct ?? (options.body as BodyStream)) }, handler);
       },
     };
-    const streamed = stream && { body: ReadableStream.from(this.standIn(stream)), duplex: "half" };
+    const streamed = standIn && { body: standIn, duplex: "half" };
     const options = { ...init, ...streamed, ...((own ?? findDispatcher()) && { dispatcher }) };
-    deps.began(this);
-    this.response = new Promise<Response>((resolve, reject) => {
-      this.reject = reject;
-      fetch(url, options as RequestInit).then(resolve, reject);
-    });
-    this.response.then(
-      () => this.state === "unknown" && deps.ended(this),
-      () => {
-        // The next attempt may need the body.
-        this.isBodyTaken = true;
-        deps.ended(this);
-      },
-    );
+    this.deps.began(this);
+    try {
+      const response = await new Promise<Response>((resolve, reject) => {
+        this.reject = reject;
+        fetch(url, options as RequestInit).then(resolve, reject);
+      });
+      if (this.state === "unknown") this.deps.ended(this);
+      return response;
+    } catch (error) {
+      // The next attempt may need the body.
+      this.isBodyTaken = true;
+      this.deps.ended(this);
+      throw error;
+    } finally {
+      this.reject = undefined;
+    }
   }
 
   /** Returns the cause if `error` proves that the request can go to another instance. */
@@ -98,29 +110,42 @@ export class HttpExchange {
     const { code, message, syscall } = Object(cause);
     // `fetch` refuses some ports, such as 6000.
     const isRefused = syscall === "connect" || code === "UND_ERR_CONNECT_TIMEOUT" || message === "bad port";
-    // Other errors are about the request itself, such as a refused header.
-    const isLost = error === this.cutBy || syscall !== undefined || code === "UND_ERR_SOCKET";
-    const isUnsent = this.state === "waiting" ? isRefused || isLost : this.state === "unknown" && isRefused;
+    const isUnsent = this.state === "waiting" || (this.state === "unknown" && isRefused);
     return isUnsent && !this.hasReadBody && cause instanceof Error ? cause : undefined;
   }
 
-  /** Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`. */
-  cutIfSilent(limitMs: number, reason: Error): void {
-    if (this.control?.paused) this.recordActivity();
-    if (this.state !== "waiting" && this.deps.clock.monotonicMs() - this.activeMs < limitMs) return;
+  /** Whether a part of the request's body was written since that time. */
+  hasWrittenSince(ms: number): boolean {
+    return this.wroteMs >= ms;
+  }
+
+  /**
+   * Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`. A
+   * write only fills this machine's buffer. So it counts up to `reachedMs`, when the other machine last answered.
+   */
+  cutIfSilent(limitMs: number, reachedMs: number, reason: Error): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    if (this.control?.paused) this.receivedMs = nowMs;
+    const movedMs = Math.max(this.receivedMs, Math.min(this.wroteMs, reachedMs));
+    if (this.state !== "waiting" && nowMs - movedMs < limitMs) return;
     this.cutBy = reason;
-    this.reject(reason);
+    this.reject?.(reason);
     this.control?.abort(reason);
   }
 
-  private recordActivity(): void {
-    this.activeMs = this.deps.clock.monotonicMs();
+  /** A dispatcher refuses an invalid request at once. Later errors without a connection are about the way to the server. */
+  private dispatch(real: Dispatcher, options: { readonly body?: unknown }, handler: Handler): boolean {
+    this.watch(handler);
+    const takesMore = real.dispatch(options, handler);
+    if (this.hasEnded && this.state === "waiting") this.state = "unknown";
+    return takesMore;
   }
 
   private watch(handler: Handler): void {
     const dialect = dialects.find(({ start }) => typeof handler[start] === "function");
     if (dialect === undefined) return;
     this.state = "waiting";
+    this.hasEnded = false;
     // After the status 421, `fetch` sends the request again.
     this.deps.began(this);
     follow(handler, dialect.start, (control: Abort | Control) => {
@@ -129,8 +154,15 @@ export class HttpExchange {
       else this.control.abort(this.cutBy);
     });
     if (dialect.start === "onConnect") this.watchPauses(handler);
-    for (const name of [dialect.start, ...dialect.receives]) follow(handler, name, () => this.recordActivity());
-    for (const name of dialect.ends) follow(handler, name, () => this.deps.ended(this));
+    for (const name of [dialect.start, ...dialect.receives])
+      follow(handler, name, () => {
+        this.receivedMs = this.deps.clock.monotonicMs();
+      });
+    for (const name of dialect.ends)
+      follow(handler, name, () => {
+        this.hasEnded = true;
+        this.deps.ended(this);
+      });
   }
 
   /** The older handler pauses a response by returning false, and goes on by a function that comes with the headers. */
@@ -154,10 +186,10 @@ export class HttpExchange {
       let rest = chunk;
       for (; rest instanceof Uint8Array && rest.length > partBytes; rest = rest.subarray(partBytes)) {
         yield rest.subarray(0, partBytes);
-        this.recordActivity();
+        this.wroteMs = this.deps.clock.monotonicMs();
       }
       yield rest;
-      this.recordActivity();
+      this.wroteMs = this.deps.clock.monotonicMs();
     }
   }
 
@@ -182,13 +214,13 @@ export class HttpExchange {
   }
 }
 
-/** Returns the dispatcher of the process that understands this handler. */
-function findDispatcher(handler: Handler = {}): Dispatcher | undefined {
+/** Returns the dispatcher of the process for one of the interfaces, by default for that of Node's `fetch`. */
+function findDispatcher(isNewer = Number.parseInt(process.versions["undici"] ?? "", 10) >= 8): Dispatcher | undefined {
   // Node loads its HTTP client at the first use.
   void Response;
   const globals = globalThis as Record<symbol, Dispatcher | undefined>;
   const [newer, older] = dialects.map(({ global }) => globals[global]);
-  return dialects[0].start in handler ? (newer ?? older) : (older ?? newer);
+  return isNewer ? (newer ?? older) : (older ?? newer);
 }
 
 /** Calls `listener` after a method of the handler. */

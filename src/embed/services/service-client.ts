@@ -9,8 +9,10 @@ import { SerfError } from "../../base/errors.ts";
 import type { Route } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
-import { Chooser, type Target, toTarget } from "./chooser.ts";
+import { ownersOf } from "../owners.ts";
+import { Chooser, memberOf, type Target, toTarget } from "./chooser.ts";
 import type { ServiceDeps } from "./deps.ts";
+import { FailedMembers } from "./failed-members.ts";
 import { HttpExchange } from "./http-exchange.ts";
 import { snapshotOf } from "./request-body.ts";
 import type { Service, ServiceCallOptions } from "./types.ts";
@@ -30,8 +32,6 @@ const notSentCodes = ["CALL_NOT_SENT", "NOT_SUPPORTED", "UNKNOWN_MEMBER"];
 const namedInstancesMax = 5;
 /** Gossip can report the drain of the last instance before the start of its successor. */
 const successorMsMax = 3_000;
-const silenceMsMax = 10_000;
-const silencePollMs = 500;
 
 /** One service, as a node uses it. `Service` documents the methods. */
 export class ServiceClient implements Service {
@@ -44,8 +44,6 @@ export class ServiceClient implements Service {
   /** The requests under way, up to the last byte of their responses. */
   private readonly exchanges = new Map<HttpExchange, ListedInstance>();
   private readonly calls = new Set<{ readonly instance: ListedInstance }>();
-  /** The members whose exchanges end when they go silent. */
-  private readonly failedMembers = new Set<string>();
   private hasView = false;
   /** Set while calls find no instance. */
   private gap: { isNew: boolean } | undefined;
@@ -54,10 +52,11 @@ export class ServiceClient implements Service {
     this.name = name;
     this.deps = deps;
     this.chooser = new Chooser(deps.host);
+    const failedMembers = new FailedMembers(deps, this.exchanges);
     deps.catalog.follow();
     deps.catalog.onChange((member) => {
       this.review();
-      if (this.exchanges.size > 0) this.watchIfFailed(member);
+      failedMembers.review(member);
     });
   }
 
@@ -94,12 +93,12 @@ export class ServiceClient implements Service {
       signal: init.signal ?? undefined,
       suits: (next, refused) => hasPort(next) && !refused.some((one) => formatEndpoint(one) === formatEndpoint(next)),
       send: (instance) => {
-        exchange = new HttpExchange(`http://${formatEndpoint(instance)}${path}`, request, {
+        exchange = new HttpExchange({
           clock: this.deps.host.clock,
           began: (one) => this.exchanges.set(one, instance),
           ended: (one) => this.exchanges.delete(one),
         });
-        return exchange.response;
+        return exchange.send(`http://${formatEndpoint(instance)}${path}`, request);
       },
       isFailure: ({ status }) => status >= 400,
       whyNotSent: (error) => exchange?.whyNotSent(error),
@@ -108,6 +107,10 @@ export class ServiceClient implements Service {
 
   instances(): readonly ListedInstance[] {
     return this.targets.map(({ instance }) => ({ ...instance }));
+  }
+
+  ownersOf(key: string, count = 1): readonly ListedInstance[] {
+    return ownersOf(key, this.targets, count).map(({ instance }) => ({ ...instance }));
   }
 
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void {
@@ -170,31 +173,6 @@ export class ServiceClient implements Service {
     if (!serving) return why;
     const { status = "unknown" } = program === undefined ? { status: "alive" } : (this.deps.serf.member(program) ?? {});
     return status === "alive" ? "" : `its program is ${status}`;
-  }
-
-  /**
-   * Ends the silent exchanges of a failed member, because a request to a frozen machine would wait for minutes. The
-   * others go on: a server can outlive its agent.
-   */
-  private watchIfFailed(name: string): void {
-    const { catalog, host, serf } = this.deps;
-    const status = () => {
-      const member = serf.member(name);
-      return member && catalog.inPools(member).status;
-    };
-    if (status() !== "failed" || this.failedMembers.has(name)) return;
-    this.failedMembers.add(name);
-    const message = `the request to ${name} may have run: the member was marked as failed`;
-    const look = (): void => {
-      const open = [...this.exchanges].filter(([, instance]) => memberOf(instance) === name);
-      if (open.length === 0 || status() === "alive") {
-        this.failedMembers.delete(name);
-        return;
-      }
-      for (const [exchange] of open) exchange.cutIfSilent(silenceMsMax, new SerfError("CALL_RESULT_UNKNOWN", message));
-      host.timers.after(silencePollMs, look);
-    };
-    host.timers.after(0, look);
   }
 
   private get members() {
@@ -266,9 +244,4 @@ export class ServiceClient implements Service {
     const message = `the service "${this.name}" has no instance left: ${cause?.message ?? (states.join(", ") || none)}`;
     return new SerfError("NO_INSTANCE", message, cause && { cause });
   }
-}
-
-/** Returns the member whose process answers for an instance. */
-function memberOf({ node, program = node }: ListedInstance): string {
-  return program;
 }

@@ -39,6 +39,11 @@ export interface Service {
   fetch(path: string, init?: RequestInit & Pick<ServiceCallOptions, "key">): Promise<Response>;
   /** Returns the instances that get calls and requests, as far as the node knows them now. */
   instances(): readonly ListedInstance[];
+  /**
+   * Returns the first `count` of `instances()` that a call with this `key` tries, by default only its owner. An instance is
+   * this node's own if its `program`, or else its `node`, is `localMember.name`. Throws INVALID_OPTION.
+   */
+  ownersOf(key: string, count?: number): readonly ListedInstance[];
   /** Calls `listener` when `instances()` has changed. Returns a function that removes it. */
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void;
   /** Resolves when there is an instance. Rejects with NOT_RUNNING, or with the reason of the signal. */

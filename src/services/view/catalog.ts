@@ -51,7 +51,10 @@ export class Catalog {
       ownAddress: () => serf.localMember.address,
     });
     this.restarts = new Restarts({ after }, (name) => this.review(name, true));
-    this.machines = new UnreachableMachines(host, (program) => this.reviewWithAgent(program));
+    this.machines = new UnreachableMachines(host, (program, isLost) => {
+      this.reviewWithAgent(program);
+      if (isLost) serf.memberlist.channels.memberFailed(program);
+    });
     this.lists = new MemberLists({
       timers,
       logger,

@@ -1,6 +1,6 @@
 /**
  * Tells a machine without power from one whose agent has ended. Gossip needs minutes to mark dozens of programs as
- * failed. The verdict only affects this node's pools, so a wrong one fails no member.
+ * failed. The verdict only affects this node's pools, calls and streams, so a wrong one fails no member.
  */
 
 import { isProgram } from "../../base/cluster/services.ts";
@@ -22,11 +22,11 @@ interface Machine {
 
 export class UnreachableMachines {
   private readonly host: Pick<Host, "timers" | "transport">;
-  private readonly changed: (program: string) => void;
+  private readonly changed: (program: string, isLost: boolean) => void;
   private readonly byAddress = new Map<string, Machine>();
   private readonly byMember = new Map<string, Machine>();
 
-  constructor(host: Pick<Host, "timers" | "transport">, changed: (program: string) => void) {
+  constructor(host: Pick<Host, "timers" | "transport">, changed: (program: string, isLost: boolean) => void) {
     this.host = host;
     this.changed = changed;
   }
@@ -98,6 +98,6 @@ export class UnreachableMachines {
   private setUnreachable(machine: Machine, isUnreachable: boolean): void {
     if (machine.isUnreachable === isUnreachable) return;
     machine.isUnreachable = isUnreachable;
-    for (const name of machine.livingPrograms.keys()) this.changed(name);
+    for (const name of machine.livingPrograms.keys()) this.changed(name, isUnreachable);
   }
 }

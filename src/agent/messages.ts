@@ -53,4 +53,5 @@ export function respondTo(query: QueryEvent, payload: Uint8Array): void {
   }
 }
 
-export const keysRefusal = "keys cannot be listed or changed while encrypt_verify_incoming is off";
+export const keysRefusal =
+  "keys cannot be listed or changed while encrypt_verify_incoming is off. Finish the encryption of the cluster first";

@@ -83,7 +83,7 @@ export const catalog = {
   ),
   "keyrings-differ": problem(
     "Keyrings differ",
-    "Run serf keys -list. Then finish the change with serf keys -install, -use and -remove.",
+    "Run serf keys -list. Then finish the change with serf keys -install, -use and -remove. While encrypt_verify_incoming is off, give all members the same encrypt_key instead.",
   ),
   "keys-unsaved": problem(
     "A restart would lose keys",
@@ -225,7 +225,7 @@ export const catalog = {
   ),
   "no-encryption": note(
     "Traffic is not encrypted",
-    "Create a key with serf keygen, and set it as encrypt_key in the configuration of all agents.",
+    'Give all agents the same encrypt_key from serf keygen. An agent with a key cannot talk to one without: stop all first, or follow "Encrypt a running cluster" in the manual.',
   ),
   "encryption-unfinished": note(
     "Members have a key, but any machine can still join",

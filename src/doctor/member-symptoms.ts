@@ -81,9 +81,12 @@ function unguarded(facts: Facts): Symptom[] {
 function encryption(facts: Facts): Symptom[] {
   // Members with and without a key can talk while a cluster is being encrypted.
   const keyless = reportsOf(facts).flatMap((report) => (report.keys.length === 0 ? report.name : []));
+  // In a cluster without any key, the agent stands for all.
+  const hasBegun = reportsOf(facts).some((report) => report.keys.length > 0);
+  const names = facts.stats["encrypted"] === "false" && !hasBegun ? [facts.agent] : keyless;
   return grouped(
     "no-encryption",
-    (facts.stats["encrypted"] === "false" ? [facts.agent] : keyless).map((name) => [keylessText, name]),
+    names.map((name) => [keylessText, name]),
   );
 }
 

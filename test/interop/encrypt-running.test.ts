@@ -86,7 +86,12 @@ test("three rounds of restarts encrypt a cluster, fail no member and lose no eve
   for (const name of names) await restart(name, rounds[1]!);
   expect(await doctor()).toMatch(/a, b, c\W+accepts unencrypted messages/);
 
-  for (const name of names) await restart(name, rounds[2]!);
+  for (const name of ["a", "b"]) await restart(name, rounds[2]!);
+  // c refuses the new key, so its use would cut c off.
+  const next = Buffer.alloc(32, 9).toString("base64");
+  await ask(running.get("a")!, "keys", `-install=${next}`);
+  expect((await ask(running.get("a")!, "keys", `-use=${next}`)).stdout).toMatch(/failed: +c +keys cannot be listed/);
+  await restart("c", rounds[2]!);
   expect(await doctor()).not.toMatch(/encrypted/);
   expect(await stranger()).toBeUndefined();
   expect((await ask(running.get("a")!, "keys", "-list")).stdout).toContain(`${key}  [3/3]`);

@@ -141,7 +141,7 @@ describe("advice after a failed join", () => {
       "with a key to an unencrypted cluster",
       {},
       { keys: [keyA] },
-      "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file",
+      "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file, or turn on encrypt_verify_outgoing on that member",
     ],
     ["with another label", { label: "blue" }, { label: "red" }, silence],
   ])("the error of a join %s explains what to check or change", (_, first, second, why) => {

@@ -144,7 +144,7 @@ export class StreamConversation implements StreamHandler {
     if (reason === "undecryptable" && !hasKeys)
       return "the cluster is encrypted. Start this agent with its key, as encrypt_key or in keyring_file";
     if (reason === "not-encrypted")
-      return "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file";
+      return "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file, or turn on encrypt_verify_outgoing on that member";
     return detail;
   }
 

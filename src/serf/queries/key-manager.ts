@@ -88,7 +88,9 @@ export class KeyManager {
     const tally = emptyTally();
     const ended = (): void => {
       for (const name of tally.lacking) tally.messages.set(name, keyIsUnknown);
-      tally.errorCount = tally.lacking.length;
+      // A member that cannot list its keys cannot change them either. If that holds for all, their own words say why.
+      const refusals = tally.errorCount < tally.responseCount ? tally.errorCount : 0;
+      tally.errorCount = tally.lacking.length + refusals;
       const report = conclude(tally);
       if (report.problem === undefined && !this.isStopped) this.perform("use", key, done);
       else done({ ...report, keys: new Map(), primaryKeys: new Map() });

@@ -57,3 +57,9 @@ test("a shuffle keeps the values, and every order is about as likely", () => {
   expect([...orders.keys()].sort()).toEqual(["123", "132", "213", "231", "312", "321"]);
   for (const count of orders.values()) expect(Math.abs(count - 1_000)).toBeLessThan(150);
 });
+
+test("a choice among many rows looks only at a few", () => {
+  let looks = 0;
+  expect(chooseRows(3, 10_000, new SeededRandom(1), () => ++looks > 0)).toHaveLength(3);
+  expect(looks).toBe(3);
+});

@@ -110,3 +110,26 @@ describe("event ordering", () => {
     expect(told).toEqual([1, 2, 4, 3]);
   });
 });
+
+test("an event that begins to wait later gets its own full time", () => {
+  const { network, take, told } = createOrder();
+  network.run(10_000);
+  take(1, 3);
+  network.run(600);
+  take(5, 2);
+  network.run(999);
+  expect(told).toEqual(["1", "2", "3"]);
+  network.run(1);
+  expect(told).toEqual(["1", "2", "3", "5"]);
+});
+
+test("settling an earlier time does not bring back a gap, and a late event is not kept", () => {
+  const { network, order, take, told } = createOrder();
+  take(5);
+  order.settleBefore(2);
+  take(6, 1);
+  expect(told).toEqual(["5", "6", "1"]);
+  take(8);
+  network.run(1_000);
+  expect(told.at(-1)).toBe("8");
+});

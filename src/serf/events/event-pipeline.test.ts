@@ -96,3 +96,20 @@ test.each(["leading", "trailing"] as const)(
     fc.assert(fc.property(fc.array(anyStep, { maxLength: 30 }), follow), { numRuns: 500 });
   },
 );
+
+test.each([
+  [3_000, 1_000, ["user", "query"]],
+  [0, 1_000, ["member-join", "user", "query"]],
+  [3_000, 0, ["member-join", "user", "query"]],
+])(
+  "with periods of %i and %i ms for members, the listener gets %j at once",
+  (coalescePeriodMs, quiescentPeriodMs, kinds) => {
+    const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
+    const told: string[] = [];
+    const periods = { coalescePeriodMs, quiescentPeriodMs, userCoalescePeriodMs: 0, userQuiescentPeriodMs: 0 };
+    const pipeline = new EventPipeline({ coalesce: "trailing", ...periods }, host, ({ kind }) => told.push(kind));
+    pipeline.report({ kind: "member-join", members: [serfMember("a")] });
+    for (const kind of ["user", "query"]) pipeline.report({ kind } as SerfEvent);
+    expect(told).toEqual(kinds);
+  },
+);

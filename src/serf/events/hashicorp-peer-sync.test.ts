@@ -215,3 +215,47 @@ describe("syncing HashiCorp Serf agents while other members send many events", (
     expect(broadcasts.events.length).toBe(1);
   });
 });
+
+describe("the limits of push/pulls with HashiCorp agents", () => {
+  const many = Array.from({ length: 20 }, (_, at) => `h${at}`);
+
+  test("a burst begins with 256 events, and asks 16 agents at once, also those of another node's share", () => {
+    const { asked, burst } = createSync(many, { others: ["a", "b", "c"], syncMs: () => never });
+    burst(255, 1_000);
+    expect(asked).toEqual([]);
+    burst(1, 1);
+    expect(asked).toHaveLength(16);
+  });
+
+  test("one push/pull follows 16 events of others, and then the node is idle", () => {
+    const counts = [15, 16].map((count) => {
+      const { asked, clock, network, sync } = createSync(["h1"]);
+      for (let index = 0; index < count; index++) {
+        clock.witness(clock.time);
+        sync.recordReceived(event, "gossip");
+      }
+      network.run(10_000);
+      return asked.length;
+    });
+    expect(counts).toEqual([0, 1]);
+  });
+
+  test("a burst does not wait for the events from before it, and ends", () => {
+    const { asked, burst, clock, network, sync } = createSync(["h1"]);
+    clock.witness(10_000);
+    burst(256, 1_000);
+    expect(sync.isReady).toBe(true);
+    network.run(10_000);
+    const count = asked.length;
+    clock.witness(20_000);
+    network.run(10_000);
+    expect([sync.isReady, asked.length]).toEqual([true, count]);
+  });
+
+  test("a stopped node begins none", () => {
+    const { asked, burst, sync } = createSync(["h1"]);
+    sync.stop();
+    burst(256, 1_000);
+    expect(asked).toEqual([]);
+  });
+});

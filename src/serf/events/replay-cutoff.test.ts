@@ -168,3 +168,87 @@ describe("moving the replay cutoff at a push/pull", () => {
     expect(isIntroduction(meeting)).toBe(skipsAll);
   });
 });
+
+describe("after a restart of the whole cluster", () => {
+  const meeting: Meeting = {
+    isFirst: false,
+    replay: false,
+    listing: "living",
+    own: undefined,
+    startedMs: 10_000,
+    nowMs: 20_000,
+  };
+  const blind = { ...noCutoff, sinceTime: 40, restoredTime: 35, blindUntilMs: 2_000 };
+  const slot = (time: number, ...ages: (number | undefined)[]) => ({
+    time,
+    items: ages.map((ageMs) => ({ name: "a", payload: new Uint8Array(), ageMs })),
+  });
+
+  test.each([
+    [41, 1_000, { blindUntilMs: 121_000, hasSeenBurst: true }],
+    [40, 1_000, { blindUntilMs: 121_000 }],
+    [32, 1_000, {}],
+    [41, 2_000, {}],
+  ])("a repeat of time %i after %i ms changes the doubt by %j", (time, arrivedMs, changes) => {
+    expect(recordRepeat(blind, time, arrivedMs)).toEqual({ ...blind, ...changes });
+  });
+
+  test("the doubt lasts for a second after the first meeting, or until a member knows an event", () => {
+    const blindUntil = (before: ReplayCutoff, changes: Partial<Meeting>, eventTime = 1) =>
+      moveCutoff(before, { ...meeting, ...changes }, { eventTime, events: [] }).blindUntilMs;
+    expect(blindUntil(noCutoff, { isFirst: true })).toBe(21_000);
+    expect(blindUntil(noCutoff, { isFirst: true, listing: "none" })).toBe(11_000);
+    expect(blindUntil({ ...noCutoff, restoredTime: 1 }, { isFirst: true, listing: "none" })).toBe(21_000);
+    expect([blindUntil(blind, {}), blindUntil(blind, {}, 2)]).toEqual([2_000, undefined]);
+  });
+
+  test.each([
+    ["the newest event from before the start", {}, [slot(300, 10_001), slot(400, 0, 10_001), slot(500, 10_000)], 400],
+    ["no event within a backlog's length", {}, [slot(256, 10_001)], undefined],
+    ["no older event than before", { historyTime: 450 }, [slot(400, 10_001)], 450],
+    ["no event before the cutoff", { sinceTime: 450 }, [slot(400, 10_001)], undefined],
+  ])("a later member's history gives %s", (_, before, events, time) => {
+    expect(moveCutoff({ ...noCutoff, ...before }, meeting, { eventTime: 600, events }).historyTime).toBe(time);
+  });
+
+  test.each([
+    [130_000, 400],
+    [130_001, undefined],
+  ])("that history counts only while gossip may repeat it: at %i ms it gives %s", (nowMs, time) => {
+    const events = [slot(400, 200_000)];
+    expect(moveCutoff(noCutoff, { ...meeting, nowMs }, { eventTime: 600, events }).historyTime).toBe(time);
+  });
+
+  test.each([
+    ["living", 5],
+    ["gone", undefined],
+  ] as const)("a later answer without ages that lists the node as %s keeps the listed time %s", (listing, time) => {
+    const before = { ...noCutoff, sinceTime: 5, gossip: { fromMs: 0, untilMs: 1 } };
+    const own = { beganMs: 0, isNewcomer: true };
+    const moved = moveCutoff(before, { ...meeting, listing, own }, { eventTime: 9, events: [slot(1, 0, undefined)] });
+    expect([moved.sinceTime, moved.listedTime]).toEqual([9, time]);
+  });
+
+  test.each([
+    [[745], true],
+    [[744], false],
+    [[990, 991], true],
+  ])("early gossip of the times %j is new for a cluster at time 1000: %s", (earlyTimes, isNew) => {
+    const moved = moveCutoff(noCutoff, { ...meeting, isFirst: true, earlyTimes }, { eventTime: 1_000, events: [] });
+    expect(moved.reserve !== undefined).toBe(isNew);
+  });
+
+  test("a join by command introduces a node only to members that do not list it as alive", () => {
+    const own = { beganMs: 15_000, isNewcomer: true, isCommand: true };
+    const since = (listing: Meeting["listing"]) =>
+      moveCutoff(noCutoff, { ...meeting, isFirst: true, listing, own }, { eventTime: 1, events: [] }).sinceMs;
+    expect([since("living"), since("gone")]).toEqual([10_000, 15_000]);
+  });
+
+  test("repeats are a burst from a span of 32 times on, and only before the period of new gossip", () => {
+    const cutoff = { ...noCutoff, gossip: { fromMs: 1_000, untilMs: 9_000 } };
+    const fromAfter = (time: number, arrivedMs: number) =>
+      recordRepeat(recordRepeat(cutoff, 100, 0), time, arrivedMs).gossip?.fromMs;
+    expect([fromAfter(131, 900), fromAfter(132, 900), fromAfter(132, 1_000)]).toEqual([1_000, 1_900, 1_000]);
+  });
+});

@@ -50,3 +50,26 @@ describe("sending a user event", () => {
     expect(() => serf.userEvent("x", new Uint8Array(600), true)).toThrow("exceeds configured limit");
   });
 });
+
+describe("the pace of user events", () => {
+  const payload = utf8Encode("");
+
+  test("a node sends fewer events a second than its members remember for six seconds", () => {
+    const cluster = new SerfCluster(1);
+    const { serf } = cluster.start("a", { eventBufferLength: 600, eventsPerSecond: 5_000 });
+    let sent = 0;
+    for (let count = 0; count < 1_000; count++) serf.userEvent("a", payload, false, () => sent++);
+    const atOnce = sent;
+    cluster.network.run(2_000);
+    expect(sent - atOnce).toBeCloseTo(200, -1);
+  });
+
+  test("a shutdown refuses the events that wait", () => {
+    const { serf } = new SerfCluster(1).start("a", { eventsPerSecond: 1 });
+    const errors = new Set<string>();
+    for (let count = 0; count < 1_000; count++)
+      serf.userEvent("a", payload, false, (error) => error && errors.add(`${error.code}: ${error.message}`));
+    serf.shutdown();
+    expect([...errors]).toEqual(["NOT_RUNNING: the node was shut down before the event could be sent"]);
+  });
+});

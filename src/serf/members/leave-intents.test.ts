@@ -31,7 +31,7 @@ function createNode() {
   const options = { nodeName: "self", broadcastTimeoutMs: 5_000, leavePropagateDelayMs: 1_000 };
   const intents = new LeaveIntents({ options, membership, broadcasts, memberlist: () => memberlist }, host);
   const leave = () => intents.leave(() => undefined);
-  return { network, membership, intents: broadcasts.intents, done, leave };
+  return { network, host, membership, leaves: intents, intents: broadcasts.intents, done, leave };
 }
 
 test("a node without other members leaves at once", () => {
@@ -59,4 +59,28 @@ test("a leave proceeds after the broadcast timeout if its intent is never gossip
   leave();
   network.run(10_000);
   expect(done).toEqual(["memberlist 5000"]);
+});
+
+test.each([
+  ["a", 1],
+  ["failed", 0],
+  ["self", 0],
+])("without another live member, a leave intent about %s is gossiped %i times", (name, count) => {
+  const { intents, leaves, membership } = createNode();
+  if (name !== "self") membership.memberJoined(memberlistMember(name));
+  if (name === "failed") membership.memberLeft(memberlistMember(name, { state: "dead" }));
+  leaves.announce(name, false, () => undefined);
+  expect(intents.length).toBe(count);
+});
+
+test("a stop ends a leave and an announcement at once, without a warning and without memberlist", () => {
+  const { done, host, leaves, membership, network } = createNode();
+  for (const name of ["a", "b"]) membership.memberJoined(memberlistMember(name));
+  leaves.announce("a", false, (error) => done.push(`${error?.code}: ${error?.message}`));
+  leaves.leave(() => done.push("left"));
+  leaves.stop();
+  const expected = ["NOT_RUNNING: the node is shut down", "left"];
+  expect(done).toEqual(expected);
+  network.run(60_000);
+  expect([done, host.logger.lines.filter(({ level }) => level === "WARN")]).toEqual([expected, []]);
 });

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { utf8Encode } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
 import type { QueryEvent } from "../events/events.ts";
 import type { QueryListener } from "../queries/open-query.ts";
 import type { SerfMember } from "./member.ts";
-import { encodeConflictResponse, NameVote } from "./name-vote.ts";
+import { encodeConflictResponse, NameVote, type VotingNode } from "./name-vote.ts";
 
 const versions = {
   protocolMin: 1,
@@ -22,7 +23,7 @@ const forUs = encodeConflictResponse(memberAt("10.0.0.1"));
 const forOther = encodeConflictResponse(memberAt("10.0.0.2"));
 const forNobody = encodeConflictResponse(undefined);
 
-function createVote(known?: SerfMember) {
+function createVote(known?: SerfMember, changes: Partial<VotingNode> = {}) {
   const world = { asked: [] as QueryListener[], lines: [] as string[], shutdowns: 0 };
   const vote = new NameVote(
     {
@@ -34,6 +35,7 @@ function createVote(known?: SerfMember) {
       shutdown: () => {
         world.shutdowns += 1;
       },
+      ...changes,
     },
     { enabled: () => true, log: (level, message) => void world.lines.push(`${level} ${message}`) },
   );
@@ -95,4 +97,31 @@ describe("the name conflict vote", () => {
     createVote(memberAt("10.0.0.2")).vote.answer(ask("self"));
     expect(answers).toEqual([forOther, forNobody]);
   });
+});
+
+test("a node that was there first keeps its name without votes, and loses it by votes", () => {
+  const results = [[], [forOther]].map((answers) => {
+    const { vote, world } = createVote(undefined, { isLatecomer: () => false });
+    vote.begin();
+    for (const answer of answers) world.asked[0]?.responded?.("x", answer);
+    world.asked[0]?.ended?.("timeout");
+    return [world.lines, world.shutdowns];
+  });
+  expect(results).toEqual([
+    [["WARN serf: no member voted in name conflict resolution, keeping the name [0 / 0]"], 0],
+    [[`${goes} [0 / 1]`], 1],
+  ]);
+});
+
+test("a vote that cannot be sent is logged, and a bug is thrown", () => {
+  const failing = (error: Error) =>
+    createVote(undefined, {
+      askConflict() {
+        throw error;
+      },
+    });
+  const { vote, world } = failing(new SerfError("NOT_RUNNING", "stopped"));
+  vote.begin();
+  expect(world.lines).toEqual(["ERR serf: Failed to start name resolution query: stopped"]);
+  expect(() => failing(new TypeError("bug")).vote.begin()).toThrow("bug");
 });

@@ -137,7 +137,7 @@ test("a newer alive message is an update only if its meta differs, and replaces 
 });
 
 test("a node without a delegate follows its members and its own move", () => {
-  const { add, end, membership } = createMemberParts({}, { members: undefined });
+  const { add, end, membership } = createMemberParts({}, { members: undefined } as never);
   add("a");
   end("a");
   add("a", { incarnation: 2 });

@@ -36,7 +36,7 @@ describe("a check of presence", () => {
     new Memberlist({ nodeName: "b" }, hostAt("10.0.0.5")).start();
     const nothing = () => undefined;
     const handler = new Proxy({}, { get: () => nothing });
-    hostAt("10.0.0.6").transport.listen(new Proxy({}, { get: () => () => handler }));
+    hostAt("10.0.0.6").transport.listen(new Proxy({} as never, { get: () => () => handler }));
     for (const address of ["10.0.0.4", "10.0.0.6", refusing, "10.0.0.5", "10.0.0.2"]) {
       check({ address });
       network.run(1_000);

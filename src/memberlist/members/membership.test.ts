@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { aliveOf, createMemberParts, memberAt } from "../../../test/support/fakes/memberlist-parts.ts";
+import { checkListedAddresses } from "./shared-address.ts";
 
 const meta = Uint8Array.of(1);
 
@@ -286,4 +287,40 @@ test("the round of agents leaves out programs, dead members and the node itself"
   const probed = new Set(Array.from({ length: 8 }, () => deps.peers.nextAgent()?.name));
   expect([...probed].sort()).toEqual(["a", "b"]);
   expect([deps.peers.countAgents(10), deps.peers.countAgents(2)]).toEqual([4, 2]);
+});
+
+test("each change of the member table raises its count of changes", () => {
+  const { table } = createMemberParts().deps;
+  const changes = [
+    () => table.insert(memberAt("a"), 1, "alive", 0),
+    () => table.setDescriptor(1, memberAt("a", { meta })),
+    () => table.setIncarnation(1, 2),
+    () => table.setState(1, "dead", 0),
+    () => table.removeWhere((row) => row === 1),
+  ];
+  for (const change of changes) {
+    const before = table.changeCount;
+    change();
+    expect(table.changeCount).toBeGreaterThan(before);
+  }
+});
+
+test("a member that joins during a probing round is probed in that round", () => {
+  const { add, deps } = createMemberParts();
+  for (const name of ["a", "b", "c"]) add(name);
+  let rounds = 0;
+  const next = () => deps.peers.nextToProbe(() => void rounds++)?.name;
+  next();
+  const started = rounds;
+  for (let count = 0; count < 20; count++) add(`new-${count}`);
+  const probed = new Set<string | undefined>();
+  while (rounds === started) probed.add(next());
+  expect(probed.size).toBeGreaterThan(4);
+});
+
+test("another node's list shows that it has this node's address, whatever its former members had", () => {
+  const { deps, log } = createMemberParts();
+  const here = { address: "10.0.0.1" };
+  checkListedAddresses(deps, [memberAt("self", here), memberAt("gone", { state: "dead" }), memberAt("twin", here)]);
+  expect(log()).toEqual([expect.stringMatching(/^WARN twin advertises this node's own address/)]);
 });

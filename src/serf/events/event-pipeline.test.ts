@@ -113,3 +113,15 @@ test.each([
     expect(told).toEqual(kinds);
   },
 );
+
+test("the join of a live member is repeated after the failure of another at its address", () => {
+  const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
+  const balancer = new Balancer();
+  const periods = { coalescePeriodMs: 9, quiescentPeriodMs: 9, userCoalescePeriodMs: 0, userQuiescentPeriodMs: 0 };
+  const pipeline = new EventPipeline({ coalesce: "trailing", ...periods }, host, (event) => balancer.handle(event));
+  pipeline.report({ kind: "member-join", members: [serfMember("old"), serfMember("new", { tags: { role: "web" } })] });
+  pipeline.flush();
+  pipeline.report({ kind: "member-failed", members: [serfMember("old", { status: "failed" })] });
+  pipeline.flush();
+  expect([...balancer.roles]).toEqual([["10.0.0.1", "web"]]);
+});

@@ -147,3 +147,24 @@ test("a node keeps at most 512 such events", () => {
   merge(100, [slot(1)]);
   expect(told).toEqual([98]);
 });
+
+test("the listener gets a copy of the payload of an event that is sent later", () => {
+  const payloads: Uint8Array[] = [];
+  const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
+  const options = { eventBufferLength: 512, eventOrderWaitMs: 0 };
+  const report = (event: { payload: Uint8Array }) => payloads.push(event.payload);
+  const payload = Uint8Array.of(1);
+  new ReceivedEvents({ options, report } as never, host).reportOwn(message(1, payload));
+  payload.fill(0);
+  expect([...payloads[0]!]).toEqual([1]);
+});
+
+test("an event that is withdrawn leaves the digest, and one without an age is passed on without one", () => {
+  const [withdrawn, plain] = [createNode(), createNode()];
+  const other = message(1, Uint8Array.of(2));
+  for (const { merge } of [withdrawn, plain]) merge(2, [slot(1)]);
+  withdrawn.events.addOwn(other);
+  withdrawn.events.withdraw(other);
+  expect(withdrawn.events.digest()).toEqual(plain.events.digest());
+  expect(plain.events.recent()).toEqual([slot(1)]);
+});

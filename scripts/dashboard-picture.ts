@@ -7,6 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { type Agent, createAgent } from "../src/agent/index.ts";
 import { connectSerf } from "../src/client/index.ts";
+import { DataDirectory } from "../src/dashboard/history/data-directory.ts";
+import { OutageLog } from "../src/dashboard/history/outage-log.ts";
 import { serveAgent } from "../src/dashboard/index.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
@@ -33,17 +35,22 @@ for (const [index, role] of roles.entries()) {
 await sleep(3_000);
 const address = agents[0]!.rpcAddress;
 const client = await connectSerf({ address });
-const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0" });
+const dataDirectory = join(folder, "dashboard");
+makeUpPast(new DataDirectory(dataDirectory));
+const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", dataDirectory });
 await client.deploy("api", "1.7", { drainMs: 100 });
 await client.deploy("shop", "2.3", { drainMs: 100 });
 const deploy = client.deploy("shop", "2.4", { drainMs: 100 });
 await sleep(10_000);
 
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 560 }, colorScheme: "light" });
 await tab.goto(server.url);
 await tab.getByRole("region", { name: "Deploys" }).getByText("shop 2.4").waitFor();
-await tab.screenshot({ path: join(import.meta.dirname, "../docs/dashboard.png"), fullPage: true });
+await tab.screenshot({
+  path: join(import.meta.dirname, "../docs/dashboard.png"),
+  clip: { x: 0, y: 0, width: 1280, height: 560 },
+});
 await browser.close();
 
 rmSync(folder, { recursive: true });
@@ -52,3 +59,15 @@ await server.close();
 client.close();
 await Promise.all(agents.map((agent) => agent.shutdown()));
 rmSync(folder, { recursive: true, force: true });
+
+/** Gives the example cluster a day that was watched, with one outage of the blog. */
+function makeUpPast(directory: DataDirectory): void {
+  const log = new OutageLog(directory);
+  for (let agoMs = 86_400_000; agoMs >= 0; agoMs -= 10_000) {
+    const isDown = (name: string) => name === "blog" && Math.abs(agoMs - 30_000_000) < 100_000;
+    const names = Object.values(servicesByRole).flat();
+    const verdicts = names.map((name) => [name, { state: isDown(name) ? "down" : "up", cause: "" }] as const);
+    log.look(new Map(verdicts), Date.now() - agoMs);
+  }
+  log.pause();
+}

@@ -31,6 +31,7 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
     /: Feature not supported$/,
     'The agent runs with a "protocol" below 4, which has no queries. Remove that option, and restart it.',
   ],
+  [/: this agent runs no plugins$/, 'Plugins need "serf agent". For the dashboard alone, run "serf dashboard".'],
   [/: Authentication required$/, "Set the key with -rpc-auth or SERF_RPC_AUTH."],
   [/: Invalid authentication token$/, "The agent has another key than the one in -rpc-auth or SERF_RPC_AUTH."],
   [/: Unknown log level: .*$/, "Use trace, debug, info, warn or err."],

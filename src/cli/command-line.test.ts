@@ -40,7 +40,7 @@ describe("command line parsing", () => {
   });
 
   test("the error for an unknown command suggests the closest command", async () => {
-    expect((await run("member")).errors).toMatch(/\n\nUnknown command "member"\. Did you mean "members"\?$/);
+    expect((await run("member")).errors).toBe('Unknown command "member". Did you mean "members"?');
     expect((await run("jion")).errors).toContain('Did you mean "join"?');
     expect((await run("nosuch")).errors).toMatch(/\n\nUnknown command "nosuch"\.$/);
     expect((await run()).errors).not.toContain("Unknown");
@@ -98,10 +98,12 @@ describe("command line parsing", () => {
     expect(parseCommandLine(["event", "--", "-h"])).toMatchObject({ wantsHelp: false, args: ["--", "-h"] });
   });
 
-  test("serf help prints the same as -h, with or without a command", async () => {
-    for (const words of [[], ["event"], ["plugin", "install"], ["jion"]])
-      expect(await run("help", ...words)).toEqual(await run(...words, "-h"));
-    expect(await run("help", "help")).toEqual(await run("-h"));
+  test("serf help prints to standard output what -h prints to standard error", async () => {
+    for (const words of [[], ["event"], ["plugin", "install"]])
+      expect(await run("help", ...words)).toEqual({ exitCode: 0, out: (await run(...words, "-h")).errors, errors: "" });
+    expect(await run("help", "jion")).toEqual(await run("jion", "-h"));
+    expect(await run("help", "help")).toEqual(await run("help"));
+    expect((await run("help", "plugin")).out).toMatch(/Subcommands:\n\n {2}list: [\s\S]*Options:/);
     expect(parseCommandLine(["event", "help"])).toMatchObject({ wantsHelp: false, args: ["help"] });
   });
 

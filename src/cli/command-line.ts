@@ -4,7 +4,7 @@ import { resolveOptions } from "../base/options/options.ts";
 import { nearestWord } from "../base/text/nearest-word.ts";
 import type { Command, Terminal } from "./command.ts";
 import { commandLoaders, commandsByTask } from "./commands/index.ts";
-import { type FlagMistake, parseFlags } from "./flags.ts";
+import { type FlagMistake, moveFlagsFirst, parseFlags } from "./flags.ts";
 import { renderHelp, renderOverview, renderUsage } from "./help.ts";
 import { findStrayWord } from "./stray-words.ts";
 
@@ -52,14 +52,21 @@ const otherNames = new Map([
 export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<number> {
   const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
+  // With -h, HashiCorp Serf prints the help to standard error. It has no command "help".
+  const printHelp = (text: string) => (words[0] === "help" ? terminal.print(text) : terminal.printError(text));
+  if (name === "") {
+    printHelp(renderOverview(await loadAll(), commandsByTask));
+    return wantsHelp ? 0 : 127;
+  }
   if (load === undefined) {
-    if (!otherNames.has(name)) terminal.printError(renderOverview(await loadAll(), commandsByTask));
-    if (name !== "") terminal.printError(`${otherNames.has(name) ? "" : "\n"}${unknownCommand(name)}`);
-    return name === "" && wantsHelp ? 0 : 127;
+    const advice = adviseOnCommand(name);
+    if (advice === undefined) terminal.printError(`${renderOverview(await loadAll(), commandsByTask)}\n`);
+    terminal.printError(`Unknown command ${JSON.stringify(name)}.${advice === undefined ? "" : ` ${advice}`}`);
+    return 127;
   }
   const command = await load();
   if (wantsHelp) {
-    terminal.printError(renderHelp(command));
+    printHelp(renderHelp(command));
     return 0;
   }
   if (flagsBeforeName) {
@@ -72,10 +79,9 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
   return runCommand(command, args, terminal);
 }
 
-function unknownCommand(name: string): string {
-  if (otherNames.has(name)) return `Unknown command "${name}". ${otherNames.get(name)}`;
+function adviseOnCommand(name: string): string | undefined {
   const nearest = nearestWord(name, Object.keys(commandLoaders));
-  return `Unknown command ${JSON.stringify(name)}.${nearest === undefined ? "" : ` Did you mean "${nearest}"?`}`;
+  return otherNames.get(name) ?? (nearest && `Did you mean "${nearest}"?`);
 }
 
 function loadAll(): Promise<Command[]> {
@@ -83,7 +89,8 @@ function loadAll(): Promise<Command[]> {
 }
 
 /** Parses the flags and runs the command. */
-async function runCommand(command: Command, args: readonly string[], terminal: Terminal): Promise<number> {
+async function runCommand(command: Command, typed: readonly string[], terminal: Terminal): Promise<number> {
+  const args = command.takesLateFlags ? moveFlagsFirst(command.options, typed) : typed;
   const parsed = parseFlags(command.options, args);
   if ("problem" in parsed) return refuse(command, parsed, terminal);
   const stray = findStrayWord(command, args, parsed.rest);

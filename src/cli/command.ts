@@ -21,8 +21,12 @@ export interface Command {
   readonly options: OptionDeclarations;
   /** The options in groups, if the command has too many for one list. */
   readonly optionGroups?: readonly OptionGroup[];
+  /** Flags may also follow the other arguments. HashiCorp Serf's commands do not allow that. */
+  readonly takesLateFlags?: true;
   /** How a shell completes the arguments after the flags. */
   readonly argument?: Suggestion;
+  /** How it completes the second one, by the first. If this is set, `argument` is only for the first. */
+  readonly secondArgument?: Readonly<Record<string, Suggestion>>;
   /** For a command without arguments: suggests the flag that was probably meant by an argument. */
   wordAdvice?(word: string): string;
   /** Resolves to the exit code. Rejects with a SerfError only if the command has no better message. */
@@ -54,7 +58,7 @@ export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Writes a line to stdout: results, and also errors, as in HashiCorp Serf. */
   print(line: string): void;
-  /** Writes a line to stderr: requested help, mistakes in flags, and advice. */
+  /** Writes a line to stderr: the help of -h, mistakes in flags, and advice. */
   printError(line: string): void;
   /** Resolves when all output has left the process. */
   flushed(): Promise<void>;
@@ -68,6 +72,7 @@ export interface Terminal {
 
 /** A terminal with a cursor. */
 export interface Screen {
+  readonly columns?: number | undefined;
   /** Writes text unchanged, including cursor movements. */
   write(text: string): void;
   /** Calls the listener for each key, also for Ctrl-C. Returns a function that removes the listener. */

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { boolean, durationMs, integer, type OptionType, text, texts } from "../base/options/options.ts";
-import { parseFlags } from "./flags.ts";
+import { moveFlagsFirst, parseFlags } from "./flags.ts";
+import { deployOptions } from "./run/options.ts";
 
 const secret: OptionType<string> = {
   name: "secret",
@@ -89,4 +90,16 @@ describe("flags", () => {
     expect(parse("-wait=5")).toMatchObject({ advice: "Write a duration such as 500ms, 30s or 1h30m." });
     expect(parse("-aslo=1")).toMatchObject({ advice: "Did you mean -also?" });
   });
+});
+
+test.each([
+  ["shop 2 -force", "-force shop 2"],
+  ["-node a shop -node b 2 -force", "-node a -node b -force shop 2"],
+  ["shop -1", "shop -1"],
+  ["shop -- -force 2", "-- shop -force 2"],
+  ["-- shop -force", "-- shop -force"],
+  ["shop 2 -node", "-node"],
+  ["-nosuch shop", "-nosuch shop"],
+])("late flags turn %j into %j", (typed, moved) => {
+  expect(moveFlagsFirst(deployOptions, typed.split(" ")).join(" ")).toBe(moved);
 });

@@ -50,6 +50,23 @@ export function parseFlags(declarations: OptionDeclarations, args: readonly stri
   return { given, rest: args.slice(next) };
 }
 
+/** Moves the flags that follow other arguments in front of these. Nothing after "--" is a flag. */
+export function moveFlagsFirst(declarations: OptionDeclarations, args: readonly string[]): readonly string[] {
+  const flags: string[] = [];
+  const words: string[] = [];
+  let rest = args;
+  while (rest.length > 0 && flags.at(-1) !== "--") {
+    const isFlag = rest[0] === "--" || flagGiven(declarations, rest[0]!) !== undefined;
+    const parsed = isFlag || words.length === 0 ? parseFlags(declarations, rest) : { rest };
+    // The caller parses the result, and reports the mistake.
+    if ("problem" in parsed) return [...flags, ...rest];
+    flags.push(...rest.slice(0, rest.length - parsed.rest.length));
+    words.push(...parsed.rest.slice(0, 1));
+    rest = parsed.rest.slice(1);
+  }
+  return [...flags, ...words, ...rest];
+}
+
 interface Flag {
   readonly flag: string;
   /** The name of the option. */

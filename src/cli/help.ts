@@ -7,10 +7,13 @@ import { rpcOptions } from "./rpc-options.ts";
 const terminalWidth = 80;
 
 export function renderHelp(command: Command): string {
-  const [summary = "", ...notes] = command.description;
+  const [summary = "", ...others] = command.description;
+  const subcommands = others.slice(0, command.usage.startsWith("SUBCOMMAND") ? 1 : 0);
+  const notes = others.slice(subcommands.length);
   return [
     renderUsage(command),
     wrap(summary, 2),
+    ...subcommands.map((list) => `Subcommands:\n\n${wrapLines(list)}`),
     ...groupOptions(command).map(
       ({ title, options }) => `${title}:\n\n${Object.values(options).flatMap(describeFlag).join("\n\n")}`,
     ),
@@ -51,7 +54,7 @@ export function valueName({ type, suggests, valueName: given }: Option<unknown>)
   if (given !== undefined) return given;
   if (suggests === "files") return "file";
   if (suggests === "folders") return "directory";
-  if (suggests !== undefined && suggests !== "members") return suggests.join(" | ");
+  if (typeof suggests === "object") return suggests.join(" | ");
   // Each use of the flag adds one entry to the list.
   return type.name.replace(/^list of (\w+)s$/, "$1").replace(/^integer /, "");
 }
@@ -77,7 +80,8 @@ export function flagForms(option: Option<unknown>): readonly string[] {
 /** Returns the sentence about the default value, or an empty string if it needs none. */
 export function describeDefault(option: Option<unknown>): string {
   const value = formatDefault(option);
-  return value === "" || option.default === false || option.flagNegates ? "" : ` Default: ${value}.`;
+  const isSaid = option.doc.includes(" Default: ");
+  return value === "" || option.default === false || option.flagNegates || isSaid ? "" : ` Default: ${value}.`;
 }
 
 /** Starts each line of the paragraph on its own line, with a hanging indent. */

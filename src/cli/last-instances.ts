@@ -6,7 +6,7 @@ import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askBalancers } from "../client/instance-details.ts";
 import { judgeBalancers } from "../services/consumers/outages.ts";
-import { describeNote, describePool, isEmpty, type Pool } from "../services/consumers/pools.ts";
+import { describeNote, isEmpty, type Pool, showPool } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
 import type { Terminal } from "./command.ts";
 
@@ -40,7 +40,7 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
     const { pools, unknown } = judgeBalancers(answers, members, asked, silent);
     for (const pool of pools.filter(becomesEmpty)) {
       const name = pool.service || (pool.servers[0]?.instances[0]?.service ?? "");
-      if (healthy.has(name)) warnOfEnd(name, ` in ${describePool(pool)}`);
+      if (healthy.has(name)) warnOfEnd(name, ` in ${showPool(pool)}`);
     }
     const [first, ...others] = unknown;
     if (first) warnOfDoubt(`${describeNote(first)}${others.length > 0 ? ` (and ${others.length} more)` : ""}`);

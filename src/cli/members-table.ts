@@ -3,6 +3,7 @@
  */
 
 import { formatEndpoint } from "../base/address.ts";
+import { balancerTag, listTag } from "../base/cluster/services.ts";
 import { byName } from "../base/go/by-name.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
@@ -34,8 +35,14 @@ export function membersTable(members: readonly AgentMember[], { detailed, inColo
 
 function memberFields(member: AgentMember, detailed: boolean): readonly string[] {
   const { delegateCurrent, delegateMin, delegateMax } = member.versions;
-  const fields = [member.name, formatEndpoint(member), member.status, tagsText(member)];
+  const fields = [member.name, formatEndpoint(member), member.status, tagsText(detailed ? member : forPeople(member))];
   return detailed ? [...fields, `${delegateCurrent}`, `${delegateMin}-${delegateMax}`, suspicionText(member)] : fields;
+}
+
+/** Leaves out the tags whose values only other members can read. */
+function forPeople(member: AgentMember): AgentMember {
+  const { [listTag]: _list, [balancerTag]: _balancer, ...tags } = member.tags;
+  return { ...member, tags };
 }
 
 /** Colours the status but not the spaces that pad it. */

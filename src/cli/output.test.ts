@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { indentedJson } from "../base/go/json.ts";
-import { columnize, formatReport, trimSpace } from "./output.ts";
+import { columnize, fitToScreen, formatReport, trimSpace } from "./output.ts";
 
 describe("columns", () => {
   test("table columns are as wide as their widest field and two spaces apart, and the last is not padded", () => {
@@ -46,4 +46,12 @@ test("a report is formatted as text or JSON, and any other format is an error", 
   expect(formatReport(report, "text")).toBe("text");
   expect(formatReport(report, "json")).toBe("[\n  1\n]");
   expect(() => formatReport(report, "xml")).toThrow('Invalid output format "xml"');
+});
+
+test("on a terminal, the last column breaks between words and keeps its indent", () => {
+  const text = "  Remedy:   Run serf services -detailed to see why it is down.\nshort";
+  expect(fitToScreen(text, {})).toBe(text);
+  expect(fitToScreen(text, { screen: { columns: 40 } as never })).toBe(
+    "  Remedy:   Run serf services -detailed\n            to see why it is down.\nshort",
+  );
 });

@@ -5,6 +5,7 @@ import { indentedJson } from "../base/go/json.ts";
 import { text } from "../base/options/options.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
+import { wrap } from "./help.ts";
 
 /** A result that can be printed as text or as JSON. */
 export interface Report {
@@ -38,6 +39,24 @@ export function printReport(report: Report, format: string, terminal: Terminal):
   } catch (error) {
     return fail(`Encoding error: ${messageOf(error)}`, terminal);
   }
+}
+
+/** A last column that is narrower stays in one line. */
+const wrappedColumnsMin = 24;
+
+/** On a terminal, breaks the last column of long lines between words. Columns are at least two spaces apart. */
+export function fitToScreen(text: string, { screen }: Pick<Terminal, "screen">): string {
+  const width = screen?.columns || Infinity;
+  const fit = (line: string): string => {
+    const start = line.lastIndexOf("  ", width - wrappedColumnsMin) + 2;
+    if (line.length <= width || start < 2 || line[start] === " ") return line;
+    return line.slice(0, start) + wrap(line.slice(start), start, width).slice(start);
+  };
+  return text.split("\n").map(fit).join("\n");
+}
+
+export function fitReport(report: Report, terminal: Pick<Terminal, "screen">): Report {
+  return { ...report, text: () => fitToScreen(report.text(), terminal) };
 }
 
 /**

@@ -4,6 +4,7 @@ import type { ConnectionPool } from "./connection-pool.ts";
 import type { Coordinates } from "./coordinates.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
+import type { OutageLog } from "./history/outage-log.ts";
 import type { LogFeed } from "./log-feed.ts";
 import type { ClusterMetrics } from "./metrics.ts";
 import type { PoolWatch } from "./pool-watch.ts";
@@ -15,6 +16,7 @@ export interface Dashboard {
   readonly pool: ConnectionPool;
   readonly watch: ClusterWatch;
   readonly balancers: PoolWatch;
+  readonly outages: OutageLog;
   readonly coordinates: Coordinates;
   readonly metrics: ClusterMetrics;
   readonly logs: LogFeed;

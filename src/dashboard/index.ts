@@ -19,6 +19,7 @@ import { Diagnostics } from "./diagnostics.ts";
 import { checkExposure, readPublicUrl } from "./exposure.ts";
 import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
+import { OutageLog } from "./history/outage-log.ts";
 import { recordRuns } from "./history/run-recorder.ts";
 import { SiteRecorder } from "./history/site-recorder.ts";
 import { Access } from "./http/access.ts";
@@ -29,6 +30,7 @@ import { ClusterMetrics } from "./metrics.ts";
 import type { LogEntry } from "./page/cluster-event.ts";
 import { PoolWatch, surveyMsDefault } from "./pool-watch.ts";
 import { ServedRuns } from "./served-runs.ts";
+import { lookEveryMs, ServiceWatch } from "./service-watch.ts";
 
 export { readTls } from "./exposure.ts";
 
@@ -140,7 +142,13 @@ async function openDashboard(
     sites.look(instances, Date.now());
   };
   const surveys = setInterval(survey, options.surveyMs ?? surveyMsDefault);
+  const outages = new OutageLog(directory);
+  const services = new ServiceWatch(watch, balancers, outages);
+  let isInformed = false;
+  const looks = setInterval(() => isInformed && services.look(), lookEveryMs);
   closed.addEventListener("abort", () => {
+    clearInterval(looks);
+    outages.pause();
     clearInterval(surveys);
     clearInterval(upkeep);
     watch.stop();
@@ -148,7 +156,8 @@ async function openDashboard(
     directory?.repair();
   });
   await watch.followInstances(pool);
-  void balancers.survey();
+  // Before the first survey, a service with an empty pool would count as up.
+  void balancers.survey().then(() => (isInformed = true));
   const runs = new ServedRuns(cluster, watch, closed);
   void recordRuns({ cluster, runs, watch }, closed);
   return {
@@ -156,6 +165,7 @@ async function openDashboard(
     pool,
     watch,
     balancers,
+    outages,
     coordinates,
     diagnostics,
     directory,

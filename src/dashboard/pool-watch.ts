@@ -3,19 +3,21 @@ import { messageOf } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import {
   announcedBalancers,
+  announcedServices,
   type Balancers,
-  explainEmptyPool,
   judgeBalancers,
   questionAbout,
 } from "../services/consumers/outages.ts";
-import { describeNote, isEmpty } from "../services/consumers/pools.ts";
+import { labelOf } from "../services/consumers/pools.ts";
 import { type Consumer, type MemberRoutes, programConsumer, type RouteQuestion } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
-import type { PoolTroubles } from "./page/verdict.ts";
+import type { PoolTroubles } from "./page/standing.ts";
+import { type PoolRow, poolRows } from "./pool-rows.ts";
 
 export const surveyMsDefault = 10_000;
+const followUpMs = 1_500;
 const callMsMax = 25_000;
 /** Not every balancer has a tag. So each survey also asks new members whether they have one, and a few of the others. */
 const newMembersMax = 256;
@@ -24,6 +26,7 @@ const formerMembersMax = 8;
 /** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
 export class PoolWatch {
   found: Balancers = { pools: [], standby: [], unknown: [], unresponsive: [] };
+  pools: readonly PoolRow[] = [];
   private readonly connections: ConnectionPool;
   private readonly watch: ClusterWatch;
   /** By member. The one that was asked longest ago comes first. */
@@ -31,6 +34,9 @@ export class PoolWatch {
   /** An agent before 0.6.0 logs the question as an error. It is asked again after its restart. */
   private refusedConnection: number | undefined;
   private isSurveying = false;
+  /** The services that had an instance for their pools when the last survey began. */
+  private served: ReadonlySet<string> = new Set();
+  private followUpMs = Infinity;
 
   constructor(connections: ConnectionPool, watch: ClusterWatch) {
     this.connections = connections;
@@ -39,15 +45,28 @@ export class PoolWatch {
 
   /** Undefined if all is well. */
   get troubles(): PoolTroubles | undefined {
-    const empty = this.found.pools.filter(isEmpty).map((pool) => ({ name: pool.name, reason: explainEmptyPool(pool) }));
-    const unknown: string[] = [];
-    for (const note of this.found.unknown) {
-      const name = `of ${note.member}`;
-      if (note.kind === "off") empty.push({ name, reason: `the member ${describeNote(note)}` });
-      else if (this.found.unresponsive.includes(note)) empty.push({ name, reason: describeNote(note) });
-      else unknown.push(describeNote(note));
-    }
-    return empty.length + unknown.length > 0 ? { empty, unknown } : undefined;
+    const rowsIn = (wanted: PoolRow["state"]) => this.pools.filter(({ state }) => state === wanted);
+    const empty = rowsIn("down").map(({ balancer, member, name, reason, services }) => ({
+      name: name || `of ${member}`,
+      label: name === "" ? `of ${member}` : labelOf({ name, reader: balancer, service: services[0] ?? "" }),
+      reason,
+      // Otherwise the pool was empty for lack of instances, and these may be back.
+      services: services.filter((service) => this.served.has(service)),
+    }));
+    const impaired = rowsIn("impaired").map(({ reason, services: [service = ""] }) => ({ reason, service }));
+    const unknown = rowsIn("unknown").map(({ reason }) => reason);
+    if (empty.length + impaired.length + unknown.length === 0) return undefined;
+    return { empty, unknown, ...(impaired.length > 0 && { impaired }) };
+  }
+
+  /**
+   * Asks again before the next regular survey: soon after a new trouble, which can be a moment of a reload, and when the
+   * service of an empty pool has instances again. Otherwise an outage would seem longer than it was.
+   */
+  followUp(served: ReadonlySet<string>): void {
+    const isBack = (service: string) => served.has(service) && !this.served.has(service);
+    const isOutdated = this.pools.some(({ services, state }) => state === "down" && services.some(isBack));
+    if (isOutdated || performance.now() >= this.followUpMs) void this.survey();
   }
 
   /** Never rejects. */
@@ -57,10 +76,21 @@ export class PoolWatch {
     const names = await this.findBalancers();
     const members = names.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
     const instances = members.flatMap(servicesOf);
-    const question = { ...questionAbout(instances.filter(({ serving }) => serving)), isSurvey: true };
+    const serving = instances.filter((one) => one.serving);
+    const question = { ...questionAbout(serving), isSurvey: true };
     // The agent adds the balancers that only its data directory remembers.
     const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
     this.found = judgeBalancers(answers, members, instances, names);
+    // A balancer with all services announces none. If it stops answering, its last pools show which are affected.
+    const former = this.pools;
+    const known = new Set(former.map(({ reason }) => reason));
+    this.pools = poolRows(this.found, (name) => {
+      const last = former.flatMap(({ member, services }) => (member === name ? services : []));
+      return [...new Set([...announcedServices(name, members), ...last])];
+    });
+    this.served = new Set(serving.map(({ service }) => service));
+    const hasNews = this.pools.some(({ reason }) => reason !== "" && !known.has(reason));
+    this.followUpMs = hasNews ? performance.now() + followUpMs : Infinity;
     this.isSurveying = false;
   }
 

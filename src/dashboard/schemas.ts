@@ -118,7 +118,9 @@ export const failure = v.object({
 
 export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
 
-/** The history has two more kinds than the stream of events. */
+const failureOfRun = v.pipe(v.exactOptional(v.string()), v.description("The first member that has failed, and why."));
+
+/** The history also has the kinds "failure" and "run", which the stream of events lacks. */
 export const historyEvent = v.union([
   event,
   v.object({ timeMs, kind: v.literal("failure"), name: v.string(), failure }),
@@ -129,6 +131,7 @@ export const historyEvent = v.union([
     id: v.string(),
     state: runState,
     summary: v.string(),
+    reason: failureOfRun,
     deploy: v.exactOptional(v.object({ service: v.string(), version: v.string() })),
     by: v.exactOptional(v.string()),
   }),
@@ -165,6 +168,8 @@ export const run = v.object({
   dryRun: v.boolean(),
   deploy,
   notes: v.optional(v.array(v.string())),
+  /** Only of a run that this server has started. */
+  warnings: v.optional(v.array(v.string())),
   startedMs: v.optional(v.number()),
   by: v.optional(v.string()),
   /** Set while this server can keep further scripts from starting. */
@@ -181,4 +186,52 @@ export const runEntry = v.object({
   startedMs: v.number(),
   by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
   summary: v.string(),
+  reason: failureOfRun,
+  progress: v.pipe(
+    v.exactOptional(
+      v.object({ targets: count, done: count, phases: v.array(v.object({ node: v.string(), phase: v.string() })) }),
+    ),
+    v.description("Only while it runs."),
+  ),
+});
+
+export const span = v.object({ fromMs: timeMs, untilMs: timeMs });
+
+export const outage = v.object({
+  fromMs: timeMs,
+  untilMs: v.pipe(v.exactOptional(timeMs), v.description("Absent while it lasts.")),
+  cause: v.pipe(v.string(), v.description("The cause at its beginning.")),
+  isPlanned: v.pipe(v.boolean(), v.description("All instances were in maintenance or drained.")),
+  isPartial: v.pipe(v.boolean(), v.description("The server has not seen its beginning or its end.")),
+});
+
+export const outages = v.object({
+  nowMs: v.pipe(timeMs, v.description("The time of the server's last look.")),
+  watched: v.pipe(v.array(span), v.description("Nothing is known about other times.")),
+  services: v.array(
+    v.object({
+      name: v.string(),
+      sinceMs: v.pipe(timeMs, v.description("Nothing is known about earlier times.")),
+      outages: v.array(outage),
+      deploys: v.array(v.object({ timeMs, id: v.string(), version: v.string(), state: runState })),
+    }),
+  ),
+});
+
+export const balancerPool = v.object({
+  member: v.string(),
+  balancer: v.pipe(v.string(), v.description("The instance of the plugin. Empty if its member does not answer.")),
+  name: v.pipe(v.string(), v.description("Empty if the balancer's pools are not known.")),
+  services: v.array(v.string()),
+  state: v.picklist(["down", "impaired", "unknown", "standby", "up"]),
+  reason: v.pipe(v.string(), v.description("Why it is not up.")),
+  hosts: v.array(v.string()),
+  ports: v.pipe(v.array(v.number()), v.description("Where it takes its clients, if the plugin opens the port.")),
+  servers: v.array(
+    v.object({
+      endpoint: v.string(),
+      use: v.picklist(["takes", "checking", "unreachable", "missing", "idle"]),
+      node: v.exactOptional(v.string()),
+    }),
+  ),
 });

@@ -16,7 +16,7 @@ import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ClusterEvent } from "./page/cluster-event.ts";
 import type { Member } from "./page/member.ts";
-import { type Run, type RunRow, summarizeRun } from "./page/run.ts";
+import { explainFailure, type Run, type RunRow, summarizeRun } from "./page/run.ts";
 import { Problem } from "./problem.ts";
 import { RunListing } from "./run-listing.ts";
 
@@ -26,6 +26,9 @@ export const runsAtOnceMax = 4;
 const retainedMax = 16;
 /** Of one run. Each member has an equal share. */
 export const outputCharactersMax = 1_000_000;
+
+/** Members write warnings. */
+const warningsMax = 10;
 
 type RunCluster = Pick<Cluster, "deploy" | "listRuns" | "run" | "runResult" | "stopRun" | "telemetry">;
 
@@ -182,7 +185,8 @@ export function runEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent
   const { by, deploy, id, name, state } = run;
   const summary = state === "running" ? "" : summarizeRun(run);
   const what = deploy && { deploy: { service: deploy.service, version: deploy.version } };
-  return { timeMs, kind: "run", name, id, state, summary, ...what, ...(by !== undefined && { by }) };
+  const why = state !== "running" && explainFailure(run);
+  return { timeMs, kind: "run", name, id, state, summary, ...why, ...what, ...(by !== undefined && { by }) };
 }
 
 export function rowOf({ phase, ...result }: RunResult): RunRow {
@@ -223,6 +227,8 @@ class RunTracker {
   notice(notice: RunNotice): void {
     if (notice.kind === "revised") this.put(notice.result);
     else if (notice.kind === "phase") this.put({ ...this.rows.get(notice.node)!, status: notice.phase });
+    else if (notice.kind === "warning")
+      this.head = { ...this.head, warnings: [...(this.head.warnings ?? []), notice.reason].slice(0, warningsMax) };
   }
 
   end(report: RunReport): void {

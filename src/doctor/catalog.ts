@@ -1,4 +1,4 @@
-/** Every kind of finding with its remedy, in the order of the output. */
+/** Every kind of finding with its remedy, in the order of the output. Outages come first. */
 
 import { siteAdvice } from "../services/view/site-remarks.ts";
 import type { Finding } from "./finding.ts";
@@ -10,6 +10,28 @@ const unexamined = kind("unexamined");
 const note = kind("note");
 
 export const catalog = {
+  // Programs know this finding by the ID of the note about a planned outage.
+  "service-down": {
+    ...problem("A service is down: no instance takes requests", "Run serf services -detailed to see why."),
+    id: "out-of-service",
+  },
+  "url-down": problem("A site is down", siteAdvice.down),
+  "pool-empty": problem(
+    "A pool has no server that works, so its requests fail",
+    "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
+  ),
+  "balancer-down": problem(
+    "The last load balancer of a service takes no connections",
+    "Start its machine and its agent. If it is gone for good, run serf force-leave -prune NAME.",
+  ),
+  "balancer-unresponsive": problem(
+    "A load balancer or its plugin does not answer, so its clients may get nothing",
+    "Run serf plugin logs NAME on the member. If the balancer is frozen, restart it.",
+  ),
+  "deploy-failed": problem(
+    "An instance is down since a failed deploy",
+    "Go back to the former version, or deploy a repaired one. serf run -result ID shows the output.",
+  ),
   "plugins-open": problem(
     "RPC clients can run any command on a member",
     "Set rpc_auth. Or use serf-ts 0.4.0 or later, without plugin_access=anyone.",
@@ -113,7 +135,10 @@ export const catalog = {
   ),
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
-  "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  "check-failed": problem(
+    "A health check fails",
+    "Read the log of the service on that member. For planned work, run serf maint -enable.",
+  ),
   "instance-missing": problem(
     "A deployed service has no instance on a member",
     "Start or deploy it again. To retire it, run serf deregister SERVICE there.",
@@ -125,19 +150,6 @@ export const catalog = {
   "instances-unfetched": problem(
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",
-  ),
-  "url-down": problem("A site is down", siteAdvice.down),
-  "pool-empty": problem(
-    "A pool has no server that works, so its requests fail",
-    "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
-  ),
-  "balancer-down": problem(
-    "The last load balancer of a service takes no connections",
-    "Start its machine and its agent. If it is gone for good, run serf force-leave -prune NAME.",
-  ),
-  "balancer-unresponsive": problem(
-    "A load balancer or its plugin does not answer, so its clients may get nothing",
-    "Run serf plugin logs NAME on the member. If the balancer is frozen, restart it.",
   ),
   "instance-unreachable": problem(
     "A load balancer cannot reach an instance that passes its check",

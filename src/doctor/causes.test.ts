@@ -138,7 +138,7 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
   [
     "a member that no other can connect to has no failed check",
     { members: { c: { tags: { "serf.unreachable": "", check: "down", "svc.api": "80" } } } },
-    ["address-unreachable c", "out-of-service c"],
+    ["out-of-service c", "address-unreachable c"],
   ],
   ["a routed address that the agent has chosen is a note", { sees: better("route") }, ["address-doubtful a"]],
   ["a routed address that the operator has chosen is right", { sees: better("route", true) }, []],

@@ -4,6 +4,7 @@ import { untilAborted } from "../api/abort.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
 import { isProgram, lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
+import { findFailedDeploys } from "../client/runs/failed-deploys.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
 import { announcedBalancers, questionAbout } from "../services/consumers/outages.ts";
@@ -51,6 +52,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const listed = new Set(before.map(({ name }) => name));
   const after = await client.members({ instances: canExamine });
   const members = after.filter((one) => listed.has(one.name) && (isPresent(one) || one.name === agent));
+  const down = members.flatMap(servicesOf).filter(({ health }) => health === "down");
   const stayed = new Set(members.map(({ name }) => name));
   return {
     agent,
@@ -61,6 +63,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
+    failedDeploys: canExamine ? await findFailedDeploys(client, down) : [],
     ...(await askBalancers(client, agent, after, examinations)),
     plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),

@@ -1,3 +1,4 @@
+import type { FailedDeploy } from "../client/runs/failed-deploys.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
 import { type Balancers, judgeBalancers } from "../services/consumers/outages.ts";
@@ -27,6 +28,8 @@ export interface Facts {
   readonly routes?: readonly MemberRoutes[];
   /** All pools of the balancers. Unlike `routes`, it has no tests of servers in pools with `check=false`. */
   readonly survey?: readonly MemberRoutes[];
+  /** The failed deploys whose instances are down. */
+  readonly failedDeploys?: readonly FailedDeploy[];
   /** Only if the agent lacks a list of instances: the names of its enabled plugins. */
   readonly plugins?: readonly string[] | undefined;
 }

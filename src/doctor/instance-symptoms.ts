@@ -24,6 +24,7 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
     ...unreachable(facts, alive),
     ...unserved(facts),
     ...poolSymptoms(facts),
+    ...failedDeploys(facts),
     ...resting(alive),
     ...vanished(alive),
     ...mixedVersions(alive),
@@ -55,12 +56,14 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
 function poolSymptoms(facts: Facts): Symptom[] {
   const instances = [...facts.members, ...(facts.others ?? [])].flatMap(servicesOf);
   const { pools, standby, unknown, unresponsive } = balancersOf(facts);
+  const down = servicesDown(instances);
   const empty = pools.filter(isEmpty).map((pool): Symptom => {
     const hasInstances =
       pool.members > 0 && (pool.service === "" || instances.some((one) => one.service === pool.service));
     const isProblem = pool.isStopped || pool.servers.some(isFailing) || !hasInstances;
+    const ofService = down.has(pool.service) ? "service-down" : "out-of-service";
     return {
-      id: isProblem ? "pool-empty" : "out-of-service",
+      id: isProblem ? "pool-empty" : ofService,
       members: [pool.member],
       evidence: explainEmptyPool(pool),
     };
@@ -82,10 +85,30 @@ function unserved({ members, others = [] }: Facts): Symptom[] {
   );
   const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
   const out = instances.filter(({ service }) => !served.has(service));
-  return grouped(
-    "out-of-service",
-    out.map(({ node, service }) => [`no instance of ${service} is available`, node]),
+  const down = servicesDown(instances);
+  return (["service-down", "out-of-service"] as const).flatMap((id) =>
+    grouped(
+      id,
+      out
+        .filter(({ service }) => down.has(service) === (id === "service-down"))
+        .map(({ node, service }) => [`no instance of ${service} is available`, node]),
+    ),
   );
+}
+
+/** Returns the services that a failure has taken out. Maintenance, a start and a leave are no failures. */
+function servicesDown(instances: readonly ListedInstance[]): ReadonlySet<string> {
+  const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
+  const hasFailed = ({ health, reason }: ListedInstance) => (health === "down" || health === "failed") && reason === "";
+  return new Set(instances.flatMap((one) => (hasFailed(one) && !served.has(one.service) ? one.service : [])));
+}
+
+function failedDeploys({ failedDeploys: found = [] }: Facts): Symptom[] {
+  return found.map(({ nodes, service, text }) => ({
+    id: "deploy-failed",
+    members: nodes,
+    evidence: `${service}: ${text}`,
+  }));
 }
 
 function resting(alive: readonly AgentMember[]): Symptom[] {

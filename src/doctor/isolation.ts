@@ -13,6 +13,7 @@ const consequences: readonly FindingId[] = [
   "pools-unexamined",
   "balancer-down",
   "out-of-service",
+  "service-down",
   "url-down",
 ];
 /** A seed that refuses a connection can be reached. */

@@ -14,11 +14,13 @@ import { siteSymptoms } from "./site-symptoms.ts";
 /** A pure function from the facts to the findings. */
 export function judge(facts: Facts): Diagnosis {
   const symptoms = explainByIsolation(facts, findSymptoms);
-  const findings = Object.entries(catalog).flatMap(([id, { severity, title, remedy }]): Finding[] => {
+  const findings = Object.entries(catalog).flatMap(([id, kind]): Finding[] => {
+    const { severity, title, remedy } = kind;
     const found = symptoms.filter((symptom) => symptom.id === id);
     if (found.length === 0) return [];
     const members = sortNames(found.flatMap((symptom) => symptom.members));
-    return [{ id, severity, title, members, evidence: found.map(({ evidence }) => evidence), remedy }];
+    const evidence = found.map((symptom) => symptom.evidence);
+    return [{ id: "id" in kind ? kind.id : id, severity, title, members, evidence, remedy }];
   });
   const memberCount = facts.members.length;
   const examinedCount = reportsOf(facts).length;

@@ -9,7 +9,7 @@ export interface CountedNode {
 export interface Census {
   /** Running nodes. */
   readonly nodes: number;
-  /** Nodes whose member list is complete: exactly the reachable nodes are alive, including the node itself. */
+  /** Nodes whose member list is complete: of this cluster's nodes, exactly the reachable ones are alive in it. */
   readonly complete: number;
   /** The share of all expected member entries that exist, from 0 to 1. */
   readonly seen: number;
@@ -27,6 +27,8 @@ interface Count {
   changes: number;
   group: readonly CountedNode[];
   right: number;
+  /** The live members that do not belong to this cluster, such as an agent that has joined it. */
+  guests: number;
 }
 
 /** Counts member entries. It skips nodes whose table has not changed, because 1,000 nodes have 1,000,000 entries. */
@@ -34,17 +36,20 @@ export class CensusTaker {
   private readonly counts = new Map<Agent, Count>();
   /** For each group, its nodes without those that have left. */
   private readonly present = new WeakMap<readonly CountedNode[], readonly CountedNode[]>();
+  /** The names of all nodes that have ever been counted. */
+  private readonly names = new Set<string>();
 
   /** Takes a census. Each group holds the nodes that can reach each other. A changed group must be a new array. */
   take(groups: readonly (readonly CountedNode[])[]): Census {
     const census = { nodes: 0, complete: 0, seen: 0, suspicions: 0, stale: 0 };
     let wanted = 0;
     let seen = 0;
+    for (const group of groups) for (const { name } of group) this.names.add(name);
     for (const group of groups.map((all) => this.withoutLeft(all))) {
       for (const { agent } of group) {
-        const { table, right } = this.count(agent, group);
+        const { table, right, guests } = this.count(agent, group);
         const suspects = table.countIn("suspect");
-        const alive = table.countIn("alive");
+        const alive = table.countIn("alive") - guests;
         census.nodes += 1;
         census.suspicions += suspects;
         census.stale += alive - right;
@@ -68,7 +73,7 @@ export class CensusTaker {
   private count(agent: Agent, group: readonly CountedNode[]): Count {
     let count = this.counts.get(agent);
     if (count === undefined) {
-      count = { table: agent.serf.memberlist.inspect().table, changes: -1, group, right: 0 };
+      count = { table: agent.serf.memberlist.inspect().table, changes: -1, group, right: 0, guests: 0 };
       this.counts.set(agent, count);
     }
     const { table } = count;
@@ -76,6 +81,7 @@ export class CensusTaker {
     const alive = table.countIn("alive");
     // Counting states is cheap. Check the names only if enough members are alive.
     count.right = alive < group.length ? alive : group.filter(({ name }) => isAlive(table, name)).length;
+    count.guests = alive > count.right ? alive - [...this.names].filter((name) => isAlive(table, name)).length : 0;
     count.changes = table.changeCount;
     count.group = group;
     return count;

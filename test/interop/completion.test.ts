@@ -1,7 +1,7 @@
 /** `serf completion` in real shells: what becomes of a line when the tab key is pressed. */
 
 import { execFile } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -28,6 +28,11 @@ const cases: readonly (readonly [line: string, candidate: string])[] = [
   ["serf force-leave al", "alpha"],
   ["serf query -node=al", "alpha"],
   ["serf completion f", "fish"],
+  ["serf deploy -batch 2 sh", "shop"],
+  ["serf wait -service=sh", "shop"],
+  ["serf plugin conf", "configure"],
+  ["serf plugin install hap", "haproxy"],
+  ["serf plugin configure in", "indigo"],
   ["serf agent -config-file FOLDER/settings/ag", "FOLDER/settings/agent.json"],
 ];
 
@@ -45,7 +50,21 @@ describe.concurrent("shell completion", () => {
       const { stdout } = await run(process.execPath, [command, "completion", shell]);
       writeFileSync(join(folder, `completion.${shell}`), stdout);
     }
-    const agent = await sandbox.startAgent({ kind: fastest, name: "alpha" });
+    const agent = await sandbox.startAgent({
+      kind: "ours",
+      name: "alpha",
+      args: ["-service=shop:80", `-data-dir=${folder}/data`],
+    });
+    await sandbox.startAgent({ kind: fastest, name: "x$(touch$IFS$HOME/ran)", join: [agent] });
+    const install = [
+      "plugin",
+      "install",
+      `-rpc-addr=${agent.rpcAddress}`,
+      "dashboard",
+      "-as=indigo",
+      "listen=127.0.0.1:0",
+    ];
+    await run(process.execPath, [command, ...install]);
     env = {
       ...process.env,
       PATH: `${folder}${delimiter}${process.env["PATH"]}`,
@@ -68,9 +87,22 @@ for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "\${COMPRE
   test("bash completion offers nothing for unknown commands, for free text, or without a running agent", async () => {
     const script = `source ${folder}/completion.bash
 for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "<\${COMPREPLY[*]}>"; done`;
-    const lines = ["serf nope ", "serf event -rpc-auth ", "serf event ", "serf force-leave -rpc-addr=127.0.0.1:1 "];
+    const lines = [
+      "serf nope ",
+      "serf event -rpc-auth ",
+      "serf event ",
+      "serf deploy shop ",
+      "serf force-leave -rpc-addr=127.0.0.1:1 ",
+    ];
     const { stdout } = await run("bash", ["--norc", "-c", script, "bash", ...lines], { env });
     expect(stdout.trimEnd().split("\n")).toEqual(lines.map(() => "<>"));
+  });
+
+  test("bash completion quotes a member's name, and runs no command in it", async () => {
+    const script = `source ${folder}/completion.bash; COMP_LINE="serf rtt x" COMP_POINT=10; _serf; echo "$COMPREPLY"`;
+    const { stdout } = await run("bash", ["--norc", "-c", script], { env });
+    expect(existsSync(join(folder, "ran"))).toBe(false);
+    expect(stdout).toMatch(/^x\\\$\\\(touch/);
   });
 
   test.skipIf(requirePeer("zsh") === undefined)(

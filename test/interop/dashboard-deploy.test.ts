@@ -1,3 +1,6 @@
+/** The services on the page of the dashboard, in a real browser, with real agents and deploys. */
+
+import { rmSync, writeFileSync } from "node:fs";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
@@ -6,48 +9,106 @@ import { gate, statuses } from "../contracts/run-cluster.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 
 const executablePath = requirePeer("chromium");
+const withBrowser = test.skipIf(executablePath === undefined);
 
-test.skipIf(executablePath === undefined)(
-  "the overview shows a deploy of the command, its button stops it, and the form finishes it",
-  { timeout: 300_000 },
-  async () => {
-    const { agents, client, openGate, shown, untilFile } = await startSites(gate, 2, { events: "run:deploy" });
-    const { url, close } = await serveAgent({ address: agents[1]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+async function openSites(script: string) {
+  const sites = await startSites(script, 2, { events: "run:deploy" });
+  const serve = async (readOnly = false) => {
+    const address = sites.agents[1]!.rpcAddress;
+    const { url, close } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", readOnly });
     onTestFinished(close);
-    const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
-    onTestFinished(() => browser.close());
-    const page = await browser.newPage();
-    page.setDefaultTimeout(60_000);
-    await page.goto(url);
-    const running = client.deploy("shop", "1.2", { drainMs: quick.drainMs });
-    await untilFile("order");
-    const deploys = page.getByRole("region", { name: "Deploys" });
-    await deploys.getByRole("link", { name: "shop 1.2" }).click();
-    const stop = page.getByRole("button", { name: "Start no more scripts" });
-    await stop.click();
-    await page.getByText("cancelled by claimed:dashboard").waitFor();
-    await stop.waitFor({ state: "detached" });
-    openGate();
-    expect(statuses(await running)).toBe("ok skipped");
-    await page.goto(`${url}/#/`);
-    await deploys.getByText("failed").waitFor();
-    expect(agents[1]!.metrics().map(({ name }) => name)).toContain("serf.queries._serf_ping");
+    return url;
+  };
+  const url = await serve();
+  const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage();
+  page.setDefaultTimeout(60_000);
+  await page.goto(url);
+  return {
+    ...{ ...sites, page, serve },
+    go: (view: string) => page.goto(`${url}/#/${view}`),
+    click: (name: string) => page.getByRole("button", { name, exact: true }).click(),
+    see: (text: string | RegExp) => page.getByText(text).first().waitFor(),
+    stops: page.getByRole("list", { name: "Instances" }).getByRole("listitem"),
+  };
+}
 
-    await page.goto(`${url}/#/runs`);
-    await page.getByLabel("As a deploy").check();
-    await page.getByLabel("Service").fill("shop");
-    await page.getByLabel("Version").fill("1.2");
-    await page.getByRole("button", { name: "Start run" }).click();
-    await page.getByRole("button", { name: "Yes, run it" }).click();
-    await page.getByText("The deploy of shop 1.2 succeeded").waitFor();
-    await expect.poll(shown).toBe("up 1.2, up 1.2");
+withBrowser("a service's page follows a deploy, finishes it and goes back", { timeout: 300_000 }, async () => {
+  const { agents, click, client, go, openGate, page, see, serve, shown, stops, untilFile } = await openSites(gate);
+  const running = client.deploy("shop", "1.2", { drainMs: quick.drainMs });
+  await untilFile("order");
+  const deploys = page.getByRole("region", { name: "Deploys" });
+  await deploys.getByRole("link", { name: "shop 1.2" }).waitFor();
+  await go("services/shop");
+  await see("Deploying 1.2: 0 of 2 members done");
+  await expect
+    .poll(() => stops.allTextContents(), { timeout: 30_000 })
+    .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
+  await page.getByRole("link", { name: "Show its output" }).click();
+  await click("Start no more scripts");
+  await see("cancelled by claimed:dashboard");
+  openGate();
+  expect(statuses(await running)).toBe("ok skipped");
+  await go("");
+  await deploys.getByText("failed").waitFor();
+  expect(agents[1]!.metrics().map(({ name }) => name)).toContain("serf.queries._serf_ping");
 
-    await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
-    await page.goto(`${url}/#/services/shop`);
-    await page.getByText("Check: exit code 0").first().waitFor();
-    await page.getByText("No balancer routes to it").first().waitFor();
-    await deploys.getByRole("link", { name: "shop 1.3" }).click();
-    await page.getByText(/^Started .* by claimed:/).waitFor();
-    await page.getByText(/^serf deploy .*shop 1\.2$/).waitFor();
-  },
-);
+  await go("services/shop");
+  await click("Deploy");
+  await page.getByLabel("Version").fill("1.2");
+  await click("Start deploy");
+  await click("Yes, deploy it");
+  await expect.poll(shown, { timeout: 60_000 }).toBe("up 1.2, up 1.2");
+  await deploys.getByText("2 ok").waitFor();
+
+  await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
+  await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 No balancer routes to it/ }).waitFor();
+  await click("Go back to 1.2");
+  await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
+  await deploys.getByRole("link", { name: "shop 1.3" }).click();
+  await see(/^Started .* by claimed:/);
+  await see(/^serf deploy .*shop 1\.2$/);
+
+  await page.goto(`${await serve(true)}/#/services/shop`);
+  await deploys.getByRole("link", { name: "shop 1.3" }).waitFor();
+  expect(await page.getByRole("button").allTextContents()).toEqual([]);
+});
+
+withBrowser("each page shows an outage, and the history has its length", { timeout: 300_000 }, async () => {
+  const { click, client, go, page, path, see, stops } = await openSites("rm -f down-shop-$SERF_SELF_NAME");
+  await client.deploy("shop", "1.2", { drainMs: quick.drainMs });
+  const row = page.getByRole("region", { name: "Services" }).getByRole("listitem").filter({ hasText: "shop" });
+  await page.getByRole("heading", { name: "Both services are up" }).waitFor();
+  await row.getByRole("img", { name: /no outage seen, 1 deploy, not watched for 23 h/ }).waitFor();
+  expect(await row.textContent()).toMatch(/^shopUp1\.22 of 2/);
+  expect(await page.locator(".counts a").allTextContents()).toEqual(["2Alive"]);
+
+  await go("events");
+  writeFileSync(path("down-shop-web-1"), "");
+  await page.locator(".banner.suspected").getByText("Needs attention: Checks fail on 1 of 2 members").waitFor();
+  writeFileSync(path("down-shop-web-2"), "");
+  const outage = page.locator(".banner.failed").getByText("Outage: The service shop is unavailable");
+  for (const view of ["services", "balancers", "members", "members/web-1", "events", "doctor", "log", "map", "runs"]) {
+    await go(view);
+    await outage.waitFor();
+  }
+  expect(await page.locator("[placeholder*=deploy]").count()).toBe(0);
+  await page.getByLabel("Handler").fill("deploy");
+  await click("Start run");
+  await page.getByRole("alert").getByText('Use "serf deploy shop VERSION"').waitFor();
+
+  await outage.click();
+  await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
+  await stops.getByText("its check fails: exit code 1").first().waitFor();
+  const outages = page.getByRole("region", { name: "Outages" });
+  await outages.getByText(/\d s so far/).waitFor();
+  rmSync(path("down-shop-web-2"));
+  await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
+  await page.getByRole("heading", { name: "shop is up", exact: true }).waitFor();
+  await outages.getByText(/^\d+ s$/).waitFor();
+  await outages.getByRole("img", { name: /down for \d+ s, 2 deploys/ }).waitFor();
+  await go("events");
+  await see("shop on web-1 is up");
+  await page.locator(".events code").getByText("exit code 1").first().waitFor();
+});

@@ -16,7 +16,8 @@ test.skipIf(executablePath === undefined)("the page follows many instances, and 
   onTestFinished(() => browser.close());
   const page = await browser.newPage();
   await page.goto(`${url}/#/services/shop`);
-  const expectRow = (text: RegExp) => page.locator(".rows li", { hasText: text }).waitFor({ timeout: 15_000 });
+  const expectRow = (text: RegExp) =>
+    page.locator(".rows li, .facts tr", { hasText: text }).waitFor({ timeout: 15_000 });
 
   await client.register(
     { name: "shop", id: "blue", port: 8001, weight: 2, tags: { note: "<b>new</b>", version: "<i>2" } },
@@ -24,7 +25,8 @@ test.skipIf(executablePath === undefined)("the page follows many instances, and 
     ...Array.from({ length: 998 }, (_, i) => ({ name: "shop", id: `i${i}`, port: 9000 + i })),
   );
   await expectRow(/owner · blue.*weight 2 · note=<b>new<\/b>/);
-  expect(await page.locator(".rows li").count()).toBe(100);
+  expect(await page.locator(".facts tbody tr").count()).toBe(20);
+  await page.getByRole("list", { name: "Instances" }).getByText("998 instances on owner").waitFor({ timeout: 15_000 });
   await page.getByText("Versions: no version (999 instances), <i>2 (1 instance)").waitFor({ timeout: 15_000 });
   await client.setMaintenance("shop", true, { id: "i997", reason: "new disk" });
   await expectRow(/i997.*No requests: new disk/);
@@ -46,6 +48,7 @@ test.skipIf(executablePath === undefined)("the page shows a URL as text, and a r
   const page = await browser.newPage();
   await page.goto(`${url}/#/services/shop`);
   await page.getByText(`${site} passes only by a redirect, HTTP 302`).waitFor({ timeout: 15_000 });
-  expect(await page.locator("h2 .state.suspected").textContent()).toBe("URL redirects · 1 of 1 available");
-  expect(await page.locator("section > p a, section > p .alive").count()).toBe(0);
+  const stop = page.getByRole("list", { name: "Site" });
+  expect(await stop.locator(".stop.suspected").textContent()).toBe(`${site}HTTP 302`);
+  expect(await stop.locator("a").count()).toBe(0);
 });

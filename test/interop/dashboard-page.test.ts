@@ -66,14 +66,28 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await page.locator("tbody th a").allTextContents()).toEqual(["web-1", "web-2", "web-3"]);
   });
 
-  test("the dashboard hides the count of suspected members for a HashiCorp Serf agent", async () => {
-    const { page, server } = await open(hundred);
-    const suspected = page.getByRole("link", { name: "0 Suspected" });
-    await suspected.waitFor();
-    server.stats["runtime"] = { version: "go1.19.8" };
-    await page.reload();
-    await page.getByRole("link", { name: "100 Alive" }).waitFor();
-    await suspected.waitFor({ state: "detached" });
+  test("without services, the overview leads with the members, and has no count of 0", async () => {
+    const { page } = await open(hundred);
+    await page.getByRole("heading", { name: "All 100 members are alive" }).waitFor();
+    expect(await page.locator(".verdict + .counts a").allTextContents()).toEqual(["100Alive"]);
+  });
+
+  test("256 sites on 5,000 members fit a phone, the broken one first, and its page groups its instances", async () => {
+    const members = Array.from({ length: 5_000 }, (_, i) =>
+      madeUpMember(i, { name: `node-${i}`, tags: { [`svc.site-${i % 256}`]: i % 256 === 99 ? "80:down" : "80:up" } }),
+    );
+    const { page } = await open(members);
+    await page.setViewportSize({ width: 390, height: 800 });
+    const rows = page.getByRole("region", { name: "Services" }).getByRole("listitem");
+    await page.getByRole("button", { name: "246 more" }).waitFor();
+    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+    await rows.first().getByRole("link", { name: "site-99" }).focus();
+    await page.keyboard.press("Enter");
+    await page.getByText("20 instances on 20 members").waitFor();
+    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+    await page.getByRole("link", { name: "Services" }).click();
+    await page.getByLabel("Search").fill("site-25");
+    await expect.poll(() => rows.count()).toBe(7);
   });
 
   test("the dashboard shows the tag that failed members share, and fits long names on a phone screen", async () => {

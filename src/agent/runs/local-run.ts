@@ -7,9 +7,9 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import { describeRedirect } from "../../checks/redirect-remark.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
-import { describeRedirect } from "../../services/own/deployed.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";

@@ -12,6 +12,8 @@ import { decodeRunMessage } from "./run-messages.ts";
 import type { RunTarget } from "./run-target.ts";
 import { answerRecord, progressRecord, stepOf } from "./wire-answers.ts";
 
+const replacedMax = 8;
+
 export class RunServer implements ChannelService {
   readonly channelsMax = 64;
   private readonly target: RunTarget;
@@ -29,8 +31,13 @@ export class RunServer implements ChannelService {
     let isOpen = true;
     /** The caller may send its next renewal on this channel. */
     let staysOpen = false;
+    /** The caller warns of these services. Only the first record after a request names them. */
+    let replaced: string[] = [];
     // Without a caller, the output is discarded and the script continues.
-    const send = (record: RunRecord): boolean => !isOpen || channel.send(encodeFrame(record));
+    const send = (record: RunRecord): boolean => {
+      const Replaces = record.Type === "ready" ? [] : replaced.splice(0).slice(0, replacedMax);
+      return !isOpen || channel.send(encodeFrame(Replaces.length > 0 ? { ...record, Replaces } : record));
+    };
     const finish = (result: Answer): void => {
       if (send(answerRecord(result)) && staysOpen) receive = receiveRequest;
       else channel.end();
@@ -45,6 +52,7 @@ export class RunServer implements ChannelService {
       const request = { ...decoded, from: channel.peer.name };
       staysOpen = stepOf(request) === "renew" || stepOf(request) === "reserve";
       const proceed = (answer: Answer | Admitted): void => {
+        if (["tried", "reserved", "admitted"].includes(answer.kind)) replaced = this.target.replacedBy(request);
         if (answer.kind !== "admitted") {
           void finish(answer);
           return;

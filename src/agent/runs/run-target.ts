@@ -277,6 +277,11 @@ export class RunTarget {
     return { kind: "run", run, isHeld, output: this.running.get(id)?.run.outputSoFar ?? records.output(id) };
   }
 
+  /** Returns the services that a plain run would replace without a deploy's drain and checks. */
+  replacedBy({ Deploy, Name }: ReceivedRequest): string[] {
+    return Deploy === undefined ? this.deps.versions.deployedBy(Name) : [];
+  }
+
   list(): Answer[] {
     const { records } = this.deps;
     const waiting = this.reservations.live().filter(({ id }) => records.get(id) === undefined);

@@ -44,8 +44,8 @@ export interface Option<T> {
   readonly replaces?: readonly string[];
 }
 
-/** The values that a shell suggests: names of files, folders or members, or a list of words. */
-export type Suggestion = "files" | "folders" | "members" | readonly string[];
+/** The values that a shell suggests: names of files or folders, names that the agent knows, or a list of words. */
+export type Suggestion = "files" | "folders" | "members" | "services" | "instances" | "plugins" | readonly string[];
 
 /** Declares an option that only programs can set. */
 export function option<T>(type: OptionType<T>, value: NoInfer<T>, doc: string): Option<T> {

@@ -16,9 +16,9 @@ export const completionCommand = defineCommand({
   usage: "bash | zsh | fish",
   synopsis: "Print a completion script for a shell",
   description: [
-    "Print a script that completes commands, flags, values and member names in your shell.",
+    "Print a script that completes commands, flags, values, members, services and plugins in your shell.",
     "bash: add `source <(serf completion bash)` to ~/.bashrc.\nzsh: add `source <(serf completion zsh)` to ~/.zshrc, after compinit.\nfish: run `serf completion fish > ~/.config/fish/completions/serf.fish`.",
-    "The script gets the member names from the running agent.",
+    "The script gets these names from the running agent.",
   ],
   example: "completion bash",
   options: {},

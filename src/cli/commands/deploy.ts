@@ -1,3 +1,5 @@
+import { explainResult } from "../../checks/health-check.ts";
+import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, misused } from "../command.ts";
 import { stepsAfterDeploy } from "../run/next-steps.ts";
 import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
@@ -17,6 +19,9 @@ export const deployCommand = defineCommand({
   ],
   example: "deploy shop 1.2",
   options: deployOptions,
+  takesLateFlags: true,
+  argument: "services",
+  secondArgument: {},
   async run(invocation, terminal) {
     const { args, given, options } = invocation;
     const { dryRun, force, handler } = options;
@@ -26,11 +31,21 @@ export const deployCommand = defineCommand({
     if ("drainTimeoutMs" in given && options.drainMs === 0)
       terminal.printError("Warning: -drain-timeout has no effect with -drain=0. Remove one of them.");
     return withTargets(invocation, terminal, "Nothing was deployed", async (client, targets) => {
-      const report = await follow(`deploy ${service} ${version}`, invocation, terminal, (shared) =>
-        client.deploy(service, version, { ...shared, ...targets, force, handler }),
+      const report = await follow(
+        { title: `deploy ${service} ${version}`, askCheck: (node) => failingResult(client, node, service) },
+        invocation,
+        terminal,
+        (shared) => client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
       for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
       return printReport(report, invocation, terminal, dryRun ? [] : stepsAfterDeploy(report, invocation));
     });
   },
 });
+
+/** Resolves to the last result of a check that keeps the service down on the member, or to "". */
+async function failingResult(client: SerfClient, node: string, service: string): Promise<string> {
+  const checks = await client.checks(node);
+  const failing = checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
+  return failing === undefined ? "" : explainResult(failing);
+}

@@ -129,6 +129,10 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
       terminal.print(columnize(failures.map(([node, message]) => `failed: | ${node} | ${message}`)));
     terminal.print("");
     terminal.print(`${failing}: ${messageOf(error)}`);
+    if (failures.length > 0 && failures.every(([, message]) => message.endsWith("(encryption not enabled)")))
+      terminal.printError(
+        'This cluster is not encrypted. Make a key with "serf keygen", and set it as encrypt_key on all members.',
+      );
     if (error instanceof KeysError) await printUnsaved(client, error.report, terminal);
     return 1;
   }

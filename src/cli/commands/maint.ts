@@ -36,6 +36,7 @@ export const maintCommand = defineCommand({
       default: "",
       doc: "Only the instances of this service.",
       flag: "service",
+      suggests: "services",
       refusesEmpty: true,
       valueName: "name",
     },

@@ -6,8 +6,9 @@ import type { SerfClient } from "../../client/client.ts";
 import type { PluginChange } from "../../rpc/plugin-actions.ts";
 import { defineCommand, type Invocation, misused, type Terminal } from "../command.ts";
 import { parseFlags } from "../flags.ts";
-import { formatOption, printReport, type Report } from "../output.ts";
+import { fitReport, formatOption, printReport, type Report } from "../output.ts";
 import {
+  describeActions,
   describeInstance,
   infoReport,
   instanceJson,
@@ -124,6 +125,10 @@ export const pluginCommand = defineCommand({
   example: "plugin install haproxy -as web bind=:8080 tag=role=web",
   options,
   argument: Object.keys(subcommands),
+  secondArgument: {
+    ...{ install: "plugins", info: "plugins", configure: "instances", call: "instances" },
+    ...{ enable: "instances", disable: "instances", remove: "instances", logs: "instances" },
+  },
   run: runPlugin,
 });
 
@@ -133,7 +138,8 @@ async function runPlugin(invocation: Invocation<typeof options>, terminal: Termi
   const [name = "", ...words] = typed.words;
   if (name === "") return misused("A subcommand must be specified.", invocation, terminal);
   const isKnown = Object.hasOwn(subcommands, name);
-  if (!isKnown && words.length === 0) return misused(notKnown(name), invocation, terminal);
+  if (!isKnown && words.length === 0)
+    return misused((await askForActions(name, typed.options, terminal)) ?? notKnown(name), invocation, terminal);
   // Any other name is a plugin instance, followed by one of its actions.
   const subcommand = isKnown ? subcommands[name]! : subcommands["call"]!;
   const request = { options: typed.options, words: isKnown ? words : typed.words };
@@ -148,7 +154,8 @@ async function runPlugin(invocation: Invocation<typeof options>, terminal: Termi
       throw explained(error, isKnown ? undefined : name);
     });
     if (typeof outcome === "number") return outcome;
-    const exitCode = printReport(outcome, typed.options.format, terminal);
+    const isTable = name === "list" || name === "search";
+    const exitCode = printReport(isTable ? fitReport(outcome, terminal) : outcome, typed.options.format, terminal);
     return exitCode === 0 && "failed" in outcome ? 1 : exitCode;
   });
 }
@@ -172,6 +179,17 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
     rest = parsed.rest;
   }
   return { words, options: resolveOptions(options, all) };
+}
+
+/** Resolves to the actions of the plugin with this name. Undefined if the agent has none of that name, or does not answer. */
+async function askForActions(name: string, given: Options, terminal: Terminal): Promise<string | undefined> {
+  let actions: string | undefined;
+  const quiet = { ...terminal, print: () => undefined, printError: () => undefined };
+  await withAgent(given, quiet, "Error", async (client) => {
+    actions = describeActions(await client.plugin("info", { name }));
+    return 0;
+  });
+  return actions;
 }
 
 function notKnown(name: string): string {

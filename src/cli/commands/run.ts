@@ -1,3 +1,5 @@
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { commandsToGoBack } from "../../client/runs/failed-deploys.ts";
 import type { RunReport } from "../../client/runs/types.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
@@ -31,12 +33,15 @@ export const runCommand = defineCommand({
       if (cancel) return print(await client.cancelRun(cancel, { ...targets, sign: sign || undefined }));
       if (result) {
         const report = await client.runResult(result, targets);
-        if (format === "text") printOutput(report, terminal);
-        return print(report, report.state === "running" ? "The run is under way." : "");
+        if (format === "json") return print(report);
+        printOutput(report, terminal);
+        const code = print(report, report.state === "running" ? "The run is under way." : "");
+        describeDeploy(report, terminal);
+        return code;
       }
       const [name = "", argument] = invocation.args;
       const payload = argument === "-" ? await readInput() : argument;
-      const report = await follow(name, invocation, terminal, (options) =>
+      const report = await follow({ title: name }, invocation, terminal, (options) =>
         client.run(name, payload, { ...options, ...targets, waitRestart }),
       );
       return print(report, ...(dryRun ? [] : await stepsAfterRun(report, invocation, client)));
@@ -53,6 +58,17 @@ async function readInput(): Promise<Uint8Array> {
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
+}
+
+function describeDeploy(report: RunReport, terminal: Terminal): void {
+  const { deploy, state } = report;
+  if (deploy === undefined) return;
+  const ways = state === "running" ? [] : commandsToGoBack(report);
+  const lines = [
+    `The run deploys version ${deploy.version} of ${deploy.service}.`,
+    ...ways.map((way) => `To go back: ${way}`),
+  ];
+  for (const line of lines) terminal.printError(escapeUnprintable(line));
 }
 
 function printOutput({ results }: RunReport, terminal: Terminal): void {

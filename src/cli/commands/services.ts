@@ -5,6 +5,7 @@ import { suggestWord } from "../../base/text/nearest-word.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { type DetailedInstance, type InstanceDetails, readDetails } from "../../client/instance-details.ts";
+import { findFailedDeploys } from "../../client/runs/failed-deploys.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { describeBalancer, describeFile, describeNoRoute } from "../../services/consumers/balancer-view.ts";
 import {
@@ -19,7 +20,7 @@ import { type ReportedSite, remarksOn, reportSites, withAdvice } from "../../ser
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
-import { formatOption, padColumns, printReport, type Report } from "../output.ts";
+import { fitReport, formatOption, padColumns, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 
@@ -32,6 +33,9 @@ export const servicesCommand = defineCommand({
     "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
   ],
   example: "services -format=json api",
+  takesLateFlags: true,
+  argument: "services",
+  secondArgument: {},
   options: {
     available: {
       type: boolean(),
@@ -62,7 +66,7 @@ export const servicesCommand = defineCommand({
       const details = options.detailed ? await askForDetails(client, stats, shown, named) : undefined;
       const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details);
       const isEmpty = shown.length === 0 && options.format === "text";
-      if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
+      if (!isEmpty && printReport(fitReport(report, terminal), options.format, terminal) !== 0) return 1;
       if (terminal.screen !== undefined && options.format === "text")
         printStateRemarks(shown.filter(isPlain), terminal);
       printDetailRemarks(shown, details, terminal);
@@ -71,6 +75,7 @@ export const servicesCommand = defineCommand({
           escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
         );
       printVersionRemarks(members, name, terminal);
+      await printFailedDeploys(client, shown, terminal);
       const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
@@ -148,6 +153,12 @@ function printVersionRemarks(members: readonly ServiceProvider[], name: string |
   for (const [service, versions] of countVersions(members))
     if (versions.length > 1 && (name ?? service) === service)
       terminal.printError(escapeUnprintable(`The versions of ${service} differ: ${describeVersions(versions)}`));
+}
+
+/** Only for people. Scripts call this command often, and must not make all members list their runs. */
+async function printFailedDeploys(client: SerfClient, shown: readonly ListedInstance[], terminal: Terminal) {
+  for (const { nodes, service, text } of terminal.screen ? await findFailedDeploys(client, shown) : [])
+    terminal.printError(escapeUnprintable(`The version of ${service} on ${nodes.join(", ")} is unknown: ${text}`));
 }
 
 const declareAdvice = 'Declare one with "serf agent -service NAME:PORT".';

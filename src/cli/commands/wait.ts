@@ -73,6 +73,7 @@ export const waitCommand = defineCommand({
       default: "",
       doc: "Count only members on which this service is available.",
       flag: "service",
+      suggests: "services",
       refusesEmpty: true,
       valueName: "name",
     },

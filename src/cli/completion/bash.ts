@@ -1,5 +1,5 @@
 import type { Suggestion } from "../../base/options/options.ts";
-import type { CommandCandidate } from "./candidates.ts";
+import { agentLists, type CommandCandidate, flagsWithValue } from "./candidates.ts";
 
 /**
  * Renders the completion script for bash. It parses the line itself, so it does not need the package bash-completion.
@@ -8,14 +8,25 @@ export function bashCompletion(commands: readonly CommandCandidate[]): string {
   const names = commands.map(({ name }) => name).join(" ");
   return `# bash completion for serf, made by \`serf completion bash\`.
 
-_serf_members() {
-  local address= word list
-  for word in "\${words[@]}"; do [[ $word == -rpc-addr=* || $word == -rpc-auth=* ]] && address+=" $word"; done
-  list=$(serf members $address 2>/dev/null </dev/null) && awk '{ print $1 }' <<<"$list"
+# Prints the names that an awk program finds in the output of a command.
+_serf_names() {
+  local address=() word list
+  for word in "\${words[@]}"; do [[ $word == -rpc-addr=* || $word == -rpc-auth=* ]] && address+=("$word"); done
+  list=$(serf $1 "\${address[@]}" 2>/dev/null </dev/null) && awk "$2" <<<"$list"
+}
+
+# Sets the array "given" to the arguments so far. $1 has the flags that take a value.
+_serf_given() {
+  local word previous= hasCommand=
+  for word in "\${words[@]:1}"; do
+    [[ -n $hasCommand && $word != -* && " $1 " != *" $previous "* ]] && given+=("$word")
+    [[ $word == "$command" ]] && hasCommand=1
+    previous=$word
+  done
 }
 
 _serf() {
-  local line=\${COMP_LINE:0:COMP_POINT} words current previous command= flag= prefix= candidates= kind=words word
+  local line=\${COMP_LINE:0:COMP_POINT} words current previous command= flag= prefix= candidates= kind=words word given=()
   read -ra words <<<"$line"
   current=
   [[ $line == *[[:space:]] ]] || { current=\${words[-1]}; unset 'words[-1]'; }
@@ -40,12 +51,16 @@ ${commands.map(argumentCase).join("\n")}
     esac
   fi
   case $kind in
-  words) ;;
-  members) candidates=$(_serf_members) ;;
+  words) COMPREPLY=($(compgen -P "$prefix" -W "$candidates" -- "$current")); return ;;
+${Object.entries(agentLists).map(listCase).join("\n")}
   files) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- "$current")); return ;;
   folders) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -d -- "$current")); return ;;
   esac
-  COMPREPLY=($(compgen -P "$prefix" -W "$candidates" -- "$current"))
+  # Members choose their names. compgen would run commands in them, and so would the shell without the quoting.
+  COMPREPLY=()
+  while IFS= read -r word; do
+    [[ -n $word && $word == "$current"* ]] && printf -v word %q "$word" && COMPREPLY+=("$prefix$word")
+  done <<<"$candidates"
 }
 
 complete -F _serf serf
@@ -59,9 +74,21 @@ function valueCases({ name, flags }: CommandCandidate): string[] {
   );
 }
 
-function argumentCase({ name, flags, argument }: CommandCandidate): string {
-  const all = flags.map((flag) => flag.name).join(" ");
-  return `    ${name}) if [[ $current == -* ]]; then candidates='${all}'; else ${assignment(argument)}; fi ;;`;
+function listCase([kind, { command, awk }]: [string, { command: string; awk: string }]): string {
+  return `  ${kind}) candidates=$(_serf_names '${command}' '${awk}') ;;`;
+}
+
+function argumentCase(command: CommandCandidate): string {
+  const all = command.flags.map((flag) => flag.name).join(" ");
+  return `    ${command.name}) if [[ $current == -* ]]; then candidates='${all}'; else ${byPosition(command)}; fi ;;`;
+}
+
+function byPosition(command: CommandCandidate): string {
+  const { argument, secondArgument } = command;
+  if (secondArgument === undefined) return assignment(argument);
+  const seconds = Object.entries(secondArgument).map(([first, one]) => `1:${first}) ${assignment(one)} ;; `);
+  const cases = `0:) ${assignment(argument)} ;; ${seconds.join("")}`;
+  return `_serf_given '${flagsWithValue(command).join(" ")}'; case \${#given[@]}:\${given[0]-} in ${cases}esac`;
 }
 
 function assignment(suggestion: Suggestion | "nothing"): string {

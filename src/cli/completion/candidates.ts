@@ -20,14 +20,33 @@ export interface CommandCandidate {
   readonly flags: readonly FlagCandidate[];
   /** How to complete the arguments after the flags. */
   readonly argument: Suggestion | "nothing";
+  /** See `Command`. */
+  readonly secondArgument: Command["secondArgument"];
+}
+
+/**
+ * The names that come from the agent: the command that lists them, and an awk program that takes its first column. The
+ * lists of plugins have a header, and can end with a note.
+ */
+export const agentLists = {
+  members: { command: "members", awk: "{ print $1 }" },
+  services: { command: "services", awk: "!seen[$1]++ { print $1 }" },
+  instances: { command: "plugin list", awk: "!NF { exit } NR > 1 { print $1 }" },
+  plugins: { command: "plugin search", awk: "!NF { exit } NR > 1 { print $1 }" },
+} as const;
+
+/** Returns the flags whose value can be the next word. */
+export function flagsWithValue({ flags }: CommandCandidate): string[] {
+  return flags.flatMap(({ name, value }) => (value === undefined ? [] : name));
 }
 
 export function commandCandidates(commands: readonly Command[]): CommandCandidate[] {
-  return commands.map(({ name, synopsis, options, argument }) => ({
+  return commands.map(({ name, synopsis, options, argument, secondArgument }) => ({
     name,
     about: synopsis,
     flags: [...Object.values(options).flatMap(flagCandidates), help],
     argument: argument ?? "nothing",
+    secondArgument,
   }));
 }
 

@@ -1,19 +1,26 @@
 import type { Suggestion } from "../../base/options/options.ts";
-import type { CommandCandidate, FlagCandidate } from "./candidates.ts";
+import { agentLists, type CommandCandidate, type FlagCandidate } from "./candidates.ts";
 
 /** Renders the completion script for zsh. It works as a file `_serf` in `$fpath`, or sourced after `compinit`. */
 export function zshCompletion(commands: readonly CommandCandidate[]): string {
   return `#compdef serf
 # zsh completion for serf, made by \`serf completion zsh\`.
 
-_serf_members() {
-  local -a members address
+# Offers the names that an awk program finds in the output of a command.
+_serf_names() {
+  local -a names address
   local list
   address=(\${(M)words:#-rpc-(addr|auth)=*})
-  list=$(serf members $address 2>/dev/null </dev/null) || return 1
-  members=(\${\${(f)list}%% *})
-  _describe member members
+  list=$(serf \${=1} $address 2>/dev/null </dev/null) || return 1
+  names=(\${(f)"$(awk $2 <<<$list)"})
+  compadd -a names
 }
+
+${Object.entries(agentLists)
+  .map(([kind, { command, awk }]) => `_serf_${kind}() { _serf_names '${command}' '${awk}' }`)
+  .join("\n")}
+
+${commands.flatMap(secondFunction).join("\n")}
 
 _serf() {
   local curcontext=$curcontext state line
@@ -38,9 +45,17 @@ if [[ $funcstack[1] == _serf ]]; then _serf "$@"; else compdef _serf serf; fi
 `;
 }
 
-function commandCase({ name, flags, argument }: CommandCandidate): string {
+/** Returns a function that completes the second argument by the first, if the command has one. */
+function secondFunction({ name, secondArgument = {} }: CommandCandidate): string[] {
+  const cases = Object.entries(secondArgument).map(([first, one]) => `${first}) ${action(one)} ;; `);
+  return cases.length === 0 ? [] : [`_serf_second_${name}() { case $line[1] in ${cases.join("")}esac }`];
+}
+
+function commandCase(command: CommandCandidate): string {
+  const { name, flags, argument, secondArgument } = command;
   const specs = flags.map(flagSpec);
-  if (argument !== "nothing") specs.push(quoted(`*:argument:${action(argument)}`));
+  if (argument !== "nothing") specs.push(quoted(`${secondArgument ? 1 : "*"}:argument:${action(argument)}`));
+  if (secondFunction(command).length > 0) specs.push(quoted(`2:argument:_serf_second_${name}`));
   return `    ${name}) _arguments ${specs.join(" ")} ;;`;
 }
 
@@ -57,9 +72,9 @@ function flagSpec({ name, about, value, repeats }: FlagCandidate): string {
 
 function action(suggestion: Suggestion | "nothing"): string {
   if (suggestion === "nothing") return " ";
-  if (suggestion === "members") return "_serf_members";
   if (suggestion === "files") return "_files";
-  return suggestion === "folders" ? "_files -/" : `(${suggestion.join(" ")})`;
+  if (suggestion === "folders") return "_files -/";
+  return typeof suggestion === "string" ? `_serf_${suggestion}` : `(${suggestion.join(" ")})`;
 }
 
 function quoted(text: string): string {

@@ -78,17 +78,32 @@ function oneField(text: string): string {
   return text.replaceAll("|", "/");
 }
 
-function infoText({ plugin, description, buildsOn, actions, options, instance }: PluginInfo): string {
+function infoText(info: PluginInfo): string {
+  const { plugin, description, buildsOn, options, instance } = info;
   const parts = [`${plugin}: ${description}`];
   if (instance === undefined) parts.push(`Not installed. To install it, run "serf plugin install ${plugin}".`);
   else parts.push(`${describeInstance(instance)}${instance.from === "" ? "" : `\nFrom: ${instance.from}`}`);
   if (buildsOn.length > 0) parts.push(`Needs: ${buildsOn.join(", ")}`);
-  for (const [name, { usage, doc }] of Object.entries(actions))
-    parts.push(`serf plugin ${instance?.instance ?? plugin} ${`${name} ${usage}`.trim()}\n  ${doc}`);
+  parts.push(...actionTexts(info));
   parts.push(
     options.length === 0 ? "Options: none" : `Options:\n\n${options.map((one) => optionText(one, "  ")).join("\n\n")}`,
   );
   return parts.join("\n\n");
+}
+
+/** The answer to the name of a plugin without an action. */
+export function describeActions(info: PluginInfo): string {
+  const name = info.instance?.instance ?? info.plugin;
+  if (info.instance === undefined) return `${name} is not installed. To install it, run "serf plugin install ${name}".`;
+  const texts = actionTexts(info);
+  if (texts.length === 0) return `${name} has no actions. "serf plugin info ${name}" shows its state and options.`;
+  return [`Name an action of ${name}:`, ...texts].join("\n\n");
+}
+
+function actionTexts({ plugin, actions, instance }: PluginInfo): string[] {
+  return Object.entries(actions).map(
+    ([name, { usage, doc }]) => `serf plugin ${instance?.instance ?? plugin} ${`${name} ${usage}`.trim()}\n  ${doc}`,
+  );
 }
 
 function optionText({ key, type, doc, default: standard, value, fields }: PluginOptionView, indent: string): string {

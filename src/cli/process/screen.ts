@@ -24,6 +24,10 @@ export class ProcessScreen implements Screen {
     this.output = output;
   }
 
+  get columns(): number {
+    return process.stdout.columns;
+  }
+
   write(text: string): void {
     this.output.write(text);
   }

@@ -4,6 +4,7 @@ import { plural } from "../../base/text/plural.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
 import type { Terminal } from "../command.ts";
+import type { DeploySteps } from "./deploy-steps.ts";
 import { LabelledOutput } from "./output-lines.ts";
 
 /** A line without an end is printed in parts of about this length. */
@@ -25,8 +26,12 @@ export class LiveView {
   private ticker: NodeJS.Timeout | undefined;
   /** Until the first step of a signed run, `ssh-keygen` may be asking at the terminal. */
   private isSigning: boolean;
+  private readonly steps: DeploySteps | undefined;
 
-  constructor(name: string, terminal: Terminal, isSigned = false) {
+  /** With `steps`, the run is a deploy. Without a line of progress, each of its steps goes to standard error. */
+  constructor(name: string, terminal: Terminal, isSigned = false, steps?: DeploySteps) {
+    this.steps = steps;
+    if (steps) steps.onChange = (line) => this.reportStep(line);
     this.isSigning = isSigned;
     this.title = escapeUnprintable(name);
     this.terminal = terminal;
@@ -42,12 +47,19 @@ export class LiveView {
       this.active.delete(node);
       this.done += 1;
       if (status !== "ok") this.reportFailure(progress.result);
-    } else this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
+      this.steps?.enter(node, "waiting");
+      if (this.steps && status !== "skipped")
+        this.reportStep(`${node}: ${status} (${this.done} of ${this.total} done)`);
+    } else {
+      this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
+      this.steps?.enter(progress.node, progress.kind === "checking" ? "checking" : "running");
+    }
     this.drawProgress();
   }
 
   notice(notice: RunNotice): void {
     this.isSigning = false;
+    if (notice.kind === "phase") this.steps?.enter(notice.node, notice.phase);
     if (notice.kind === "waiting") this.note(escapeUnprintable(`Waiting: ${notice.reason}`));
     else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));
     else if (notice.kind === "phase" && notice.phase === "waiting") this.active.delete(notice.node);
@@ -63,9 +75,15 @@ export class LiveView {
   }
 
   end(): void {
+    this.steps?.end();
     this.eraseProgress();
     clearInterval(this.ticker);
     this.ticker = undefined;
+  }
+
+  /** A dry run and JSON have no `lines`, and stay quiet. */
+  private reportStep(line: string): void {
+    if (this.lines !== undefined && this.ticker === undefined) this.terminal.printError(escapeUnprintable(line));
   }
 
   /** A pipe gets only the summary, which scripts read. */
@@ -100,7 +118,10 @@ export class LiveView {
   private drawProgress(): void {
     if (this.ticker === undefined || this.isSigning) return;
     const seconds = Math.round((performance.now() - this.startedMs) / 1000);
-    const names = [...this.active].slice(0, 3).map(([node, state]) => escapeUnprintable(node) + state);
+    const names = [...this.active].slice(0, 3).map(([node, state]) => {
+      const wait = this.steps?.describeWait(node);
+      return escapeUnprintable(node + (wait === undefined ? state : ` (checks: ${wait})`));
+    });
     if (this.active.size > 3) names.push(`${this.active.size - 3} more`);
     const parts = [`[${seconds}s] ${this.done} of ${this.total} done`];
     if (this.notOk > 0) parts.push(`${this.notOk} not ok`);

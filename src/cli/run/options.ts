@@ -29,6 +29,7 @@ export const runOptions = {
     default: "",
     doc: "Run on members that have this service, in any health.",
     flag: "service",
+    suggests: "services",
     refusesEmpty: true,
     valueName: "name",
   },
@@ -78,7 +79,7 @@ export const runOptions = {
   minAvailable: {
     type: integer(0, 2 ** 31 - 1),
     default: 1,
-    doc: "With -drain, or -batch and -wait-healthy: the number of available instances that each pool keeps. The default is 0 for a pool with one member.",
+    doc: "With -drain, or -batch and -wait-healthy: the number of available instances that each pool keeps. Default: 1, or 0 for a pool with one member.",
     flag: "min-available",
     valueName: "number",
     refusesEmpty: true,
@@ -160,7 +161,7 @@ export const deployOptions = {
   healthTimeoutMs: { ...runOptions.healthTimeoutMs, doc: "The longest wait for checks, and for enough instances." },
   minAvailable: {
     ...runOptions.minAvailable,
-    doc: "The number of instances that stay available. The default is 0 if only one member has the service.",
+    doc: "The number of instances that stay available. Default: 1, or 0 if only one member has the service.",
   },
   drainMs: {
     ...runOptions.drainMs,
@@ -198,7 +199,7 @@ function findMistakeOfFormat(format: string): string | undefined {
 }
 
 export function findMistakeOfDeploy({ options, given, args }: SharedInvocation): string | undefined {
-  if (args.length !== 2) return "Give a service and a version, after all options.";
+  if (args.length !== 2) return "Give a service and a version.";
   if ("minAvailable" in given && !options.waitHealthy && options.drainMs === 0)
     return "-min-available needs -wait-healthy, or a -drain above 0.";
   return findMistakeOfFormat(options.format);

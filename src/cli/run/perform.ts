@@ -10,6 +10,7 @@ import type { Terminal } from "../command.ts";
 import { printableJson } from "../output.ts";
 import { separateTags } from "../tags.ts";
 import { withAgent } from "../with-agent.ts";
+import { DeploySteps } from "./deploy-steps.ts";
 import { LiveView } from "./live-view.ts";
 import type { SharedInvocation } from "./options.ts";
 import { summaryLines } from "./summary.ts";
@@ -40,9 +41,15 @@ export async function withTargets(
   return code;
 }
 
+interface Subject {
+  readonly title: string;
+  /** Only for a deploy: resolves to the failing result of a member's check, or to "". */
+  askCheck?(node: string): Promise<string>;
+}
+
 /** Performs the run, and shows its progress. */
 export async function follow(
-  title: string,
+  subject: Subject,
   { options, given }: SharedInvocation,
   terminal: Terminal,
   start: (options: RunOptions) => Promise<RunReport>,
@@ -50,7 +57,9 @@ export async function follow(
   const { dryRun, pauseMs, timeoutMs, waitHealthy, healthTimeoutMs } = options;
   // The client checks the size.
   const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
-  const view = new LiveView(title, terminal, options.sign !== "");
+  const { askCheck } = subject;
+  const steps = askCheck && new DeploySteps(askCheck, healthTimeoutMs);
+  const view = new LiveView(subject.title, terminal, options.sign !== "", steps);
   const stop = new AbortController();
   const leave = new AbortController();
   terminal.onInterrupt(() => {

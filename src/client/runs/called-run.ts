@@ -16,7 +16,7 @@ import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { MemberPoll } from "./member-poll.ts";
 import { askConsumers, askForChecks } from "./questions.ts";
-import { describeDeploy, stateOf } from "./report.ts";
+import { describeDeploy, describePlainRun, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
@@ -74,6 +74,7 @@ export class CalledRun {
   /** The promises of `onProgress` that have not settled. */
   private unread = 0;
   private hasWarnedOfOutage = false;
+  private hasWarnedOfPlainRun = false;
 
   constructor({ connection, side, toConsumers }: RunLinks, spec: RunSpec) {
     this.connection = connection;
@@ -93,6 +94,7 @@ export class CalledRun {
       limitMs: silenceMsOf(spec.options),
       sleep: (ms) => wait(ms, this.left.signal),
       notify: (notice) => this.notify(notice),
+      warnOfPlainRun: (services) => this.warnOfPlainRun(services),
       report: (progress) => void this.report(progress),
     };
     this.balancers = new Balancers({
@@ -211,6 +213,12 @@ export class CalledRun {
     return result;
   }
 
+  private warnOfPlainRun(services: readonly string[]): void {
+    if (this.hasWarnedOfPlainRun) return;
+    this.hasWarnedOfPlainRun = true;
+    this.notify({ kind: "warning", reason: describePlainRun(this.spec.name, services) });
+  }
+
   private async sign(nodes: readonly string[], key: string): Promise<void> {
     const { signRun } = await import("./signing.ts");
     const proofs = nodes.map((node) => this.target(node).proof);
@@ -306,7 +314,9 @@ export class CalledRun {
   private describeMissed(): string {
     const { deploy, targets } = this.spec;
     // After a deploy, a member without the service is not asked for its record.
-    const isMissed = ({ status }: RunResult) => status === "skipped" || status === "unreachable";
+    // A deploy that has stopped after a failure leaves out the other members on purpose. Its records show the failure.
+    const hasStopped = this.results.some(({ status }) => status === "failed" || status === "timeout");
+    const isMissed = ({ status }: RunResult) => (status === "skipped" && !hasStopped) || status === "unreachable";
     const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);
     const missed = [...new Set([...targets.failed, ...others])];
     return missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "";

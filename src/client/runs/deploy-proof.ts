@@ -11,6 +11,7 @@ import {
   type Pool,
   type PoolServer,
   type PoolsView,
+  showPool,
   whyNotTaken,
   withCause,
 } from "../../services/consumers/pools.ts";
@@ -169,5 +170,5 @@ export function findEmptyPools({ pools, unknown }: PoolsView): string[] {
   const off = unknown
     .filter(({ kind }) => kind === "off")
     .map(({ member }) => `the balancer of ${member}, which is off`);
-  return [...pools.filter((pool) => isOfService(pool) && isEmpty(pool)).map(describePool), ...off];
+  return [...pools.filter((pool) => isOfService(pool) && isEmpty(pool)).map(showPool), ...off];
 }

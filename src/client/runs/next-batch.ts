@@ -8,13 +8,7 @@
 
 import { healthTag, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
-import {
-  describeNote,
-  describePool,
-  getsRequests,
-  type PoolsView,
-  whyNotTaken,
-} from "../../services/consumers/pools.ts";
+import { describeNote, getsRequests, type PoolsView, showPool, whyNotTaken } from "../../services/consumers/pools.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { crashedId } from "../../services/own/deployed.ts";
 import { isShutOut, takes } from "./pool-rules.ts";
@@ -164,7 +158,7 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
       const minimum = Math.min(minAvailable ?? usual, Math.max(1, pool.members - 1));
       const note = whyNotTaken(pool, pool.servers);
       const explain = () => (note ? ` (${describeNote(note)})` : "");
-      return { name: describePool(pool), minimum, available, explain, shares };
+      return { name: showPool(pool), minimum, available, explain, shares };
     });
 }
 

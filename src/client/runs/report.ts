@@ -19,6 +19,12 @@ export function describeDeploy(
   return { service, version, former: Object.fromEntries(others.map(([node, { Version }]) => [node, Version])) };
 }
 
+/** The warning for a plain run of a handler that deploys services. */
+export function describePlainRun(handler: string, services: readonly string[]): string {
+  const command = `serf deploy ${handler === "deploy" ? "" : `-handler=${handler} `}${services.length === 1 ? services[0] : "SERVICE"} VERSION`;
+  return `the handler run:${handler} deploys ${services.join(", ")}. A plain run lacks the protection of a deploy, and makes the version unknown. Use "${command}"`;
+}
+
 /** Returns the report as `serf run -format=json` prints it. */
 export function runReportJson({ deploy, drains, id, name, notes, ok, problem, results, state, urls }: RunReport) {
   return {

@@ -35,6 +35,8 @@ export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
   /** Whether the caller has stopped waiting. */
   hasLeft(): boolean;
   notify(notice: RunNotice): void;
+  /** Called if the handler of a plain run deploys these services on a target. */
+  warnOfPlainRun(services: readonly string[]): void;
   report(progress: RunProgress): void;
 }
 
@@ -130,7 +132,8 @@ export class Target {
     const request = { ...this.requestFor("run"), ...encodeFormerPools(formerPools) };
     const output = new MemberOutput(request.Targets, (text) => report({ kind: "output", node, text }));
     let isSaved = false;
-    let reply = await askMember(connection, request, ({ Output, Run, Type: kind }) => {
+    let reply = await askMember(connection, request, ({ Output, Replaces, Run, Type: kind }) => {
+      if (Replaces) this.deps.warnOfPlainRun(Replaces);
       this.phase = "started";
       this.hasRecord = true;
       isSaved ||= Run?.Saved === true;
@@ -160,6 +163,7 @@ export class Target {
   /** Turns the reply to "try" or "reserve" into a result. "skipped" means that the script would run, or a cancel. */
   private judgeReadiness(step: CallerStep, reply: RunRecord): RunResult {
     this.former = reply.Deployed ?? this.former;
+    if (reply.Replaces) this.deps.warnOfPlainRun(reply.Replaces);
     this.stopIfAsked(step, reply);
     const tooOld = reply.Status === "skipped" ? whyTooOld(this.deps.request(), reply.Version) : undefined;
     if (tooOld !== undefined) return emptyResult(this.node, "refused", tooOld);

@@ -137,3 +137,10 @@ test("a history of version 0.3.0 opens whole, and is found by new and by former 
   for (const text of ["api on web-2 is down", "changed tags: svc.api 9000:up"])
     expect(history.find({ text }).map(({ json }) => json)).toEqual([record]);
 });
+
+test("the history lists events by their time, and its pages have each event once", () => {
+  const history = new History();
+  for (const timeMs of [20, 30, 10, 30]) history.add("messages", { timeMs, kind: "missed" });
+  const after = (before?: number) => history.list({ before }).map(({ number }) => number);
+  expect([after(), after(2), after(1), after(3), after(9)]).toEqual([[4, 2, 1, 3], [1, 3], [3], [], [4, 2, 1, 3]]);
+});

@@ -19,7 +19,7 @@ const expiryStepMs = 3_600_000;
 export interface HistoryChoice {
   readonly since?: number | undefined;
   readonly until?: number | undefined;
-  /** Only events with a lower number. */
+  /** The number of an event. Only earlier ones match. */
   readonly before?: number | undefined;
   readonly topic?: readonly Topic[] | undefined;
   readonly kind?: readonly string[] | undefined;
@@ -118,7 +118,20 @@ export class History {
     }
   }
 
-  /** The newest first. */
+  /**
+   * Returns the events by their time, the newest first. An event can be added late, such as the start of a run. So
+   * `before` selects the events that follow the one with this number.
+   */
+  list({ before, ...choice }: HistoryChoice): readonly Entry[] {
+    const found = this.find(choice).toSorted(newestFirst);
+    if (before === undefined) return found;
+    const last = this.logsOf({})
+      .flatMap(({ entries }) => entries)
+      .find(({ number }) => number === before);
+    return found.filter((entry) => (last ? newestFirst(last, entry) < 0 : entry.number < before));
+  }
+
+  /** Returns the events in the order in which they were added, the last one first. */
   find(choice: HistoryChoice): readonly Entry[] {
     const { before = Infinity, kind, member, since = -Infinity, until = Infinity } = choice;
     const text = choice.text?.trim().toLowerCase() ?? "";
@@ -158,6 +171,10 @@ export class History {
     if (log.bytes > topicBytesMax) dropWhile(log, () => log.bytes > 0.9 * topicBytesMax);
     return entry;
   }
+}
+
+function newestFirst(one: Entry, other: Entry): number {
+  return other.timeMs - one.timeMs || other.number - one.number;
 }
 
 /** A search also finds the tags behind a sentence. */

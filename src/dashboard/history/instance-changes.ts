@@ -12,21 +12,31 @@ import type { Topic } from "./history.ts";
 type Change = readonly [Topic, Pick<MemberEvent, "changes" | "instances">];
 type Instances = readonly AnnouncedInstance[];
 
+interface KnownMember {
+  readonly instances: Instances;
+  /** The keys of the instances that have never been available. */
+  readonly unproven: ReadonlySet<string>;
+  /** The instances that the history last called down. A removed one stays until its service has recovered. */
+  readonly down: Instances;
+}
+
 /** Operators choose reasons, and a list can have a thousand. */
 const reasonsMax = 5;
+/** Twice the instances that a member can have, so that only removed ones are forgotten. */
+const downMax = 2_048;
 
 export class InstanceChanges {
-  /** By member: its last instances, and the keys of those that have never been available. */
-  private readonly known = new Map<string, { readonly instances: Instances; readonly unproven: ReadonlySet<string> }>();
+  private readonly known = new Map<string, KnownMember>();
 
   /** Returns what has changed since the last call for this member. Its first instances count as added. */
   take(member: string, announced: Instances): Change[] {
     const now = announced.filter((one) => !isPlaceholder(one));
-    const { instances: old = [], unproven = new Set() } = this.known.get(member) ?? {};
+    const { down = [], instances: old = [], unproven = new Set() } = this.known.get(member) ?? {};
     const before = new Map(old.map((one) => [instanceKey(one), one]));
     const isNew = (one: AnnouncedInstance) => !before.has(instanceKey(one)) || unproven.has(instanceKey(one));
     const stillUnproven = now.filter((one) => isNew(one) && !isAvailable({ health: one.verdict }));
-    this.known.set(member, { instances: now, unproven: new Set(stillUnproven.map(instanceKey)) });
+    const { failed, recovered, stillDown } = compareVerdicts(down, now);
+    this.known.set(member, { instances: now, unproven: new Set(stillUnproven.map(instanceKey)), down: stillDown });
     const present = new Set(now.map(instanceKey));
     const comings = [
       ...state(
@@ -39,9 +49,9 @@ export class InstanceChanges {
       ),
     ];
     // A new container often fails its first checks. Many of these must not push real failures out of the history.
-    const ofNew = compareVerdicts(old, now.filter(isNew));
-    const proven = now.filter((one) => !isNew(one));
-    const ofProven = compareVerdicts(old, proven);
+    const isProven = (one: AnnouncedInstance) => !isNew(one);
+    const ofNew = nameChanges(failed.filter(isNew), recovered.filter(isNew));
+    const ofProven = nameChanges(failed.filter(isProven), recovered.filter(isProven));
     const maintenance = compareMaintenance(before, now);
     const changes: (Change | false | undefined)[] = [
       comings.length > 0 && ["instances", { changes: comings }],
@@ -57,14 +67,30 @@ export class InstanceChanges {
   }
 }
 
-/** Returns the instances whose checks have begun or ceased to fail, if any. Those that a deploy drains do not count. */
-function compareVerdicts(old: Instances, now: Instances): MemberEvent["instances"] {
-  const keysOf = (list: Instances, verdict: string) =>
-    list.filter((one) => one.verdict === verdict && !isServiceDrain(one.maintenance)).map(instanceKey);
-  const wasDown = new Set(keysOf(old, "down"));
-  const down = abridge(keysOf(now, "down").filter((key) => !wasDown.has(key)));
-  const up = abridge(keysOf(now, "up").filter((key) => wasDown.has(key)));
-  return down.length + up.length === 0 ? undefined : { down, up };
+/**
+ * Finds the instances whose checks have begun to fail, and those that have recovered or have replaced a failed one.
+ * The verdict of an instance that a deploy drains counts only after the drain.
+ */
+function compareVerdicts(down: Instances, now: Instances) {
+  const judged = now.filter(({ maintenance }) => !isServiceDrain(maintenance));
+  const wasDown = new Set(down.map(instanceKey));
+  const present = new Set(now.map(instanceKey));
+  const lost = new Set(down.flatMap((one) => (present.has(instanceKey(one)) ? [] : one.service)));
+  const failed = judged.filter((one) => one.verdict === "down" && !wasDown.has(instanceKey(one)));
+  const recovered = judged.filter(
+    (one) => one.verdict === "up" && (wasDown.has(instanceKey(one)) || lost.has(one.service)),
+  );
+  const isUp = new Set(recovered.map(instanceKey));
+  const replaced = new Set(recovered.map(({ service }) => service));
+  const remaining = down.filter((one) =>
+    present.has(instanceKey(one)) ? !isUp.has(instanceKey(one)) : !replaced.has(one.service),
+  );
+  return { failed, recovered, stillDown: [...remaining, ...failed].slice(-downMax) };
+}
+
+function nameChanges(failed: Instances, recovered: Instances): MemberEvent["instances"] {
+  if (failed.length + recovered.length === 0) return undefined;
+  return { down: abridge(failed.map(instanceKey)), up: abridge(recovered.map(instanceKey)) };
 }
 
 function compareMaintenance(before: ReadonlyMap<string, AnnouncedInstance>, now: Instances): Statement[] {

@@ -26,11 +26,7 @@ export function memberEvents(
       tag === listTag || tag === balancerTag || (serviceNamesIn({ [tag]: "" }).length > 0 && hasList(member));
     const tagChanges = all.filter(({ tag }) => !mirrors(tag));
     const isRoutine =
-      all.length > 0 &&
-      tagChanges.length === 0 &&
-      kind === "member-update" &&
-      old?.status === member.status &&
-      !old.suspicion === !member.suspicion;
+      kind === "member-update" && tagChanges.length === 0 && old !== undefined && factsOf(old) === factsOf(member);
     const topic = isRoutine ? undefined : topicOf(old ?? member, member);
     const key = JSON.stringify([topic, tagChanges, explainTagChanges(member.tags, tagChanges)]);
     let group = open.get(key);
@@ -42,6 +38,11 @@ export function memberEvents(
     group.push(member);
   }
   return events;
+}
+
+/** Returns what the history tells about a member, apart from its tags. */
+function factsOf({ address, port, status, suspicion, unlistedSinceMs }: Member): string {
+  return JSON.stringify([address, port, status, suspicion !== undefined, unlistedSinceMs]);
 }
 
 /** A recovery has the topic of its failure, so that the history keeps both equally long. */

@@ -59,6 +59,12 @@ function record({ runs, watch: { history } }: RecorderDeps, listed: readonly Lis
     if (runs.isOwn(id) || known === state || known === "ok" || known === "failed" || startedMs <= oldestMs) continue;
     const view = { ...run, by: describeCaller({ From, Signer, User }), results: run.results.map(rowOf) };
     // A member can send any time.
-    history.add("runs", runEvent(view, known === undefined ? Math.min(startedMs, nowMs) : nowMs));
+    history.add("runs", runEvent(view, Math.min(nowMs, known === undefined ? startedMs : latestEndMs(run, listed))));
   }
+}
+
+/** The end is seen a few seconds late. But a deploy has ended before the next one of its service began. */
+function latestEndMs({ deploy, startedMs }: ListedRun, listed: readonly ListedRun[]): number {
+  const later = listed.filter((one) => deploy && one.deploy?.service === deploy.service && one.startedMs > startedMs);
+  return Math.min(...later.map((one) => one.startedMs - 1));
 }

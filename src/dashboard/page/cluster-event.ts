@@ -17,7 +17,10 @@ export type ClusterEvent = { readonly timeMs: number } & (
   | { readonly kind: "agent"; readonly connected: boolean; readonly problem?: string }
   | { readonly kind: "missed"; readonly count?: number; readonly reason?: string }
   | { readonly kind: "failure"; readonly name: string; readonly failure: MemberFailure }
-  | ({ readonly kind: "run"; readonly summary: string } & Pick<Run, "by" | "deploy" | "id" | "name" | "state">)
+  | ({ readonly kind: "run"; readonly summary: string; readonly reason?: string } & Pick<
+      Run,
+      "by" | "deploy" | "id" | "name" | "state"
+    >)
 );
 
 export interface MemberEvent {
@@ -108,9 +111,10 @@ export function describeEvent(event: ClusterEvent): EventText {
     case "failure":
       return { names: [event.name], text: describeFailure(event.failure) };
     case "run": {
-      const { by, deploy, state, summary } = event;
+      const { by, deploy, reason, state, summary } = event;
       const text = `${deploy ? "deploy" : "run"} ${state === "running" ? "started" : `ended: ${summary}`}`;
-      return { names: [titleOf(event)], text: by === undefined ? text : `${text} (by ${by})` };
+      const payload = reason !== undefined && { payload: reason };
+      return { names: [titleOf(event)], text: by === undefined ? text : `${text} (by ${by})`, ...payload };
     }
     default:
       return describeMemberEvent(event);

@@ -27,6 +27,8 @@ export interface RunToStart extends QueryToSend {
   readonly waitHealthy: boolean;
   /** Name and payload are then service and version. */
   readonly isDeploy?: boolean;
+  /** Of a deploy. */
+  readonly handler?: string;
 }
 
 export function eventCommand({ coalesce, name, payload }: EventToSend, rpcAddress: string): string {
@@ -39,14 +41,17 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
 
 export function deployCommand(service: string, version: string, handler: string, rpcAddress: string): string {
   const flags = targetFlags({ name: "", payload: "", nodes: [], tags: [], timeout: "" }, rpcAddress);
-  const isUsual = handler === "deploy" || !/^[\w.-]+$/.test(handler);
-  return commandLine(["deploy", ...flags, ...(isUsual ? [] : [`-handler=${handler}`])], [service, version]);
+  return commandLine(["deploy", ...flags, ...handlerFlag(handler)], [service, version]);
+}
+
+function handlerFlag(handler = "deploy"): readonly string[] {
+  return handler === "deploy" || !/^[\w.-]+$/.test(handler) ? [] : [`-handler=${handler}`];
 }
 
 export function runCommand(run: RunToStart, rpcAddress: string): string {
   const flags = [...(run.batch === "" ? [] : [`-batch=${run.batch}`]), ...(run.waitHealthy ? ["-wait-healthy"] : [])];
   return commandLine(
-    [run.isDeploy ? "deploy" : "run", ...targetFlags(run, rpcAddress), ...flags],
+    [run.isDeploy ? "deploy" : "run", ...targetFlags(run, rpcAddress), ...flags, ...handlerFlag(run.handler)],
     [run.name, run.payload],
   );
 }

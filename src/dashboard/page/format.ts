@@ -42,6 +42,17 @@ export function age(timeMs: number, nowMs = Date.now()): string {
   return `${Math.floor(passedMs / lengthMs)} ${unit} ago`;
 }
 
+/** "45 s", "12 min 5 s", "3 h 20 min" */
+export function length(ms: number): string {
+  const all = [...units, ["s", 1_000] as const];
+  const at = all.findIndex(([, unitMs]) => ms >= unitMs);
+  if (at < 0) return "less than 1 s";
+  const [unit, unitMs] = all[at]!;
+  const [smaller, smallerMs] = all[at + 1] ?? ["", Infinity];
+  const rest = Math.floor((ms % unitMs) / smallerMs);
+  return `${Math.floor(ms / unitMs)} ${unit}${rest > 0 ? ` ${rest} ${smaller}` : ""}`;
+}
+
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

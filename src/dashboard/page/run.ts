@@ -21,6 +21,26 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
+/** Members write reasons. */
+const reasonLengthMax = 600;
+
+/** Names the first member whose script or check has failed, and why. */
+export function explainFailure({ results }: Pick<Run, "results">): { reason: string } | undefined {
+  const failed = results.find(({ status }) => status === "failed" || status === "timeout");
+  return failed && { reason: `${failed.node}: ${failed.reason}`.slice(0, reasonLengthMax) };
+}
+
+/** Returns how far a run has come, and what each member does that is at work. */
+export function progressOf({ results }: Pick<Run, "results">): NonNullable<RunEntry["progress"]> {
+  const atWork = results.filter(({ status }) => runStates[status as keyof typeof runStates] === "leaving");
+  const waiting = results.filter(({ status }) => status === "waiting");
+  return {
+    targets: results.length,
+    done: results.length - atWork.length - waiting.length,
+    phases: atWork.map(({ node, status }) => ({ node, phase: status })),
+  };
+}
+
 /** The shape and colour of each status. All others are failures. */
 export const runStates = {
   failed: "failed",

@@ -1,8 +1,9 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
-import { judgeSites } from "../../services/view/sites.ts";
-import type { Member, MemberState } from "./member.ts";
+import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { abridge, type Member, type MemberState } from "./member.ts";
 
 /** A service with its instances. */
 export interface Service {
@@ -40,11 +41,26 @@ export const siteMarks: Readonly<Record<SiteRemark["kind"], { readonly state: Me
   };
 
 /** Returns the remarks on the URLs of the instances, the worst first. */
-export function siteRemarks(instances: readonly ListedInstance[], nowMs: number): (SiteRemark & { service: string })[] {
+export function siteRemarks(
+  instances: readonly ListedInstance[],
+  nowMs: number,
+): (SiteRemark & Pick<Site, "service" | "url">)[] {
   const kinds = Object.keys(siteMarks);
   return judgeSites(instances, nowMs)
-    .flatMap((site) => remarksOn(site).map((remark) => ({ ...remark, service: site.service })))
+    .flatMap((site) => remarksOn(site).map((remark) => ({ ...remark, service: site.service, url: site.url })))
     .sort((one, other) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind));
+}
+
+/** Returns the version of an instance, or "". It is unknown during a deploy, and after one that has failed. */
+export function versionOf({ tags }: ListedInstance): string {
+  const version = tags[versionTag] ?? "";
+  return version === unknownVersion ? "version unknown" : version;
+}
+
+/** Returns the different versions on the live members. */
+export function versionsOf(instances: readonly ListedInstance[]): readonly string[] {
+  const versions = instances.flatMap((one) => (one.health === "failed" ? [] : versionOf(one) || []));
+  return abridge([...new Set(versions)].sort(), 3);
 }
 
 /** The services with the smallest share of available instances first. Those whose members have all left are included. */

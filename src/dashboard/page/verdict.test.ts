@@ -8,10 +8,11 @@ const down = { "svc.api": "9000:down" };
 const maintenance = { ...up, "serf.maint": "", check: "down" };
 
 test.each([
-  [[up, up], "alive", "Both members are alive"],
-  [[up, maintenance], "alive", "Both members are alive"],
-  [[up, down], "failed", "Checks fail on 1 of 2 members"],
-  [[{}, { check: "down" }], "failed", "Checks fail on 1 of 2 members"],
+  [[{}, {}], "alive", "Both members are alive"],
+  [[up, { "svc.db": "1:up" }], "alive", "Both services are up"],
+  [[up, maintenance], "alive", "The service api is up"],
+  [[up, down], "suspected", "Checks fail on 1 of 2 members"],
+  [[{}, { check: "down" }], "suspected", "Checks fail on 1 of 2 members"],
   [[down, down], "failed", "The service api is unavailable"],
   [[{}, maintenance], "failed", "The service api is unavailable"],
   [[up, { "svc.api": "9000:starting" }], "suspected", "1 service instance is starting"],

@@ -1,19 +1,16 @@
 import { type SiteRemark, withAdvice } from "../../services/view/site-remarks.ts";
 import { capitalize, count } from "./format.ts";
 import { abridge, countStates, type Member } from "./member.ts";
-import { groupServices, siteRemarks } from "./services.ts";
+import { groupServices, type Service, siteRemarks } from "./services.ts";
+import type { PoolTroubles } from "./standing.ts";
 
-/** The headline. Only the state "alive" is green. */
+/** The headline. "failed" is red: clients get nothing. "suspected" is yellow: something needs attention. */
 export interface Verdict {
   readonly state: "failed" | "suspected" | "alive";
   readonly text: string;
   readonly more: string;
-}
-
-/** What the load balancers report. `reason` and `unknown` are sentences. */
-export interface PoolTroubles {
-  readonly empty: readonly { readonly name: string; readonly reason: string }[];
-  readonly unknown: readonly string[];
+  /** Set if the text is about one service. */
+  readonly service?: string;
 }
 
 const reasonsMax = 2;
@@ -30,7 +27,7 @@ export function judgeCluster(
   const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
   const services = groupServices(members);
   const out = services.filter(({ serving }) => serving === 0);
-  const { empty = [], unknown = [] } = pools ?? {};
+  const { empty = [], impaired = [], unknown = [] } = pools ?? {};
   const instances = services.flatMap((service) => service.instances);
   const remarks = siteRemarks(instances, nowMs).filter(({ kind }) => kind !== "works");
   const urls = (kind: SiteRemark["kind"]) => remarks.filter((remark) => remark.kind === kind).length;
@@ -46,15 +43,16 @@ export function judgeCluster(
     [
       empty.length,
       "failed",
-      `${empty.length === 1 ? `The pool ${empty[0]!.name} is` : are(empty.length, "pool")} down`,
+      `${empty.length === 1 ? `The pool ${empty[0]!.label} is` : are(empty.length, "pool")} down`,
     ],
     [
       urls("down"),
       "failed",
       `${urls("down") === 1 ? `The site of ${remarks[0]!.service} is` : are(urls("down"), "site")} down`,
     ],
-    [failed, "failed", `${share(failed)} failed`],
-    [unhealthy, "failed", `Checks fail on ${share(unhealthy)}`],
+    [failed, "suspected", `${share(failed)} failed`],
+    [unhealthy, "suspected", `Checks fail on ${share(unhealthy)}`],
+    [impaired.length, "suspected", `${count(impaired.length, "pool")} cannot use all instances`],
     [missing, "suspected", `${are(missing, "member")} missing`],
     [suspected, "suspected", `${count(suspected, "member")} may be unreachable`],
     [unknown.length, "suspected", `The state of ${count(unknown.length, "load balancer")} is unknown`],
@@ -65,14 +63,31 @@ export function judgeCluster(
   ];
   const [worst, ...others] = findings.filter(([size]) => size > 0);
   const notes = maintenance > 0 ? [`${are(maintenance, "member")} in maintenance`] : [];
-  const reasons = abridge([...empty.map(({ reason }) => capitalize(reason)), ...unknown], reasonsMax);
+  const ofPools = [...empty, ...impaired].map(({ reason }) => capitalize(reason));
+  const reasons = abridge([...ofPools, ...unknown], reasonsMax);
   const ofSites = abridge(remarks.map(withAdvice), reasonsMax);
   const more = [...others.map(([, , text]) => text), ...reasons, ...ofSites, ...notes].join(" · ");
-  if (worst !== undefined) return { state: worst[1], text: worst[2], more };
-  const alive = total - leaving;
+  const affected = new Set([
+    ...out.map(({ name }) => name),
+    ...empty.flatMap((pool) => pool.services),
+    ...remarks.flatMap(({ kind, service }) => (kind === "down" ? service : [])),
+  ]);
+  const [service] = affected.size === 1 ? affected : [];
+  if (worst !== undefined) return { state: worst[1], text: worst[2], more, ...(service && { service }) };
+  return describeHealth(total - leaving, maintenance, services, more);
+}
+
+/** The headline if nothing needs attention. It leads with the services, if there are any. */
+function describeHealth(alive: number, maintenance: number, services: readonly Service[], more: string): Verdict {
   if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };
-  const who = alive === 1 ? "The only member is" : alive === 2 ? "Both members are" : `All ${are(alive, "member")}`;
-  return { state: "alive", text: `${who} alive`, more };
+  const ofMembers = `${alive === 1 ? "The only member is" : allAre(alive, "member")} alive`;
+  if (services.length === 0) return { state: "alive", text: ofMembers, more };
+  const what = services.length === 1 ? `The service ${services[0]!.name} is` : allAre(services.length, "service");
+  return { state: "alive", text: `${what} up`, more: [ofMembers, more].filter(Boolean).join(" · ") };
+}
+
+function allAre(size: number, noun: string): string {
+  return size === 2 ? `Both ${noun}s are` : `All ${are(size, noun)}`;
 }
 
 function are(size: number, noun: string): string {

@@ -13,7 +13,7 @@ export const showAgent = defineRoute({
   path: "/v1/agent",
   summary: "Show the agent that the server is connected to",
   description:
-    "`stats` has the sections of `serf info`. They are a few seconds old. `pools` appears if a pool is empty or unknown.",
+    "`stats` has the sections of `serf info`. They are a few seconds old. `pools` appears if a pool is empty, impaired or unknown.",
   answers: [
     {
       type: "application/json",
@@ -35,11 +35,14 @@ export const showAgent = defineRoute({
         pools: v.pipe(
           v.exactOptional(
             v.object({
-              empty: v.array(v.object({ name: v.string(), reason: v.string() })),
+              empty: v.array(
+                v.object({ name: v.string(), label: v.string(), reason: v.string(), services: v.array(v.string()) }),
+              ),
+              impaired: v.exactOptional(v.array(v.object({ reason: v.string(), service: v.string() }))),
               unknown: v.array(v.string()),
             }),
           ),
-          v.description("Only if a pool has no server that takes requests, or a load balancer cannot be asked."),
+          v.description("Only if a pool lacks a server or cannot reach it, or a load balancer cannot be asked."),
         ),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),

@@ -34,7 +34,7 @@ export const listHistory = defineRoute({
   ],
   hasEtag: true,
   handle({ query: { limit = limitDefault, ...choice } }, { epoch, watch: { history } }) {
-    const found = history.find(choice);
+    const found = history.list(choice);
     const head = toJson({ more: found.length > limit, droppedMs: history.droppedMs(choice) });
     const rows = found.slice(0, limit).map(({ json }, i) => (i === 0 ? json : `,${json}`));
     const etag = `W/"${epoch}-${found[0]?.number}-${found.length}-${history.revision}"`;

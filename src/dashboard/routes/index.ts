@@ -17,6 +17,7 @@ import { listHistory } from "./history.ts";
 import { streamLogs } from "./logs.ts";
 import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
+import { listBalancers, listOutages } from "./outages.ts";
 import { listPlugins } from "./plugins.ts";
 import { listDeploys, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
@@ -35,6 +36,8 @@ const described: readonly Route[] = [
   listServices,
   showService,
   showServiceDetails,
+  listOutages,
+  listBalancers,
   listChangedLists,
   listTargets,
   listChecks,

@@ -3,7 +3,7 @@ import { utf8Decode } from "../../base/bytes.ts";
 import type { RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import { toJson } from "../json.ts";
-import { type Run, type RunEntry, summarizeRun } from "../page/run.ts";
+import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
@@ -17,7 +17,7 @@ const answers = [
   {
     type: "application/json",
     schema: runSchema,
-    example: { id: "ID", name: "deploy", state: "ok", dryRun: false, problem: "", results },
+    example: { id: "ID", name: "backup", state: "ok", dryRun: false, problem: "", results },
   },
 ];
 
@@ -49,7 +49,7 @@ export const startRun = defineRoute({
   changes: true,
   query,
   body: "payload",
-  bodyExample: "v1.2.3",
+  bodyExample: "nightly",
   answers,
   handle: ({ body, name, query }, { runs }) =>
     answerRun(query, (options, begun) => runs.run(name, body, options, begun)),
@@ -144,7 +144,9 @@ export const listDeploys = defineRoute({
 function answerList({ runs, unanswered }: RunList) {
   const entries = runs.map(({ deploy, from, id, name, problem, results, signer, startedMs, state, user }): RunEntry => {
     const by = describeCaller({ From: from, Signer: signer, User: user });
-    return { id, name, state, deploy, startedMs, by, summary: summarizeRun({ problem, results: results.map(rowOf) }) };
+    const run = { problem, results: results.map(rowOf) };
+    const progress = state === "running" && { progress: progressOf(run) };
+    return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...explainFailure(run), ...progress };
   });
   return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
 }

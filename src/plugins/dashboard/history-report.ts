@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../base/go/duration.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { describeEvent, type LogEntry, toSentence } from "../../dashboard/page/cluster-event.ts";
+import { describeEvent, isMemberEvent, type LogEntry, toSentence } from "../../dashboard/page/cluster-event.ts";
 
 /** The answer of a plugin has a limit. */
 const entriesMax = 500;
@@ -20,7 +20,8 @@ export function historyReport(find: (sinceMs: number) => readonly LogEntry[], wo
     time: new Date(event.timeMs).toISOString().replace(/\.\d+Z$/, "Z"),
     kind: event.kind,
     text: toSentence(describeEvent(event)).trim().slice(0, 1_000),
-    ...(event.kind === "run" && { id: event.id }),
+    ...(event.kind === "run" && { id: event.id, reason: event.reason }),
+    ...(isMemberEvent(event) && { checks: event.checks }),
   }));
   const lines = json.map(({ id, text, time }) => escapeUnprintable(`${time}  ${text}${id ? `, ID ${id}` : ""}`));
   if (found.length > entriesMax) lines.unshift(`The dashboard's page has ${found.length - entriesMax} earlier events.`);

@@ -3,8 +3,8 @@
 import * as v from "valibot";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { isResting } from "../../services/instances.ts";
+import { judgeService, type ServiceState } from "../../services/view/service-state.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
-import { judgeService, type ServiceState } from "./service-state.ts";
 
 /** An outage and its end must each last this long. Members and lists need a moment to agree. */
 const confirmMs = 20_000;

@@ -106,6 +106,7 @@ export const run = {
       Nonce: text,
       Output: bytes,
       Reason: text,
+      Replaces: v.exactOptional(v.array(text)),
       Run: v.exactOptional(runFactsRecord),
       Status: text,
       Targets: natural,

@@ -4,7 +4,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasPort, type ServiceProvider } from "../instances.ts";
 import { readBalancerTag } from "./balancer-tag.ts";
-import { describePool, type Pool, type PoolsView, type UnknownConsumer, viewPools, whyNotTaken } from "./pools.ts";
+import { type Pool, type PoolsView, showPool, type UnknownConsumer, viewPools, whyNotTaken } from "./pools.ts";
 import { endpointsMax, type MemberRoutes, type RouteQuestion } from "./routes.ts";
 
 type Tagged = Pick<ServiceProvider, "name" | "tags">;
@@ -86,7 +86,7 @@ export function judgeBalancers(
 /** "the pool shop of haproxy on lb-1 cannot reach 10.0.0.2:8000" */
 export function explainEmptyPool(pool: Pool): string {
   const reason = pool.isStopped ? `is off: ${pool.problem}` : whyNotTaken(pool, pool.servers)?.reason;
-  return `${describePool(pool)} ${reason ?? "has no server that takes requests"}`;
+  return `${showPool(pool)} ${reason ?? "has no server that takes requests"}`;
 }
 
 function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownConsumer[] {
@@ -102,7 +102,7 @@ function isSameBalancer(one: BalancerName, other: BalancerName): boolean {
 }
 
 /** Empty if its balancers may have any service. */
-function announcedServices(member: string, members: readonly Tagged[]): string[] {
+export function announcedServices(member: string, members: readonly Tagged[]): string[] {
   const { tags = {} } = members.find(({ name }) => name === member) ?? {};
   return readBalancerTag(tags).flatMap(({ frontend, services }) => (frontend ? services : []));
 }

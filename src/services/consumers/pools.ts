@@ -129,9 +129,19 @@ export function isEmpty({ isStopped, servers, unlisted }: Pool): boolean {
   return isStopped || (unlisted === 0 && !servers.some(getsRequests));
 }
 
-/** "the pool shop of haproxy on lb-1". No other pool has the same description. */
+/** "the pool shop of haproxy on lb-1". No other pool has the same description. Members save it, so it must not change. */
 export function describePool({ kind, member, name, reader }: Pool): string {
   return `the ${kind === "file" ? "file" : "pool"} ${name} of ${reader} on ${member}`;
+}
+
+/** A plugin with a single pool gives it its own name. People know that pool by its service. */
+export function labelOf({ name, reader, service }: Pick<Pool, "name" | "reader" | "service">): string {
+  return name === reader && service !== "" ? `for ${service}` : name;
+}
+
+/** As `describePool`, for messages. */
+export function showPool(pool: Pool): string {
+  return describePool({ ...pool, name: labelOf(pool) });
 }
 
 /** Returns why the pool does not take all of these servers, although it should. */

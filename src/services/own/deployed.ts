@@ -3,8 +3,6 @@
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
-import type { HealthCheck } from "../../checks/health-check.ts";
-import { checkFields } from "../../checks/options.ts";
 import { isInOwnMaintenance, markInstance } from "../drain-marks.ts";
 import { isAvailable } from "../instances.ts";
 
@@ -111,15 +109,6 @@ export function withCutover(
 export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
   const active = instances.filter((one) => !isInOwnMaintenance(one));
   return active.length > 0 ? active : instances;
-}
-
-/** An application can redirect each request to HTTPS or to its login before it looks at its health. Returns a remark, or "". */
-export function describeRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
-  const [{ service = "" } = {}, check] =
-    checks.find(([, { options, result }]) => options.status === checkFields.status.default && /^HTTP 3/.test(result)) ??
-    [];
-  if (check === undefined) return "";
-  return `the check of ${service} passes only by a redirect, ${check.result}, so a broken version passes too. Check a path that answers 200 without HTTPS or a login`;
 }
 
 /** Returns the different versions of the instances, with "" for those that have none. */

@@ -54,6 +54,11 @@ export class OwnVersions {
     return this.lastDeploy(service)?.version ?? "";
   }
 
+  /** Returns the services whose last deploy has used the handler. */
+  deployedBy(handler: string): string[] {
+    return this.instances.state.sources.deployed.flatMap((one) => (one.handler === handler ? one.service : []));
+  }
+
   /** Whether a deploy can skip this node. A version that another handler has set does not count, as its work differs. */
   isHealthyWith(service: string, version: string, handler: string): boolean {
     if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;

@@ -19,6 +19,7 @@ const ignore = () => {};
 const versions = {
   findLack: () => undefined,
   lastKnown: () => "",
+  deployedBy: () => [],
   isHealthyWith: () => false,
   doubt: ignore,
   confirm: () => "",

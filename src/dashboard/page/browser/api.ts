@@ -1,14 +1,12 @@
 /** Requests to the server that the page came from. */
 
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
-import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
-import type { CheckView } from "../../../rpc/checks.ts";
-import type { BalancerView } from "../../../services/consumers/balancer-view.ts";
 import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
+import type { DetailedInstance } from "../request-way.ts";
 import type { Run } from "../run.ts";
-import type { PoolTroubles } from "../verdict.ts";
+import type { PoolTroubles } from "../standing.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
@@ -25,6 +23,11 @@ export interface AgentInfo {
   readonly stats: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
+/** HashiCorp Serf is written in Go. */
+export function isHashiCorp(agent: AgentInfo | undefined): boolean {
+  return agent?.stats["runtime"]?.["version"]?.startsWith("go") === true;
+}
+
 export interface MemberList {
   readonly members: readonly Member[];
   readonly lastEventId: string;
@@ -37,11 +40,7 @@ export interface HistoryPage {
 }
 
 export interface ServiceDetails {
-  readonly services: readonly (ListedInstance & {
-    readonly checks: readonly CheckView[];
-    readonly balancers: readonly BalancerView[];
-    readonly files: readonly BalancerView[];
-  })[];
+  readonly services: readonly DetailedInstance[];
   readonly unconfirmed: readonly string[];
   readonly problems: readonly string[];
 }
@@ -80,11 +79,22 @@ export async function getRecords<T>(path: string, signal: AbortSignal): Promise<
 export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
   const options = withTargets(run, { wait: "false", dryRun: String(dryRun) });
   if (run.waitHealthy) options.set("waitHealthy", "true");
+  if (run.handler !== undefined) options.set("handler", run.handler);
   if (run.batch !== "") options.set("batch", run.batch);
   // With a final line feed, as `serf run` sends it.
   const body = run.payload.replace(/[^\n]$/, "$&\n");
   const path = `/v1/${run.isDeploy ? "deploys" : "runs"}/${encodeURIComponent(run.name)}`;
   return (await request(`${path}?${options}`, { method: "POST", body })).json();
+}
+
+/** Resolves to a dry run when it has ended, or after three seconds. A member that does not answer must not block the form. */
+export async function tryRun(run: RunToStart): Promise<Run> {
+  let dry = await startRun(run, true);
+  for (let round = 0; round < 15 && dry.state === "running"; round++) {
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    dry = await getJson<Run>(`/v1/runs/${encodeURIComponent(dry.id)}`);
+  }
+  return dry;
 }
 
 export async function stopRun(id: string): Promise<void> {

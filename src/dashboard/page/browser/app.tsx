@@ -2,6 +2,8 @@ import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { escapeDisturbing } from "../disturbing.ts";
 import { judgeCluster, type Verdict } from "../verdict.ts";
+import { BalancersPage } from "./balancers-page.tsx";
+import { Banner } from "./banner.tsx";
 import type { Connection } from "./connection.ts";
 import { DoctorPage } from "./doctor-page.tsx";
 import { EventsPage } from "./events-page.tsx";
@@ -13,13 +15,14 @@ import { Overview } from "./overview.tsx";
 import { linkTo, readPlace } from "./place.ts";
 import { RunPage } from "./run-page.tsx";
 import { RunsPage } from "./runs-page.tsx";
+import { ServicePage } from "./service-page.tsx";
 import { ServicesPage } from "./services-page.tsx";
-import { StateShape } from "./state-mark.tsx";
 
 const views = [
   { path: "", title: "Overview" },
-  { path: "members", title: "Members" },
   { path: "services", title: "Services" },
+  { path: "balancers", title: "Balancers" },
+  { path: "members", title: "Members" },
   { path: "events", title: "Events" },
   { path: "runs", title: "Runs" },
   { path: "doctor", title: "Doctor" },
@@ -46,6 +49,8 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
     [members, missing, doubt, pools, minuteMs],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
+  // A script that has succeeded says nothing about an outage that it may have caused.
+  const hasNoGreen = doubt !== undefined || (view.path === "runs" && verdict.state === "failed");
   useEffect(() => {
     // Seen while the page is in the background.
     document.title = escapeDisturbing(`${alarm}${title} · Serf`);
@@ -71,7 +76,8 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
         </nav>
         <ConnectionState connection={connection} />
       </header>
-      <main ref={main} tabIndex={-1} aria-label={title} class={doubt === undefined ? undefined : "stale"}>
+      <main ref={main} tabIndex={-1} aria-label={title} class={hasNoGreen ? "stale" : undefined}>
+        {view.path !== "" && state !== "starting" && <Banner verdict={verdict} />}
         {agent?.history?.problem && <p class="warning text">History is not being saved: {agent.history.problem}</p>}
         {connection.state === "starting" ? (
           <p class="notice">Reading the members …</p>
@@ -96,7 +102,12 @@ function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Elemen
   if (view === "") return <Overview verdict={verdict} connection={connection} parts={parts} />;
   if (view === "events") return <EventsPage connection={connection} parts={parts} />;
   if (view === "services")
-    return <ServicesPage agent={connection.agent} members={connection.view.members} name={name} />;
+    return name === undefined ? (
+      <ServicesPage connection={connection} />
+    ) : (
+      <ServicePage key={name} name={name.toLowerCase()} connection={connection} />
+    );
+  if (view === "balancers") return <BalancersPage />;
   if (view === "runs")
     return name === undefined ? (
       <RunsPage agent={connection.agent} />
@@ -125,7 +136,7 @@ function ConnectionState({ connection: { agent, doubt, state } }: { readonly con
           : "Connecting …";
   return (
     <p class={!isLive && state !== "starting" ? "connection lost" : "connection"} role="status">
-      {isLive && <StateShape state="alive" />} {text}
+      {text}
     </p>
   );
 }

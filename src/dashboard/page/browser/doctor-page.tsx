@@ -14,10 +14,9 @@ const severityStates = { problem: "failed", unexamined: "suspected", note: "left
 /** The findings of `serf doctor`. It asks many members, so it runs only on request. */
 export function DoctorPage({ cluster }: { readonly cluster: Verdict }): JSX.Element {
   const [round, setRound] = useState(0);
+  // The findings get old, and the agent does not know the members that only the server remembers.
   return (
     <div class={cluster.state === "alive" ? "send prose" : "send prose stale"}>
-      {/* The findings get old, and the agent does not know the members that only the server remembers. */}
-      {cluster.state !== "alive" && <p class="warning text">Now: {cluster.text}</p>}
       <Examination key={round} />
       <p>
         <button type="button" onClick={() => setRound(round + 1)}>

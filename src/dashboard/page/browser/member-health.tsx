@@ -8,11 +8,11 @@ import { instanceKey, servicesOf } from "../../../services/instances.ts";
 import type { Member, MemberState } from "../member.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
+import { InstancesOfMember } from "./instances.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { Output } from "./output-view.tsx";
 import { useRows } from "./rows.tsx";
-import { Instances } from "./services-page.tsx";
 import { StateMark } from "./state-mark.tsx";
 
 const causes: Readonly<Record<MemberFailure["cause"], string>> = {
@@ -42,7 +42,7 @@ export function MemberHealth({ member }: { readonly member: Member }): JSX.Eleme
       {services.length > 0 && (
         <section>
           <h2>Services</h2>
-          <Instances instances={services} atFirst={50} isOfMember />
+          <InstancesOfMember instances={services} />
         </section>
       )}
     </>

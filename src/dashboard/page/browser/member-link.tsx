@@ -23,3 +23,11 @@ export function MemberLinks({ names }: { readonly names: readonly string[] }): J
     </p>
   );
 }
+
+export function ServiceLink({ name }: { readonly name: string }): JSX.Element {
+  return (
+    <a class="text" href={linkTo(["services", name])}>
+      {name}
+    </a>
+  );
+}

@@ -13,12 +13,13 @@ import { EventList } from "./event-list.tsx";
 import { MemberLink, MemberLinks } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
 import { OpenDeploys } from "./run-entries.tsx";
-import { ServiceSummary } from "./services-page.tsx";
+import { ServiceTable, useServices } from "./service-table.tsx";
 import { Headline, StateMark, StateShape, stateLabels } from "./state-mark.tsx";
 import { TagTable } from "./tag-table.tsx";
 import { Troubled } from "./troubled.tsx";
 
 const eventsMax = 12;
+const servicesMax = 10;
 /** Clusters up to this size are shown by name. */
 const namesMax = 40;
 
@@ -28,28 +29,24 @@ interface OverviewProps {
   readonly parts: URLSearchParams;
 }
 
-/** Is the cluster well, what has just changed, who is affected. */
+/** Is everything up, what has just changed, and who is affected. */
 export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Element {
   const { agent, view } = connection;
   const { members } = view;
   const history = useHistory(`limit=${4 * eventsMax}`);
   const counts = useMemo(() => countStates(members), [members]);
-  // HashiCorp Serf is written in Go. Its agents do not report suspicions.
-  const isHashiCorp = agent?.stats["runtime"]?.["version"]?.startsWith("go") === true;
-  const states = memberStates.filter((state) =>
-    state === "maintenance" ? counts[state] > 0 : state !== "suspected" || !isHashiCorp,
-  );
+  const services = useServices(members, agent?.pools);
+  const states = memberStates.filter((state) => counts[state] > 0);
   const isCurrent = connection.doubt === undefined;
   return (
     <div class="overview">
       <Headline {...verdict} />
-      <ul class="counts" aria-label="Members by status">
+      {services.length > 0 && <ServiceTable services={services} atFirst={servicesMax} />}
+      <ul class={services.length > 0 ? "counts small" : "counts"} aria-label="Members by status">
+        {services.length > 0 && <li class="muted">Members</li>}
         {states.map((state) => (
           <li key={state}>
-            <a
-              href={linkTo(["members"], writeFilter({ states: [state] }))}
-              class={counts[state] === 0 ? "none" : undefined}
-            >
+            <a href={linkTo(["members"], writeFilter({ states: [state] }))}>
               <strong>{counts[state].toLocaleString("en")}</strong>
               <StateMark state={state} />
             </a>
@@ -77,7 +74,6 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
           {members.some(({ tags }) => Object.hasOwn(tags, listTag)) && <OpenDeploys members={members} />}
           {troubleStates.some((state) => counts[state] > 0) && <Troubled members={members} />}
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
-          <ServiceSummary members={members} />
           <TagTable members={members} wanted={parts.get("by") ?? ""} />
           {members.length <= namesMax && <Names members={members} />}
           <Versions members={members} />

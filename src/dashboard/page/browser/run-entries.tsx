@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { instancesOf } from "../../../services/instances.ts";
+import { withoutColours } from "../disturbing.ts";
 import type { Member } from "../member.ts";
 import { type RunEntry, runStates, titleOf } from "../run.ts";
 import { useAnswer } from "./answer.tsx";
@@ -22,6 +23,7 @@ export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
             <a href={linkTo(["runs", run.id])}>{titleOf(run)}</a> by {run.by}: {run.summary}
           </span>
           <Moment timeMs={run.startedMs} isAge />
+          {run.reason && <span class="muted text details">{withoutColours(run.reason)}</span>}
         </li>
       ))}
     </ul>
@@ -33,19 +35,6 @@ export function OpenDeploys({ members }: { readonly members: readonly Member[] }
   const { value } = useAnswer<ListedRuns>("/v1/deploys", { againMs: () => 5_000 });
   const exists = ({ deploy }: RunEntry) => members.some((one) => instancesOf(one, deploy!.service).length > 0);
   const runs = value?.runs.filter((run) => run.state === "running" || (run.state === "failed" && exists(run))) ?? [];
-  if (runs.length === 0) return null;
-  return (
-    <section aria-labelledby="deploys">
-      <h2 id="deploys">Deploys</h2>
-      <RunRows runs={runs} />
-    </section>
-  );
-}
-
-/** The latest deploys of one service. */
-export function DeploysOf({ service }: { readonly service: string }): JSX.Element | null {
-  const { value } = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 5_000 });
-  const runs = value?.runs.filter(({ deploy }) => deploy?.service === service).slice(0, 10) ?? [];
   if (runs.length === 0) return null;
   return (
     <section aria-labelledby="deploys">

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { deployCommand } from "../command-line.ts";
-import { fullTime } from "../format.ts";
+import { capitalize, fullTime } from "../format.ts";
 import { type MemberState, memberStates } from "../member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { Action } from "./action.tsx";
@@ -9,6 +9,7 @@ import { type AgentInfo, stopRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
+import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
@@ -39,6 +40,16 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
       {startedMs !== undefined && (
         <p class="muted text">
           Started {fullTime(startedMs)} by {by}
+        </p>
+      )}
+      {run.warnings?.map((warning) => (
+        <p key={warning} class="warning text">
+          {capitalize(warning)}
+        </p>
+      ))}
+      {deploy && !dryRun && (
+        <p>
+          <a href={linkTo(["services", deploy.service])}>Show the service {deploy.service}</a>
         </p>
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}

@@ -1,10 +1,10 @@
 /** Decides whether a service is up or down at one moment, from its instances and the verdicts on its URLs. Pure. */
 
 import type { InstanceStanding, ListedInstance } from "../../base/cluster/service-instance.ts";
-import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
-import { isResting } from "../../services/instances.ts";
-import { isPlaceholder } from "../../services/own/deployed.ts";
-import { describeSightings, type Site } from "../../services/view/sites.ts";
+import { isNodeDrain, isServiceDrain } from "../drain-marks.ts";
+import { isResting } from "../instances.ts";
+import { isPlaceholder } from "../own/deployed.ts";
+import { describeSightings, type Site } from "./sites.ts";
 
 const namedMembersMax = 3;
 

@@ -1,0 +1,48 @@
+/** Explains why the version of an instance is unknown, from the records of deploys. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
+import type { SerfClient } from "../client.ts";
+import type { ListedRun } from "./types.ts";
+
+/** Each service takes a request to each of its members. */
+const servicesMax = 8;
+
+export interface FailedDeploy {
+  readonly service: string;
+  /** The members whose version is unknown since. */
+  readonly nodes: readonly string[];
+  /** "the deploy of 3 has failed (ID). To go back: serf deploy shop 2" */
+  readonly text: string;
+}
+
+/** Asks the members only if a version is unknown. Leaves out a service whose members do not answer. */
+export async function findFailedDeploys(
+  client: Pick<SerfClient, "listRuns">,
+  instances: readonly ListedInstance[],
+): Promise<FailedDeploy[]> {
+  const doubtful = instances.filter(
+    ({ health, reason, tags }) => tags[versionTag] === unknownVersion && health !== "failed" && !isServiceDrain(reason),
+  );
+  const found: FailedDeploy[] = [];
+  for (const service of [...new Set(doubtful.map((one) => one.service))].slice(0, servicesMax)) {
+    const list = await client.listRuns({ service }).catch(() => undefined);
+    const last = list?.runs.find(({ deploy }) => deploy?.service === service);
+    if (last?.state !== "failed") continue;
+    const nodes = [...new Set(doubtful.flatMap((one) => (one.service === service ? one.node : [])))];
+    const ways = commandsToGoBack(last);
+    const back = ways.length === 0 ? "" : ` To go back: ${ways.join(" or ")}`;
+    found.push({ service, nodes, text: `the deploy of ${last.deploy!.version} has failed (run ${last.id}).${back}` });
+  }
+  return found;
+}
+
+/** Returns one command for each version that the targets had before. */
+export function commandsToGoBack({ deploy, name = "deploy" }: Partial<Pick<ListedRun, "deploy" | "name">>): string[] {
+  const handler = name === "deploy" ? [] : [`-handler=${name}`];
+  return [...new Set(Object.values(deploy?.former ?? {}))].map((version) =>
+    ["serf", "deploy", ...handler, deploy!.service, version].map(shellQuote).join(" "),
+  );
+}

@@ -1,0 +1,40 @@
+import { expect, test } from "vitest";
+import type { ServiceVerdict } from "../../base/cluster/service-instance.ts";
+import { InstanceChanges } from "./instance-changes.ts";
+
+/** Each list is such as "a:down b:up:drained". Returns what the history says about checks after the first one. */
+function told(...lists: string[]): string {
+  const changes = new InstanceChanges();
+  const said = lists.map((list) => {
+    const instances = list.split(" ").map((word) => {
+      const [id = "", verdict, drained] = word.split(":");
+      return {
+        service: "shop",
+        id,
+        port: 80,
+        verdict: verdict as ServiceVerdict,
+        maintenance: drained && "serf deploy",
+      };
+    });
+    return changes.take("web", instances).flatMap(([, change]) => Object.entries(change.instances ?? {}));
+  });
+  return said
+    .slice(1)
+    .flat()
+    .flatMap(([health, keys]) => keys.map((key) => `${key} ${health}`))
+    .join(", ");
+}
+
+test.each([
+  ["its check", ["a:up", "a:down", "a:up"], "shop/a down, shop/a up"],
+  ["a deploy", ["a:up", "a:down", "a:down:drained", "a:up:drained", "a:up"], "shop/a down, shop/a up"],
+  ["a restart of its agent", ["a:down", "a:starting", "a:up"], "shop/a up"],
+  ["a new instance", ["a:down", "a:down b:up:drained", "a:down b:up", "b:up", "b:up c:up"], "shop/b up"],
+])("the history records a recovery by %s", (_, lists, expected) => {
+  expect(told(...lists)).toBe(expected);
+});
+
+test("the history has no failure for a check that fails only during a deploy's drain, and no repeat after it", () => {
+  expect(told("a:up", "a:down:drained", "a:up:drained", "a:up")).toBe("");
+  expect(told("a:down", "a:down:drained", "a:down")).toBe("");
+});

@@ -1,0 +1,103 @@
+import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { Standing } from "../page/standing.ts";
+import { cellMs, cellsOf } from "../page/strip.ts";
+import { DataDirectory } from "./data-directory.ts";
+import { OutageLog } from "./outage-log.ts";
+
+/** Takes one look a second, from `fromSecond` on. "-" is a look without the service. */
+function watch(log: OutageLog, fromSecond: number, states: string): void {
+  for (const [at, state] of states.split(" ").entries()) {
+    const verdict = { state: state as Standing["state"], cause: state };
+    log.look(new Map(state === "-" ? [] : [["shop", verdict]]), (fromSecond + at) * 1_000);
+  }
+}
+
+function describe(log: OutageLog): string {
+  const outages = log.list(0).flatMap((service) => service.outages);
+  const texts = outages.map(
+    ({ cause, fromMs, isPartial, untilMs = Number.NaN }) =>
+      `${cause} ${fromMs / 1_000}-${untilMs / 1_000 || ""}${isPartial ? " partly" : ""}`,
+  );
+  return texts.join(", ");
+}
+
+function folder(): string {
+  const path = mkdtempSync(join(tmpdir(), "serf-ts-"));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+test.each([
+  ["up degraded up", ""],
+  ["up down down up", "down 2-4"],
+  ["up down starting degraded down", "down 2-4, down 5-"],
+  ["starting starting up", ""],
+  ["down up", "down 1-2 partly"],
+  ["up down unknown up", "down 2-3 partly"],
+  ["up maintenance down up", "maintenance 2-3, down 3-4"],
+  ["up - - up", "it has no instance 2-4"],
+])("the states %j give the outages %j", (states, expected) => {
+  const log = new OutageLog();
+  watch(log, 1, states);
+  expect(describe(log)).toBe(expected);
+});
+
+test("an outage does not reach into time that was not watched", () => {
+  const log = new OutageLog();
+  watch(log, 1, "up down down");
+  watch(log, 100, "down up");
+  expect(describe(log)).toBe("down 2-3 partly, down 100-101 partly");
+  expect(log.watched).toEqual([
+    { fromMs: 1_000, untilMs: 3_000 },
+    { fromMs: 100_000, untilMs: 101_000 },
+  ]);
+});
+
+test("a restart keeps the outages, and a crash loses at most a minute of the watched time", () => {
+  const path = folder();
+  watch(new OutageLog(new DataDirectory(path)), 1, `up down up ${"up ".repeat(30)}${"down ".repeat(50)}down`);
+  const next = new OutageLog(new DataDirectory(path));
+  expect([describe(next), next.watched]).toEqual(["down 2-3, down 34-61 partly", [{ fromMs: 1_000, untilMs: 61_000 }]]);
+  watch(next, 200, "up up");
+  next.pause();
+  expect(new OutageLog(new DataDirectory(path)).watched.at(-1)).toEqual({ fromMs: 200_000, untilMs: 201_000 });
+  appendFileSync(join(path, "outages.ndjson"), "damaged\n");
+  expect(new OutageLog(new DataDirectory(path)).watched).toEqual([]);
+});
+
+test("a service keeps 100 outages, and the time up to a dropped one is unknown", () => {
+  const log = new OutageLog();
+  watch(log, 1, `${"up down ".repeat(101)}up`);
+  expect(log.list(0)).toMatchObject([{ sinceMs: 3_000, outages: { length: 100 } }]);
+});
+
+test("a service without instances is forgotten after a day", () => {
+  const log = new OutageLog();
+  watch(log, 1, "up -");
+  watch(log, 50_000, "-");
+  expect(log.list(0)).toHaveLength(1);
+  watch(log, 86_402, "-");
+  expect(log.list(0)).toEqual([]);
+});
+
+test("the strip calls a cell up only if all of it was watched", () => {
+  const at = (cells: number) => (100 + cells) * cellMs;
+  const outage = (fromMs: number, isPlanned: boolean) => ({ fromMs, untilMs: fromMs + 5, isPlanned });
+  const service = {
+    sinceMs: at(1.5),
+    outages: [outage(at(3), false), outage(at(4.5), true)],
+    deploys: [{ timeMs: at(2) }],
+  };
+  const watched = [
+    { fromMs: at(0), untilMs: at(5) },
+    { fromMs: at(6), untilMs: at(6.5) },
+  ];
+  const cells = cellsOf({ nowMs: at(6.5), watched, services: [] }, service as never);
+  expect(cells).toHaveLength(48);
+  expect(cells.slice(-7).map(({ deploys, state }) => `${state} ${deploys.length}`)).toEqual([
+    ...["unknown 0", "partly 0", "up 1", "down 0", "maintenance 0", "unknown 0", "up 0"],
+  ]);
+});

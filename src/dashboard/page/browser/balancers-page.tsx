@@ -1,0 +1,103 @@
+import type { JSX } from "preact";
+import type { PoolRow } from "../../pool-rows.ts";
+import { capitalize } from "../format.ts";
+import type { MemberState } from "../member.ts";
+import { poolMarks } from "../request-way.ts";
+import { type Answer, Shown, useAnswer } from "./answer.tsx";
+import { MemberLink, ServiceLink } from "./member-link.tsx";
+import { useRows } from "./rows.tsx";
+import { StateMark, StateShape } from "./state-mark.tsx";
+
+const states = Object.keys(poolMarks);
+const uses: Readonly<Record<PoolRow["servers"][number]["use"], readonly [MemberState, string]>> = {
+  unreachable: ["failed", "not reachable"],
+  missing: ["failed", "missing"],
+  checking: ["suspected", "not checked yet"],
+  idle: ["leaving", "no requests"],
+  takes: ["alive", ""],
+};
+
+export function usePools(): Answer<{ readonly pools: readonly PoolRow[] }> {
+  return useAnswer("/v1/balancers", { againMs: () => 2_000 });
+}
+
+/** The pools of HAProxy and nginx, those in trouble first. */
+export function BalancersPage(): JSX.Element {
+  return (
+    <div>
+      <h1 class="hidden">Balancers</h1>
+      <Shown answer={usePools()}>{({ pools }) => <PoolTable pools={pools} />}</Shown>
+    </div>
+  );
+}
+
+function PoolTable({ pools }: { readonly pools: readonly PoolRow[] }): JSX.Element {
+  const [shown, more] = useRows(
+    pools.toSorted((one, other) => states.indexOf(one.state) - states.indexOf(other.state)),
+    50,
+  );
+  if (pools.length === 0)
+    return (
+      <p class="notice">
+        No load balancer is known. Add one with <code>serf plugin install haproxy</code> or <code>nginx</code>.
+      </p>
+    );
+  return (
+    <section aria-label="Pools" class="card">
+      <table class="facts">
+        <thead>
+          <tr>
+            {["State", "Pool", "Balancer", "Takes clients at", "Servers"].map((title) => (
+              <th key={title} scope="col">
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map((pool) => (
+            <PoolView key={`${pool.member} ${pool.balancer} ${pool.name}`} pool={pool} />
+          ))}
+        </tbody>
+      </table>
+      {more}
+    </section>
+  );
+}
+
+function PoolView({ pool }: { readonly pool: PoolRow }): JSX.Element {
+  const { balancer, hosts, member, name, ports, reason, services, state } = pool;
+  const order = Object.keys(uses);
+  const [servers, more] = useRows(
+    pool.servers.toSorted((one, other) => order.indexOf(one.use) - order.indexOf(other.use)),
+    4,
+  );
+  return (
+    <tr>
+      <td>
+        <StateMark state={poolMarks[state]} label={capitalize(state)} />
+      </td>
+      <th scope="row" class="text">
+        {services.length === 1 && name !== "" ? <ServiceLink name={services[0]!} /> : name}
+        {services.length === 1 && name !== "" && name !== services[0] && <span class="muted"> pool {name}</span>}
+      </th>
+      <td class="text">
+        {balancer && `${balancer} on `}
+        <MemberLink name={member} />
+      </td>
+      <td class="text">{[...hosts, ...ports.map((port) => `port ${port}`)].join(", ")}</td>
+      <td>
+        {reason !== "" && <div class={`text ${poolMarks[state]}`}>{capitalize(reason)}</div>}
+        {servers.map(({ endpoint, node, use }) => (
+          <div key={endpoint} class="text">
+            <StateShape state={uses[use][0]} /> {node && <MemberLink name={node} />}{" "}
+            <span class="muted">
+              {endpoint} {uses[use][1]}
+            </span>
+          </div>
+        ))}
+        {more}
+      </td>
+    </tr>
+  );
+}

@@ -1,0 +1,15 @@
+import type { JSX } from "preact";
+import type { Verdict } from "../verdict.ts";
+import { linkTo } from "./place.ts";
+import { StateShape } from "./state-mark.tsx";
+
+/** The headline of the overview, for all other views. It shows nothing while all is well. */
+export function Banner({ verdict: { service, state, text } }: { readonly verdict: Verdict }): JSX.Element | null {
+  if (state === "alive") return null;
+  return (
+    <a class={`banner ${state}`} href={linkTo(service === undefined ? [] : ["services", service])} aria-live="polite">
+      <StateShape state={state} />
+      <span class="text">{`${state === "failed" ? "Outage" : "Needs attention"}: ${text}`}</span>
+    </a>
+  );
+}

@@ -1,0 +1,160 @@
+/** Lists of instances: those of a member, and those of a service with their checks and balancers. */
+
+import type { JSX } from "preact";
+import { useMemo } from "preact/hooks";
+import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
+import { versionTag } from "../../../base/cluster/services.ts";
+import { describeBalancer, describeFile, describeNoRoute } from "../../../services/consumers/balancer-view.ts";
+import { instanceKey, showAddress } from "../../../services/instances.ts";
+import { withoutColours } from "../disturbing.ts";
+import { capitalize } from "../format.ts";
+import { healthStates, versionOf } from "../services.ts";
+import type { ServiceDetails } from "./api.ts";
+import { MemberLink, ServiceLink } from "./member-link.tsx";
+import { Output } from "./output-view.tsx";
+import { useRows } from "./rows.tsx";
+import { StateMark } from "./state-mark.tsx";
+
+const healths = Object.keys(healthStates);
+const collator = new Intl.Collator("en", { numeric: true });
+const stateRemarks: Partial<Record<ListedInstance["why"], string>> = {
+  "weight 0": "No requests: weight 0",
+  restarting: "Gets requests while its agent restarts",
+  silent: "Gets requests, because it answers",
+};
+
+type Detailed = ServiceDetails["services"][number];
+
+interface InstancesProps {
+  readonly instances: readonly ListedInstance[];
+}
+
+export function InstancesOfMember({ instances }: InstancesProps): JSX.Element {
+  const [shown, more] = useSorted(instances, 50);
+  return (
+    <>
+      <ul class="rows">
+        {shown.map((one) => (
+          <li key={instanceKey(one)}>
+            <StateMark state={healthStates[one.health]} label={one.health} />
+            <span class="text">
+              <ServiceLink name={one.service} />
+              {one.id !== one.service && `/${one.id}`}
+            </span>
+            <span class="muted text">{showAddress(one)}</span>
+            <Settings instance={one} tags={one.tags} />
+          </li>
+        ))}
+      </ul>
+      {more}
+    </>
+  );
+}
+
+/** Why does an instance get no requests? */
+export function InstanceTable({
+  details,
+  instances,
+}: InstancesProps & { readonly details: ServiceDetails | undefined }) {
+  const [shown, more] = useSorted(instances, 20);
+  const known = new Map(details?.services.map((one) => [`${one.node} ${one.id}`, one]));
+  return (
+    <>
+      <table class="facts">
+        <thead>
+          <tr>
+            {["State", "Instance", "Version", "Check", "Balancers"].map((title) => (
+              <th key={title} scope="col">
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map((one) => {
+            const detailed = known.get(`${one.node} ${one.id}`);
+            const { [versionTag]: _, ...tags } = one.tags;
+            return (
+              <tr key={`${one.node} ${one.id}`}>
+                <td>
+                  <StateMark state={healthStates[one.health]} label={one.health} />
+                </td>
+                <th scope="row" class="text">
+                  <MemberLink name={one.node} />
+                  {one.id !== one.service && ` · ${one.id}`} <span class="muted">{showAddress(one)}</span>
+                  <Settings instance={one} tags={tags} />
+                </th>
+                <td class="text">{versionOf(one)}</td>
+                <td>{detailed && <CheckResults checks={detailed.checks} />}</td>
+                <td>{detailed && <Routes instance={detailed} unconfirmed={details!.unconfirmed} />}</td>
+              </tr>
+            );
+          })}
+        </tbody>
+      </table>
+      {more}
+    </>
+  );
+}
+
+function CheckResults({ checks }: Pick<Detailed, "checks">): JSX.Element {
+  return (
+    <>
+      {checks.map(({ name, output, result, service, state }) => (
+        <div key={`${service} ${name}`}>
+          <span class={state === "down" ? "problem text" : "text"}>
+            {service === "" && `Check ${name} of the node: `}
+            {withoutColours(result) || state}
+          </span>
+          {output !== undefined && <Output text={output} />}
+        </div>
+      ))}
+    </>
+  );
+}
+
+function Routes({ instance, unconfirmed }: { readonly instance: Detailed } & Pick<ServiceDetails, "unconfirmed">) {
+  const { balancers, files, port } = instance;
+  const routes = [...balancers, ...files];
+  if (routes.length === 0)
+    return port === 0 ? null : <span class="muted text">{capitalize(describeNoRoute(unconfirmed))}</span>;
+  return (
+    <>
+      {routes.map((one) => (
+        <div
+          key={`${one.member} ${one.balancer} ${one.pool}`}
+          class={one.isReachable === false || one.state === "missing" ? "problem text" : "muted text"}
+        >
+          {files.includes(one) ? describeFile(one) : describeBalancer(one)}
+        </div>
+      ))}
+    </>
+  );
+}
+
+/** Shows nothing for an instance that gets requests and has no settings. */
+function Settings({ instance, tags }: { readonly instance: ListedInstance } & Pick<ListedInstance, "tags">) {
+  const { health, reason, serving, weight, why } = instance;
+  const parts = [
+    stateRemarks[why] ?? (!serving && `No requests${reason && `: ${reason}`}`),
+    weight > 1 && `weight ${weight}`,
+    ...Object.entries(tags).map(([tag, value]) => `${tag}=${value}`),
+    instance.outdated && health !== "failed" && "may be outdated",
+  ].filter(Boolean);
+  return parts.length === 0 ? null : <span class="muted text details">{parts.join(" · ")}</span>;
+}
+
+function useSorted(instances: readonly ListedInstance[], atFirst: number) {
+  return useRows(
+    useMemo(() => instances.toSorted(worstFirst), [instances]),
+    atFirst,
+  );
+}
+
+function worstFirst(one: ListedInstance, other: ListedInstance): number {
+  return (
+    healths.indexOf(one.health) - healths.indexOf(other.health) ||
+    collator.compare(one.node, other.node) ||
+    collator.compare(instanceKey(one), instanceKey(other))
+  );
+}

@@ -1,0 +1,74 @@
+import type { JSX } from "preact";
+import type { Stop } from "../request-way.ts";
+import type { Standing } from "../standing.ts";
+import { linkTo } from "./place.ts";
+import { useRows } from "./rows.tsx";
+import { StateShape } from "./state-mark.tsx";
+
+type Place = NonNullable<Standing["place"]>;
+
+const columns: readonly { place: Place; title: string; none: string; outage: string }[] = [
+  {
+    place: "site",
+    title: "Site",
+    none: "No URL is set, so nobody looks at the site.",
+    outage: "The outage lies here, on the way to the balancers",
+  },
+  { place: "balancers", title: "Balancers", none: "No balancer is known.", outage: "The outage lies here" },
+  { place: "instances", title: "Instances", none: "None.", outage: "The outage lies here" },
+];
+
+interface RequestWayProps {
+  readonly stops: Readonly<Record<Place, readonly Stop[]>>;
+  /** Of the outage, if there is one. */
+  readonly place: Standing["place"];
+}
+
+/** Draws the way of a request. A line is dashed where no request goes. */
+export function RequestWay({ place, stops }: RequestWayProps): JSX.Element {
+  return (
+    <section aria-label="The way of a request" class="way card">
+      {columns.map((column) => (
+        <Column key={column.place} {...column} stops={stops[column.place]} hasOutage={column.place === place} />
+      ))}
+    </section>
+  );
+}
+
+type ColumnProps = (typeof columns)[number] & { readonly stops: readonly Stop[]; readonly hasOutage: boolean };
+
+function Column({ hasOutage, none, outage, stops, title }: ColumnProps): JSX.Element {
+  const [shown, more] = useRows(stops, 8);
+  return (
+    <div class={hasOutage ? "way-column has-outage" : "way-column"}>
+      <h2>
+        {title} {hasOutage && <span class="here">{outage}</span>}
+      </h2>
+      <ul aria-label={title}>
+        {stops.length === 0 && (
+          <li>
+            <p class="stop absent muted">{none}</p>
+          </li>
+        )}
+        {shown.map((stop, at) => (
+          <li key={at} class={stop.isReached ? undefined : "unreached"}>
+            <StopView stop={stop} />
+          </li>
+        ))}
+      </ul>
+      {more}
+    </div>
+  );
+}
+
+/** Members write URLs, so those are text and never links. */
+function StopView({ stop: { label, member, state, text, title } }: { readonly stop: Stop }): JSX.Element {
+  return (
+    <p class={`stop ${state}`}>
+      <StateShape state={state} />
+      <strong class="text">{member === undefined ? title : <a href={linkTo(["members", member])}>{title}</a>}</strong>
+      <span class="label text">{label}</span>
+      <span class="says text">{text}</span>
+    </p>
+  );
+}

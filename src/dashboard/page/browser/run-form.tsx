@@ -1,0 +1,184 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { type RunToStart, runCommand } from "../command-line.ts";
+import { capitalize } from "../format.ts";
+import type { Run } from "../run.ts";
+import { type AgentInfo, startRun, tryRun } from "./api.ts";
+import { CommandLine } from "./command-line-view.tsx";
+import { Field, splitWords } from "./field.tsx";
+import { RunPage } from "./run-page.tsx";
+
+const targetFields = [
+  ["nodes", "Only these members", "such as web-1 web-2"],
+  ["tags", "Only with tags", "such as role=web"],
+] as const;
+
+const runFields = [
+  ["name", "Handler", "such as backup, for run:backup"],
+  ["payload", "Payload", "standard input of the script"],
+  ...targetFields,
+  ["batch", "Batch", "such as 2 or 25%; all at once if empty"],
+  ["timeout", "Time limit", "such as 5m; that of the handler if empty"],
+] as const;
+
+const deployFields = [
+  ["payload", "Version", "such as 1.2"],
+  ...targetFields,
+  ["batch", "Batch", "1, or such as 25%"],
+  ["timeout", "Time limit", "that of the handler, or such as 5m"],
+] as const;
+
+export interface DeployChoice {
+  readonly service: string;
+  readonly handler: string;
+  /** If it is not empty, the form asks at once whether to deploy it. */
+  readonly version: string;
+}
+
+interface RunFormProps {
+  readonly agent: AgentInfo | undefined;
+  /** Without it, the form starts a plain run. */
+  readonly deploy?: DeployChoice;
+  onStart(id: string): void;
+}
+
+interface Question {
+  /** A question holds only for the form that it was asked about. */
+  readonly form: object;
+  readonly targets: readonly string[];
+  readonly warnings: Run["warnings"];
+  readonly hasChanged: boolean;
+}
+
+interface Outcome {
+  readonly isBusy?: true;
+  readonly dryId?: string;
+  readonly question?: Question;
+  readonly problem?: string;
+}
+
+/** Starts a run or a deploy, after the operator has confirmed its targets. */
+export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
+  const [form, setForm] = useState({
+    name: deploy?.service ?? "",
+    payload: deploy?.version ?? "",
+    nodes: "",
+    tags: "",
+    batch: "",
+    timeout: "",
+    waitHealthy: false,
+  });
+  const [outcome, setOutcome] = useState<Outcome>({});
+  const asDeploy = deploy && { isDeploy: true, handler: deploy.handler };
+  const run = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags), ...asDeploy };
+  const question = outcome.question?.form === form ? outcome.question : undefined;
+  const attempt = async (step: () => Promise<Outcome>): Promise<void> => {
+    setOutcome({ isBusy: true });
+    setOutcome(await step().catch((error: Error) => ({ problem: error.message })));
+  };
+  /** Starts only if the targets are still those that were shown. Otherwise it asks. */
+  const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
+    const { id, results, warnings } = await tryRun(run);
+    const targets = results.map(({ node }) => node);
+    if (targets.length === 0) return { dryId: id };
+    if (JSON.stringify(targets) !== JSON.stringify(confirmed))
+      return { question: { form, targets, warnings, hasChanged: confirmed !== undefined } };
+    onStart((await startRun(run, false)).id);
+    return {};
+  };
+  useEffect(() => {
+    if (deploy?.version) void attempt(start);
+  }, []);
+  // The enter key must not start a run from a form that is half filled in.
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    void attempt(async () => ({ dryId: (await startRun(run, true)).id }));
+  };
+  const isComplete = (deploy ? form.payload : form.name) !== "";
+  const isBlocked = outcome.isBusy || !isComplete;
+  return (
+    <div class="send">
+      <form class={deploy ? "send in-row" : "send"} onSubmit={submit}>
+        {(deploy ? deployFields : runFields).map(([key, label, hint]) => (
+          <Field
+            key={key}
+            label={label}
+            hint={hint}
+            value={form[key]}
+            set={(text) => setForm({ ...form, [key]: text })}
+          />
+        ))}
+        {!deploy && (
+          <label class="check">
+            <input
+              type="checkbox"
+              onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })}
+            />
+            Wait until the checks of each member pass
+          </label>
+        )}
+        <p class="check">
+          <button type="submit" disabled={isBlocked}>
+            Dry run
+          </button>
+          <button type="button" class="main" disabled={isBlocked} onClick={() => void attempt(start)}>
+            {deploy ? "Start deploy" : "Start run"}
+          </button>
+        </p>
+        {isComplete && <CommandLine text={runCommand(run, agent?.rpcAddress ?? "")} />}
+      </form>
+      {question && (
+        <Confirmation
+          question={question}
+          run={run}
+          cancel={() => setOutcome({})}
+          confirm={() => void attempt(() => start(question.targets))}
+        />
+      )}
+      {outcome.problem && (
+        <p class="problem text" role="alert">
+          {outcome.problem}
+        </p>
+      )}
+      {outcome.dryId && <RunPage key={outcome.dryId} id={outcome.dryId} agent={agent} />}
+    </div>
+  );
+}
+
+interface ConfirmationProps {
+  readonly question: Question;
+  readonly run: RunToStart;
+  cancel(): void;
+  confirm(): void;
+}
+
+function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JSX.Element {
+  const { hasChanged, targets, warnings } = question;
+  const { isDeploy, name, nodes, payload, tags } = run;
+  const batch = run.batch || (isDeploy ? "1" : "");
+  return (
+    <section class="send" role="alert">
+      {warnings?.map((text) => (
+        <p key={text} class="warning text">
+          {capitalize(text)}
+        </p>
+      ))}
+      <p>
+        {hasChanged && "The targets have changed, and nothing was run. "}
+        {isDeploy ? `Deploy version ${payload} of` : "Run"} <b>{name}</b> on{" "}
+        {targets.length === 1 ? "this member" : `these ${targets.length} members`}
+        {targets.length > 1 && (batch === "" ? ", all at once" : `, ${batch} at a time`)}?
+        {!isDeploy && nodes.length + tags.length === 0 && " Nothing is selected, so all members are targets."}
+      </p>
+      <p class="text">{targets.join(", ")}</p>
+      <p class="check">
+        <button type="button" onClick={cancel}>
+          Cancel
+        </button>
+        <button type="button" class="main" onClick={confirm}>
+          {isDeploy ? "Yes, deploy it" : "Yes, run it"}
+        </button>
+      </p>
+    </section>
+  );
+}

@@ -1,0 +1,193 @@
+/** The way of a request to one service, as three columns of stops: site, balancers and instances. Pure. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import type { CheckView } from "../../rpc/checks.ts";
+import type { BalancerView } from "../../services/consumers/balancer-view.ts";
+import { programConsumer } from "../../services/consumers/routes.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
+import { isPlaceholder } from "../../services/own/deployed.ts";
+import { standingOf } from "../../services/view/site-remarks.ts";
+import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
+import type { PoolRow } from "../pool-rows.ts";
+import { withoutColours } from "./disturbing.ts";
+import { count } from "./format.ts";
+import { abridge, type MemberState, memberStates } from "./member.ts";
+import type { RunEntry } from "./run.ts";
+import { siteMarks, versionOf } from "./services.ts";
+
+/** More instances are grouped by version and state. */
+const singleInstancesMax = 8;
+const dayMs = 86_400_000;
+
+/** An instance as `/v1/service-details` sends it. */
+export interface DetailedInstance extends ListedInstance {
+  readonly checks: readonly CheckView[];
+  readonly balancers: readonly BalancerView[];
+  readonly files: readonly BalancerView[];
+}
+
+export interface Stop {
+  readonly title: string;
+  /** Such as a version or a port. */
+  readonly label: string;
+  readonly state: MemberState;
+  readonly text: string;
+  /** Whether requests go on to it. */
+  readonly isReached: boolean;
+  /** Its page. */
+  readonly member?: string;
+}
+
+export const poolMarks: Readonly<Record<PoolRow["state"], MemberState>> = {
+  down: "failed",
+  impaired: "suspected",
+  unknown: "suspected",
+  standby: "maintenance",
+  up: "alive",
+};
+
+/** Members request a URL every 30 seconds. So during an outage, a success can be from before it. */
+export function siteStops(instances: readonly ListedInstance[], nowMs: number, hasOutage: boolean): Stop[] {
+  return judgeSites(instances, nowMs).map((site) => {
+    const standing = standingOf(site);
+    if (hasOutage && standing === "works")
+      return { title: site.url, label: "", state: "left", text: `last result: ${answersOf(site)}`, isReached: true };
+    const kind = standing === "works" && site.certificate?.isExpiring ? "expiring" : standing;
+    const days = site.certificate && Math.floor((site.certificate.untilMs - nowMs) / dayMs);
+    const certificate = days === undefined ? "" : ` · certificate: ${days < 0 ? "expired" : count(days, "day")}`;
+    return {
+      title: site.url,
+      label: "",
+      state: siteMarks[kind].state,
+      text: answersOf(site) + certificate,
+      isReached: true,
+    };
+  });
+}
+
+function answersOf(site: Site): string {
+  if (site.state === "unknown") return "no result yet";
+  if (site.state === "down" || site.state === "partly") return describeSightings(site, "fails");
+  return abridge([...new Set(site.sightings.map(({ answer }) => answer))], 2).join(", ");
+}
+
+/** The survey knows HAProxy and nginx, also if they are down. Only the details know templates and programs. */
+export function balancerStops(
+  service: string,
+  pools: readonly PoolRow[],
+  details: readonly DetailedInstance[],
+): Stop[] {
+  const routes = details.flatMap(({ balancers, files }) => [...balancers, ...files]);
+  const keyOf = (member: string, balancer: string, pool: string) => JSON.stringify([member, balancer, pool]);
+  const routed = new Map(routes.map((one) => [keyOf(one.member, one.balancer, one.pool), one]));
+  const stops: Stop[] = [];
+  for (const pool of pools) {
+    const isRouted = routed.delete(keyOf(pool.member, pool.balancer, pool.name));
+    if (isRouted || pool.services.includes(service)) stops.push(poolStop(pool));
+  }
+  for (const { balancer, member, pool } of routed.values()) {
+    const own = routes.filter((one) => one.member === member && one.balancer === balancer && one.pool === pool);
+    const usable = own.filter(({ isReachable, state }) => state === "routed" && isReachable !== false);
+    stops.push({
+      title: balancer === programConsumer ? `the program ${member}` : `${balancer} on ${member}`,
+      label: "",
+      state: usable.length > 0 ? "alive" : "suspected",
+      text: `${pool}: ${usable.length} of ${count(own.length, "server")}`,
+      isReached: true,
+      member,
+    });
+  }
+  return stops.sort(worstFirst);
+}
+
+function poolStop({ balancer, member, name, ports, reason, servers, state }: PoolRow): Stop {
+  const working = servers.filter(({ use }) => use === "takes" || use === "checking");
+  return {
+    title: `${balancer || "the balancer"} on ${member}`,
+    label: ports.map((port) => `:${port}`).join(" "),
+    state: poolMarks[state],
+    text: reason || `${name === balancer ? "" : `pool ${name}: `}${count(working.length, "server")}`,
+    isReached: state !== "standby",
+    member,
+  };
+}
+
+/** `details` are a few seconds older than `instances`. `deploy` is the one that is under way. */
+export function instanceStops(
+  instances: readonly ListedInstance[],
+  details: readonly DetailedInstance[],
+  deploy: RunEntry | undefined,
+): Stop[] {
+  const known = new Map(details.map((one) => [`${one.node} ${one.id}`, one]));
+  const phases = new Map(deploy?.progress?.phases.map(({ node, phase }) => [node, phase]));
+  const stops = instances.map((one): Stop => {
+    const phase = phases.get(one.node);
+    const isChanging = phase !== undefined && versionOf(one) === "version unknown";
+    return {
+      title: one.id === one.service || isPlaceholder(one) ? one.node : `${one.node} · ${one.id}`,
+      label: isChanging ? `→ ${deploy!.deploy!.version}` : versionOf(one),
+      ...judgeInstance(one, known.get(`${one.node} ${one.id}`), phase),
+      member: one.node,
+    };
+  });
+  return stops.length <= singleInstancesMax ? stops : group(stops).sort(worstFirst);
+}
+
+const phaseTexts: Readonly<Record<string, string>> = {
+  draining: "draining",
+  running: "drained while the script runs",
+  checking: "waits for its check",
+};
+
+function judgeInstance(
+  instance: ListedInstance,
+  details: DetailedInstance | undefined,
+  phase = "",
+): Pick<Stop, "state" | "text" | "isReached"> {
+  const { health, reason, serving, why } = instance;
+  const { balancers = [], checks = [] } = details ?? {};
+  const out = (state: MemberState, text: string) => ({ state, text, isReached: false });
+  if (serving) {
+    const cutOff = balancers.filter(({ isReachable }) => isReachable === false);
+    if (cutOff.length === 0 || !details?.serving) return { state: "alive", text: why, isReached: true };
+    const names = abridge(
+      cutOff.map(({ balancer, member }) => `${balancer} on ${member}`),
+      2,
+    ).join(", ");
+    return {
+      state: "suspected",
+      text: `up, but ${names} cannot reach it`,
+      isReached: cutOff.length < balancers.length,
+    };
+  }
+  if (isServiceDrain(reason)) {
+    const requests = balancers.reduce((sum, one) => sum + (one.requests ?? 0), 0);
+    return out("leaving", requests > 0 ? `draining, ${count(requests, "request")}` : (phaseTexts[phase] ?? "drained"));
+  }
+  if (health === "failed") return out("failed", "its member has failed");
+  if (health === "maintenance") return out("maintenance", reason === "" ? "maintenance" : `maintenance: ${reason}`);
+  if (health !== "down") return out(health === "starting" ? "suspected" : "leaving", why);
+  if (isPlaceholder(instance)) return out("unhealthy", "none runs");
+  const result = checks.find(({ state }) => state === "down")?.result;
+  return out("unhealthy", result === undefined ? "its check fails" : `its check fails: ${withoutColours(result)}`);
+}
+
+function group(stops: readonly Stop[]): Stop[] {
+  const groups = new Map<string, Stop[]>();
+  for (const stop of stops) {
+    const key = JSON.stringify([stop.label, stop.text]);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)!.push(stop);
+  }
+  return [...groups.values()].map((alike) => {
+    const { member, ...first } = alike[0]!;
+    if (alike.length === 1) return alike[0]!;
+    const members = new Set(alike.map((one) => one.member));
+    const where = members.size <= 2 ? [...members].join(" and ") : count(members.size, "member");
+    return { ...first, title: `${count(alike.length, "instance")} on ${where}` };
+  });
+}
+
+function worstFirst(one: Stop, other: Stop): number {
+  return memberStates.indexOf(one.state) - memberStates.indexOf(other.state);
+}

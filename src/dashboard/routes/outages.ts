@@ -1,0 +1,78 @@
+import * as v from "valibot";
+import type { History } from "../history/history.ts";
+import type { ClusterEvent } from "../page/cluster-event.ts";
+import type { Past, ServicePast } from "../page/strip.ts";
+import { time } from "../parameters.ts";
+import { defineRoute, json } from "../route.ts";
+import { balancerPool, outages } from "../schemas.ts";
+
+const dayMs = 86_400_000;
+const exampleMs = 1_700_000_000_000;
+
+export const listOutages = defineRoute({
+  method: "GET",
+  path: "/v1/outages",
+  summary: "List the outages and deploys of each service",
+  description:
+    "An outage is a time in which the clients of a service got nothing. `since` is 24 hours ago by default. Each service keeps its last 100 outages for 30 days. Nothing is known about the times outside `watched`.",
+  query: { service: v.optional(v.string()), since: v.optional(time) },
+  answers: [
+    {
+      type: "application/json",
+      schema: outages,
+      example: {
+        nowMs: exampleMs,
+        watched: [{ fromMs: exampleMs - dayMs, untilMs: exampleMs }],
+        services: [{ name: "api", sinceMs: exampleMs - dayMs, outages: [], deploys: [] }],
+      },
+    },
+  ],
+  handle({ query: { service, since = Date.now() - dayMs } }, { outages: log, watch }) {
+    const deploys = deploysSince(watch.history, since);
+    const past: Past = {
+      nowMs: watch.doubt === undefined ? (log.watched.at(-1)?.untilMs ?? Date.now()) : Date.now(),
+      watched: log.watched.filter(({ untilMs }) => untilMs >= since),
+      services: log
+        .list(since)
+        .filter(({ name }) => service === undefined || name === service.toLowerCase())
+        .map((one) => ({ ...one, deploys: [...(deploys.get(one.name)?.values() ?? [])] })),
+    };
+    return json(past);
+  },
+});
+
+export const listBalancers = defineRoute({
+  method: "GET",
+  path: "/v1/balancers",
+  summary: "List the pools of HAProxy and nginx",
+  description: "The server asks the balancers every ten seconds. One that does not answer has an entry without a name.",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({ pools: v.array(balancerPool) }),
+      example: {
+        pools: [
+          {
+            ...{ member: "lb-1", balancer: "haproxy", name: "api", services: ["api"], state: "up", reason: "" },
+            ...{ hosts: [], ports: [80], servers: [{ endpoint: "10.0.0.5:9000", use: "takes", node: "web-1" }] },
+          },
+        ],
+      },
+    },
+  ],
+  handle: (_, { balancers }) => json({ pools: balancers.pools }),
+});
+
+/** By service and ID. A deploy has the time of its first event, and the state of its last. */
+function deploysSince(history: History, since: number) {
+  const found = new Map<string, Map<string, ServicePast["deploys"][number]>>();
+  for (const entry of history.find({ topic: ["runs"], since, text: "deploy" }).toReversed()) {
+    const event: ClusterEvent = JSON.parse(entry.json).event;
+    if (event.kind !== "run" || event.deploy === undefined) continue;
+    const { deploy, id, state } = event;
+    const ofService = found.get(deploy.service) ?? new Map();
+    ofService.set(id, { timeMs: ofService.get(id)?.timeMs ?? event.timeMs, id, version: deploy.version, state });
+    found.set(deploy.service, ofService);
+  }
+  return found;
+}

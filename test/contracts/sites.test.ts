@@ -107,7 +107,7 @@ test("the history has an outage, its end and an expiring certificate, and no oth
   const [report] = setters;
   report!(works);
   await expect.poll(metrics, soon).toEqual([`serf_url_state{${labels},state="works"} 1`]);
-  expect([await findings(), await headline()]).toMatchObject([[], { state: "alive", more: "" }]);
+  expect([await findings(), await headline()]).toMatchObject([[], { state: "alive", more: "Both members are alive" }]);
   report!(fails);
   await expect.poll(history, soon).toHaveLength(1);
   const untilMs = Math.floor(Date.now() / 1000) * 1000 + 86_400_000;

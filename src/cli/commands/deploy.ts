@@ -1,4 +1,3 @@
-import { explainResult } from "../../checks/health-check.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, misused } from "../command.ts";
 import { stepsAfterDeploy } from "../run/next-steps.ts";
@@ -47,5 +46,5 @@ export const deployCommand = defineCommand({
 async function failingResult(client: SerfClient, node: string, service: string): Promise<string> {
   const checks = await client.checks(node);
   const failing = checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
-  return failing === undefined ? "" : explainResult(failing);
+  return failing?.result ?? "";
 }

@@ -72,7 +72,7 @@ export class DeploySteps {
   }
 }
 
-/** Leaves out the output and the count of passes, which can differ in each result. */
+/** Leaves out the count of passes, which differs in each result. */
 function headOf(result: string): string {
-  return result.split(/ \(|, /)[0]!;
+  return result.split(", ")[0]!;
 }

@@ -44,12 +44,12 @@ const deploy = client.deploy("shop", "2.4", { drainMs: 100 });
 await sleep(10_000);
 
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-const tab = await browser.newPage({ viewport: { width: 1280, height: 560 }, colorScheme: "light" });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
 await tab.goto(server.url);
 await tab.getByRole("region", { name: "Deploys" }).getByText("shop 2.4").waitFor();
 await tab.screenshot({
   path: join(import.meta.dirname, "../docs/dashboard.png"),
-  clip: { x: 0, y: 0, width: 1280, height: 560 },
+  clip: { x: 0, y: 0, width: 1280, height: 545 },
 });
 await browser.close();
 
@@ -64,7 +64,7 @@ rmSync(folder, { recursive: true, force: true });
 function makeUpPast(directory: DataDirectory): void {
   const log = new OutageLog(directory);
   for (let agoMs = 86_400_000; agoMs >= 0; agoMs -= 10_000) {
-    const isDown = (name: string) => name === "blog" && Math.abs(agoMs - 30_000_000) < 100_000;
+    const isDown = (name: string) => name === "blog" && Math.abs(agoMs - 30_000_000) < 30_000;
     const names = Object.values(servicesByRole).flat();
     const verdicts = names.map((name) => [name, { state: isDown(name) ? "down" : "up", cause: "" }] as const);
     log.look(new Map(verdicts), Date.now() - agoMs);

@@ -97,7 +97,19 @@ export class ClusterWatch {
   async followInstances(pool: ConnectionPool): Promise<void> {
     this.pool = pool;
     await this.readLists();
-    for (const member of this.members) this.instanceChanges.take(member.name, announcedBy(this.lists.complete(member)));
+    const past = this.history.find({ topic: ["health", "instances"], kind: ["member-update"] });
+    this.instanceChanges.resume(past.toReversed().map(({ json }) => JSON.parse(json).event));
+    for (const member of this.members) {
+      const changes = this.instanceChanges.take(member.name, announcedBy(this.lists.complete(member)));
+      const up = changes.flatMap(([, { instances }]) => instances?.up ?? []);
+      if (up.length > 0 && member.status === "alive")
+        this.record("health", {
+          timeMs: Date.now(),
+          kind: "member-update",
+          members: [member],
+          instances: { down: [], up },
+        });
+    }
     this.lists.onChange = ({ name }) => this.recordInstances(name);
   }
 

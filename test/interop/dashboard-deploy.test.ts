@@ -45,7 +45,7 @@ withBrowser("a service's page follows a deploy, finishes it and goes back", { ti
   await expect
     .poll(() => stops.allTextContents(), { timeout: 30_000 })
     .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
-  await page.getByRole("link", { name: "Show its output" }).click();
+  await page.getByRole("link", { name: "Show or stop it" }).click();
   await click("Start no more scripts");
   await see("cancelled by claimed:dashboard");
   openGate();
@@ -66,6 +66,7 @@ withBrowser("a service's page follows a deploy, finishes it and goes back", { ti
   await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 No balancer routes to it/ }).waitFor();
   await click("Go back to 1.2");
   await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
+  await page.locator(":focus").getByText("Cancel").waitFor();
   await deploys.getByRole("link", { name: "shop 1.3" }).click();
   await see(/^Started .* by claimed:/);
   await see(/^serf deploy .*shop 1\.2$/);
@@ -81,7 +82,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   const row = page.getByRole("region", { name: "Services" }).getByRole("listitem").filter({ hasText: "shop" });
   await page.getByRole("heading", { name: "Both services are up" }).waitFor();
   await row.getByRole("img", { name: /no outage seen, 1 deploy, not watched for 23 h/ }).waitFor();
-  expect(await row.textContent()).toMatch(/^shopUp1\.22 of 2/);
+  expect(await row.textContent()).toMatch(/^shopUp1\.22 of 2 ready/);
   expect(await page.locator(".counts a").allTextContents()).toEqual(["2Alive"]);
 
   await go("events");

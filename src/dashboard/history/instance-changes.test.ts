@@ -38,3 +38,14 @@ test("the history has no failure for a check that fails only during a deploy's d
   expect(told("a:up", "a:down:drained", "a:up:drained", "a:up")).toBe("");
   expect(told("a:down", "a:down:drained", "a:down")).toBe("");
 });
+
+test("the history records a recovery from the time in which the dashboard did not run", () => {
+  const changes = new InstanceChanges();
+  const event = (down: string[], up: string[]) => ({ members: [{ name: "web" }], instances: { down, up } }) as never;
+  changes.resume([event(["shop/a", "blog"], []), event([], ["blog"])]);
+  const now = [
+    { service: "shop", id: "a", port: 80, verdict: "up" },
+    { service: "blog", id: "blog", port: 81, verdict: "up" },
+  ] as const;
+  expect(changes.take("web", now).flatMap(([, { instances }]) => instances?.up ?? [])).toEqual(["shop/a"]);
+});

@@ -12,12 +12,14 @@ import type { Topic } from "./history.ts";
 type Change = readonly [Topic, Pick<MemberEvent, "changes" | "instances">];
 type Instances = readonly AnnouncedInstance[];
 
+type Named = Pick<AnnouncedInstance, "service" | "id">;
+
 interface KnownMember {
   readonly instances: Instances;
   /** The keys of the instances that have never been available. */
   readonly unproven: ReadonlySet<string>;
   /** The instances that the history last called down. A removed one stays until its service has recovered. */
-  readonly down: Instances;
+  readonly down: readonly Named[];
 }
 
 /** Operators choose reasons, and a list can have a thousand. */
@@ -27,6 +29,17 @@ const downMax = 2_048;
 
 export class InstanceChanges {
   private readonly known = new Map<string, KnownMember>();
+
+  /** Continues from the events of an earlier process, the oldest first. So it notices a recovery that it has not seen. */
+  resume(events: readonly MemberEvent[]): void {
+    for (const { instances, members } of events) {
+      if (instances === undefined || members[0] === undefined) continue;
+      const recovered = new Set(instances.up.map((key) => nameOf(key).service));
+      const before = this.known.get(members[0].name)?.down ?? [];
+      const down = [...before.filter(({ service }) => !recovered.has(service)), ...instances.down.map(nameOf)];
+      this.known.set(members[0].name, { instances: [], unproven: new Set(), down: down.slice(-downMax) });
+    }
+  }
 
   /** Returns what has changed since the last call for this member. Its first instances count as added. */
   take(member: string, announced: Instances): Change[] {
@@ -71,7 +84,7 @@ export class InstanceChanges {
  * Finds the instances whose checks have begun to fail, and those that have recovered or have replaced a failed one.
  * The verdict of an instance that a deploy drains counts only after the drain.
  */
-function compareVerdicts(down: Instances, now: Instances) {
+function compareVerdicts(down: readonly Named[], now: Instances) {
   const judged = now.filter(({ maintenance }) => !isServiceDrain(maintenance));
   const wasDown = new Set(down.map(instanceKey));
   const present = new Set(now.map(instanceKey));
@@ -86,6 +99,12 @@ function compareVerdicts(down: Instances, now: Instances) {
     present.has(instanceKey(one)) ? !isUp.has(instanceKey(one)) : !replaced.has(one.service),
   );
   return { failed, recovered, stillDown: [...remaining, ...failed].slice(-downMax) };
+}
+
+/** The reverse of `instanceKey`. */
+function nameOf(key: string): Named {
+  const [service = "", id = service] = key.split("/");
+  return { service, id };
 }
 
 function nameChanges(failed: Instances, recovered: Instances): MemberEvent["instances"] {

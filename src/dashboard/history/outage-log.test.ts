@@ -56,11 +56,11 @@ test("an outage does not reach into time that was not watched", () => {
   ]);
 });
 
-test("a restart keeps the outages, and a crash loses at most a minute of the watched time", () => {
+test("a restart keeps the outages, and a crash loses at most two seconds of one", () => {
   const path = folder();
   watch(new OutageLog(new DataDirectory(path)), 1, `up down up ${"up ".repeat(30)}${"down ".repeat(50)}down`);
   const next = new OutageLog(new DataDirectory(path));
-  expect([describe(next), next.watched]).toEqual(["down 2-3, down 34-61 partly", [{ fromMs: 1_000, untilMs: 61_000 }]]);
+  expect([describe(next), next.watched]).toEqual(["down 2-3, down 34-83 partly", [{ fromMs: 1_000, untilMs: 83_000 }]]);
   watch(next, 200, "up up");
   next.pause();
   expect(new OutageLog(new DataDirectory(path)).watched.at(-1)).toEqual({ fromMs: 200_000, untilMs: 201_000 });

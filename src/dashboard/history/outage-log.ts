@@ -10,7 +10,7 @@ import type { RecordFile } from "./record-file.ts";
 /** A longer time between two looks counts as not watched, such as that of a suspended machine. */
 const gapMsMax = 15_000;
 /** The end of the watched time is saved this often. So a crash makes at most this much time unknown. */
-const saveEveryMs = 60_000;
+const saveEveryMs = { usually: 60_000, duringOutage: 2_000 };
 /** A service without instances counts as retired after this time. */
 const goneMsMax = 86_400_000;
 /** Members choose the names of services, and how often they fail. */
@@ -67,7 +67,8 @@ export class OutageLog {
     const passedMs = nowMs - (this.spans.at(-1)?.untilMs ?? 0);
     if (passedMs < 0 || passedMs > gapMsMax) this.pause();
     const isFirstLook = !this.isWatching;
-    this.extendWatch(nowMs);
+    const hasOutage = [...this.services].some(([name, { outages }]) => verdicts.has(name) && isOpen(outages.at(-1)));
+    this.extendWatch(nowMs, hasOutage ? saveEveryMs.duringOutage : saveEveryMs.usually);
     for (const [name, { state }] of verdicts) {
       if (this.services.has(name) || state === "starting") continue;
       this.services.set(name, { sinceMs: nowMs, outages: [] });
@@ -85,10 +86,10 @@ export class OutageLog {
     this.cutOutages();
   }
 
-  private extendWatch(nowMs: number): void {
+  private extendWatch(nowMs: number, unsavedMsMax: number): void {
     const watched = { fromMs: this.isWatching ? this.spans.at(-1)!.fromMs : nowMs, untilMs: nowMs };
     this.keepSpan(watched);
-    if (this.isWatching && nowMs - this.savedMs < saveEveryMs) return;
+    if (this.isWatching && nowMs - this.savedMs < unsavedMsMax) return;
     this.isWatching = true;
     this.savedMs = nowMs;
     this.spans = this.spans.filter(({ untilMs }) => untilMs >= nowMs - historyLimits.ageMsMax).slice(-limits.spans);
@@ -140,6 +141,10 @@ export class OutageLog {
   private save(service: string): void {
     this.file?.append(toJson({ service, ...this.services.get(service) }));
   }
+}
+
+function isOpen(outage: Outage | undefined): boolean {
+  return outage !== undefined && outage.untilMs === undefined && !outage.isPlanned;
 }
 
 /** Each gap in the watch divides the outage of a service that is gone. */

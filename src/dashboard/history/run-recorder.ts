@@ -58,8 +58,12 @@ function record({ runs, watch: { history } }: RecorderDeps, listed: readonly Lis
     const known = states.get(id);
     if (runs.isOwn(id) || known === state || known === "ok" || known === "failed" || startedMs <= oldestMs) continue;
     const view = { ...run, by: describeCaller({ From, Signer, User }), results: run.results.map(rowOf) };
+    // A run that is over at first sight has lasted at least as long as its slowest script.
+    const firstSeenMs =
+      startedMs + Math.max(0, ...(state === "running" ? [] : run.results.map((one) => one.durationMs)));
     // A member can send any time.
-    history.add("runs", runEvent(view, Math.min(nowMs, known === undefined ? startedMs : latestEndMs(run, listed))));
+    const timeMs = Math.min(nowMs, latestEndMs(run, listed), known === undefined ? firstSeenMs : Infinity);
+    history.add("runs", runEvent(view, timeMs));
   }
 }
 

@@ -53,6 +53,11 @@ export function length(ms: number): string {
   return `${Math.floor(ms / unitMs)} ${unit}${rest > 0 ? ` ${rest} ${smaller}` : ""}`;
 }
 
+/** Begins a sentence with a capital, unless its first word is a name or a URL. */
+export function asSentence(text: string): string {
+  return /^(the|no|all|it|its) /.test(text) ? capitalize(text) : text;
+}
+
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,5 +1,6 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
@@ -57,10 +58,12 @@ export function versionOf({ tags }: ListedInstance): string {
   return version === unknownVersion ? "version unknown" : version;
 }
 
-/** Returns the different versions on the live members. */
+/** Returns the different versions on the live members, apart from those that a deploy is changing. */
 export function versionsOf(instances: readonly ListedInstance[]): readonly string[] {
-  const versions = instances.flatMap((one) => (one.health === "failed" ? [] : versionOf(one) || []));
-  return abridge([...new Set(versions)].sort(), 3);
+  const settled = instances.filter(({ health, reason }) => health !== "failed" && !isServiceDrain(reason));
+  const all = new Set(settled.flatMap(({ tags }) => tags[versionTag] || []));
+  const hasUnknown = all.delete(unknownVersion);
+  return [...abridge([...all].sort(), 3), ...(hasUnknown ? [all.size > 0 ? "some unknown" : "version unknown"] : [])];
 }
 
 /** The services with the smallest share of available instances first. Those whose members have all left are included. */

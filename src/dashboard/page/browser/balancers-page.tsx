@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import type { PoolRow } from "../../pool-rows.ts";
-import { capitalize } from "../format.ts";
+import { asSentence, capitalize } from "../format.ts";
 import type { MemberState } from "../member.ts";
 import { poolMarks } from "../request-way.ts";
 import { type Answer, Shown, useAnswer } from "./answer.tsx";
@@ -61,6 +61,9 @@ function PoolTable({ pools }: { readonly pools: readonly PoolRow[] }): JSX.Eleme
         </tbody>
       </table>
       {more}
+      <p class="muted">
+        A pool is up if it reaches its servers. Only a service's URL shows whether clients reach the pool.
+      </p>
     </section>
   );
 }
@@ -87,7 +90,7 @@ function PoolView({ pool }: { readonly pool: PoolRow }): JSX.Element {
       </td>
       <td class="text">{[...hosts, ...ports.map((port) => `port ${port}`)].join(", ")}</td>
       <td>
-        {reason !== "" && <div class={`text ${poolMarks[state]}`}>{capitalize(reason)}</div>}
+        {reason !== "" && <div class={`text ${poolMarks[state]}`}>{asSentence(reason)}</div>}
         {servers.map(({ endpoint, node, use }) => (
           <div key={endpoint} class="text">
             <StateShape state={uses[use][0]} /> {node && <MemberLink name={node} />}{" "}

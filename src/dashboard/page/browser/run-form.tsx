@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { type RunToStart, runCommand } from "../command-line.ts";
-import { capitalize } from "../format.ts";
+import { asSentence } from "../format.ts";
 import type { Run } from "../run.ts";
 import { type AgentInfo, startRun, tryRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
@@ -25,7 +25,7 @@ const deployFields = [
   ["payload", "Version", "such as 1.2"],
   ...targetFields,
   ["batch", "Batch", "1, or such as 25%"],
-  ["timeout", "Time limit", "that of the handler, or such as 5m"],
+  ["timeout", "Time limit", "such as 5m"],
 ] as const;
 
 export interface DeployChoice {
@@ -121,7 +121,12 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
           <button type="submit" disabled={isBlocked}>
             Dry run
           </button>
-          <button type="button" class="main" disabled={isBlocked} onClick={() => void attempt(start)}>
+          <button
+            type="button"
+            class={question ? undefined : "main"}
+            disabled={isBlocked}
+            onClick={() => void attempt(start)}
+          >
             {deploy ? "Start deploy" : "Start run"}
           </button>
         </p>
@@ -156,11 +161,13 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
   const { hasChanged, targets, warnings } = question;
   const { isDeploy, name, nodes, payload, tags } = run;
   const batch = run.batch || (isDeploy ? "1" : "");
+  const cancelButton = useRef<HTMLButtonElement>(null);
+  useEffect(() => cancelButton.current?.focus(), []);
   return (
-    <section class="send" role="alert">
+    <section class="send" role="alert" onKeyDown={({ key }) => key === "Escape" && cancel()}>
       {warnings?.map((text) => (
         <p key={text} class="warning text">
-          {capitalize(text)}
+          {asSentence(text)}
         </p>
       ))}
       <p>
@@ -172,7 +179,7 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
       </p>
       <p class="text">{targets.join(", ")}</p>
       <p class="check">
-        <button type="button" onClick={cancel}>
+        <button type="button" ref={cancelButton} onClick={cancel}>
           Cancel
         </button>
         <button type="button" class="main" onClick={confirm}>

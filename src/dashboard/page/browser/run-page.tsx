@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { deployCommand } from "../command-line.ts";
-import { capitalize, fullTime } from "../format.ts";
+import { asSentence, fullTime } from "../format.ts";
 import { type MemberState, memberStates } from "../member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { Action } from "./action.tsx";
@@ -44,7 +44,7 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
       )}
       {run.warnings?.map((warning) => (
         <p key={warning} class="warning text">
-          {capitalize(warning)}
+          {asSentence(warning)}
         </p>
       ))}
       {deploy && !dryRun && (

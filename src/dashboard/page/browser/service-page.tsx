@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
-import { capitalize, count, length } from "../format.ts";
+import { asSentence, clockTime, count, length } from "../format.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
 import type { RunEntry } from "../run.ts";
 import { siteRemarks } from "../services.ts";
@@ -89,6 +89,7 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
   const onStart = (id: string): void => {
     setChoice(undefined);
     setStartedId(id);
+    document.querySelector("main")?.focus({ preventScroll: true });
   };
   return (
     <>
@@ -96,7 +97,7 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
         <Headline
           state={standingMarks[standing.state]}
           text={`${name} ${stateTexts[standing.state]}`}
-          more={capitalize(standing.cause)}
+          more={asSentence(standing.cause)}
         />
         {mayDeploy && running === undefined && (
           <p class="check">
@@ -144,7 +145,7 @@ function DeployState({ run }: { readonly run: RunEntry }): JSX.Element | null {
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {describeRun(run)} <a href={linkTo(["runs", id])}>Show its output</a>
+        {describeRun(run)} <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>
   );
@@ -199,12 +200,12 @@ function Outages({ past }: { readonly past: Past }): JSX.Element {
       <h2 id="outages">Outages</h2>
       <Strip past={past} service={service} />
       <StripScale />
-      {outages.length === 0 && <p class="muted">None while the dashboard watched.</p>}
+      {outages.length === 0 && <p class="muted">None recorded{service && ` since ${clockTime(service.sinceMs)}`}.</p>}
       <ul class="rows">
         {outages.map((outage) => (
           <li key={outage.fromMs}>
             <StateMark state={outage.isPlanned ? "maintenance" : "failed"} label={lengthOf(outage, past.nowMs)} />
-            <span class="text">{capitalize(outage.cause)}</span>
+            <span class="text">{asSentence(outage.cause)}</span>
             <Moment timeMs={outage.fromMs} />
           </li>
         ))}
@@ -215,5 +216,7 @@ function Outages({ past }: { readonly past: Past }): JSX.Element {
 }
 
 function lengthOf({ fromMs, isPartial, untilMs }: Outage, nowMs: number): string {
-  return `${isPartial ? "at least " : ""}${length((untilMs ?? nowMs) - fromMs)}${untilMs === undefined ? " so far" : ""}`;
+  const ms = (untilMs ?? nowMs) - fromMs;
+  if (isPartial && ms < 1_000) return "length unknown";
+  return `${isPartial ? "at least " : ""}${length(ms)}${untilMs === undefined ? " so far" : ""}`;
 }

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { capitalize } from "../format.ts";
+import { asSentence, capitalize } from "../format.ts";
 import type { Member } from "../member.ts";
 import { groupServices, type Service, siteMarks, siteRemarks, versionsOf } from "../services.ts";
 import { judgeStanding, type PoolTroubles, type Standing, standingMarks } from "../standing.ts";
@@ -68,12 +68,11 @@ function ServiceRow({ past, service }: { readonly service: JudgedService; readon
       <StateMark state={standingMarks[standing.state]} label={capitalize(standing.state)} />
       <span class="version cut">{versionsOf(instances).join(", ")}</span>
       <span class="muted number">
-        {serving.toLocaleString("en")} of {instances.length.toLocaleString("en")}
-        <span class="hidden"> instances get requests</span>
+        {serving.toLocaleString("en")} of {instances.length.toLocaleString("en")} ready
       </span>
       {past ? <Strip past={past} service={past.services.find((one) => one.name === name)} /> : <span class="strip" />}
       {standing.cause !== "" && (
-        <span class={`cause text ${standingMarks[standing.state]}`}>{capitalize(standing.cause)}</span>
+        <span class={`cause text ${standingMarks[standing.state]}`}>{asSentence(standing.cause)}</span>
       )}
     </li>
   );

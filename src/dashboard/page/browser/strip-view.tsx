@@ -48,11 +48,12 @@ function describe({ deploys, downMs, fromMs, state, unwatchedMs }: Cell): string
     down: `down for ${length(downMs)}`,
     maintenance: `in maintenance for ${length(downMs)}`,
     up: "up",
-    partly: `up, but not watched for ${length(unwatchedMs)}`,
+    partly: "up",
     unknown: "not watched",
   };
   const ofDeploys = deploys.slice(-3).map(({ state, version }) => `deploy of ${version}: ${state}`);
-  return [`From ${clockTime(fromMs)}: ${texts[state]}`, ...ofDeploys].join("\n");
+  const gap = state === "unknown" || unwatchedMs === 0 ? "" : `, and not watched for ${length(unwatchedMs)}`;
+  return [`From ${clockTime(fromMs)}: ${texts[state]}${gap}`, ...ofDeploys].join("\n");
 }
 
 function summarize(cells: readonly Cell[]): string {

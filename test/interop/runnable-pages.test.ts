@@ -132,12 +132,16 @@ function readSteps(page: string): readonly Step[] {
 
 /**
  * Ignores the order of tags, and the width of columns. Also ignores the headers of `members` and `services`, which serf-ts
- * prints only on a terminal, the shell's message about a killed process, and the progress of a slow installation.
+ * prints only on a terminal, the shell's message about a killed process, the progress of a slow installation, and the steps
+ * of a deploy, which it prints only in a pipe.
  */
 function comparable(lines: readonly string[]): readonly string[] {
   const words = lines.map((line) => line.trim().replace(/\S+=\S+$/, (tags) => tags.split(",").sort().join(",")));
   return words
     .filter((line) => line !== "" && !/^(NAME|SERVICE) |^bash: .* Killed |^Installing \w+ \.\.\.$/.test(line))
+    .filter(
+      (line) => !/^\S+: (draining|running the script|waiting for its checks.*|\w+ \(\d+ of \d+ done\))$/.test(line),
+    )
     .map((line) => line.replace(/\s+/g, " "));
 }
 

@@ -16,6 +16,7 @@ interface Difference {
 const step = "test/interop/differential/differential.test.ts > the differential scenario";
 const agentCommand = "test/e2e/agent-command.test.ts";
 const mistake = `${agentCommand} > a mistake is one line that says what and where, with exit code 1`;
+const readable = "test/interop/dashboard-readable.test.ts > with members in trouble > the view of";
 const plugins = "test/e2e/plugins.test.ts";
 const simulate = "test/e2e/simulate.test.ts";
 
@@ -297,5 +298,29 @@ export const differences: readonly Difference[] = [
     what: "`nginx` ran a failed request once. Since 0.7.0 it can repeat one beside a cache, error pages or other less common directives.",
     // No test of 0.6.0 counts the runs of a request beside such a directive.
     failures: [],
+  },
+  {
+    versions: ["0.7.0"],
+    reason: "wording",
+    what: "The dashboard deploys from a service's page, has a table of instances, lists each run once, and has no count of 0.",
+    failures: [
+      ["test/interop/dashboard-deploy.test.ts > the overview shows a deploy", "getByLabel('As a deploy')"],
+      ["test/interop/dashboard-instances.test.ts > the page follows many instances", "locator('.rows li')"],
+      ["test/interop/dashboard-page.test.ts > the dashboard page > the dashboard hides the count", "'0 Suspected'"],
+      [`${readable} the services`, "getByText('All its members have left')"],
+      [`${readable} the runs`, "getByText('run ended')"],
+    ],
+  },
+  {
+    versions: ["0.7.0"],
+    reason: "an addition",
+    what: "Standard error has the steps of a deploy in a pipe, and the next step after `serf keys` without encryption.",
+    failures: [
+      [
+        "test/interop/runnable-pages.test.ts > the commands in 'docs/guides/FIRST-DEPLOY.md'",
+        "alpha: ok (1 of 2 done)",
+      ],
+      [`${step} > 'commands' > serf keys -list`, onlyNewStderr],
+    ],
   },
 ];

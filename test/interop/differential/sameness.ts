@@ -74,7 +74,7 @@ const atTheSocketsMercy =
 
 /** Lines on stderr that say what to do about an error that both tell in the same words. */
 const nextStep =
-  /^(Did you mean -.*|Is the agent running\?.*|Set the key with -rpc-auth.*|The agent has another key.*|No members match\..*|No (live )?member named .*|"serf members" lists .*|Start an agent there .*|Unknown event .*|Create the .* first\..*|Use .*|Another process, .*)\n/gm;
+  /^(Did you mean -.*|Is the agent running\?.*|Set the key with -rpc-auth.*|The agent has another key.*|No members match\..*|No (live )?member named .*|"serf members" lists .*|Start an agent there .*|Unknown event .*|Create the .* first\..*|Use .*|Another process, .*|This cluster is not encrypted\..*)\n/gm;
 
 function inOrder(text: string): string {
   if (!text.startsWith("{")) return text.split("\n").sort().join("\n");

@@ -289,7 +289,7 @@ describe("planted bugs", () => {
   });
 
   test("the checkers detect nodes that never reconnect to failed members", () => {
-    mutate(SerfMembership.prototype, "withStatus", (real, _, [status]) => (status === "failed" ? [] : real(status)));
+    mutate(SerfMembership.prototype, "latestFailed", () => []);
     const split: Step[] = [
       { kind: "addNodes", count: 4 },
       { kind: "wait", ms: 5_000 },

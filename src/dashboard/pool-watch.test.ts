@@ -52,3 +52,16 @@ test("a survey asks a known balancer with a tag only once, so that a frozen one 
   expect(await survey(1)).toEqual(["m1"]);
   expect(routes.mock.calls.map(([, names]) => names)).toEqual([["m0"], ["m1"]]);
 });
+
+test("an empty pool is the cause of an outage only if its service had an instance, and is asked again when one is back", async () => {
+  const { cluster, routes, survey, watch } = start(2, new Set(["m1"]));
+  await survey(2);
+  expect(watch.troubles?.empty).toMatchObject([{ name: "shop", services: [] }]);
+  routes.mockClear();
+  watch.followUp(new Set());
+  expect(routes).not.toHaveBeenCalled();
+  cluster.members[0]!.tags = { "svc.shop": "80:up" };
+  cluster.members[0] = { ...cluster.members[0]!, address: "10.0.0.1" } as never;
+  watch.followUp(new Set(["shop"]));
+  await vi.waitFor(() => expect(watch.troubles?.empty).toMatchObject([{ services: ["shop"] }]));
+});

@@ -74,7 +74,8 @@ export class PoolWatch {
     if (this.isSurveying) return;
     this.isSurveying = true;
     const names = await this.findBalancers();
-    const members = names.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
+    const members =
+      names.length + this.pools.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
     const instances = members.flatMap(servicesOf);
     const serving = instances.filter((one) => one.serving);
     const question = { ...questionAbout(serving), isSurvey: true };

@@ -124,7 +124,7 @@ export async function runFlood(sandbox: Sandbox, name: string, options: FloodOpt
   const cpuBefore = cpuMs(pid);
   const startedMs = performance.now();
   const beganMs = Date.now();
-  const watch = watchAgent(target);
+  const watch = await watchAgent(target);
   const { offered, dropped } = await flood.load(target, options, agents[1]!);
   const seconds = (performance.now() - startedMs) / 1_000;
   const cpuShare = (cpuMs(pid) - cpuBefore) / 1_000 / seconds;
@@ -159,16 +159,14 @@ function longestTurn(path: string, fromMs: number, toMs: number): number | undef
 }
 
 /** Asks it something again and again over a connection that it had before, and looks at its memory. */
-function watchAgent({ rpcAddress, process: { pid } }: Agent): {
-  stop(): Promise<{ readonly answersMs: readonly number[]; readonly peakMiB: number }>;
-} {
+async function watchAgent({ rpcAddress, process: { pid } }: Agent) {
+  const client = await connectSerf({ address: rpcAddress });
   let isStopped = false;
   let peakMiB = residentMiB(pid);
   const sampler = setInterval(() => {
     peakMiB = Math.max(peakMiB, residentMiB(pid));
   }, sampledEveryMs);
   const asking = (async () => {
-    const client = await connectSerf({ address: rpcAddress });
     const answersMs: number[] = [];
     while (!isStopped) {
       const askedMs = performance.now();

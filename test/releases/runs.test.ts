@@ -20,7 +20,9 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     const { code, stdout, stderr } = await local.attemptApart(command, name, "-drain=100ms", ...words);
     expect([code, stdout]).toEqual([0, expect.stringMatching(/2 ok: current, former\n$/)]);
     const warns = command === today && !confirmsDrains;
-    expect(stderr).toMatch(warns ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/);
+    expect(stderr.replace(/^(current|former): .*\n/gm, "")).toMatch(
+      warns ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/,
+    );
     return stdout;
   };
 

@@ -150,6 +150,14 @@ export class ClusterWatch {
     return this.roster.unlisted;
   }
 
+  /** Reads the members and their instances now. Events can be a few seconds late, because the agent coalesces them. */
+  async refresh(): Promise<void> {
+    await this.polling;
+    this.listDueMs = 0;
+    await this.poll();
+    await this.readLists();
+  }
+
   /** Stops expecting those of the members that the agent does not list. */
   forget(names: readonly string[]): void {
     this.applyChange({ kind: "member-reap", members: this.roster.forget(names) });

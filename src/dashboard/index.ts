@@ -143,7 +143,7 @@ async function openDashboard(
   };
   const surveys = setInterval(survey, options.surveyMs ?? surveyMsDefault);
   const outages = new OutageLog(directory);
-  const services = new ServiceWatch(watch, balancers, outages);
+  const services = new ServiceWatch(watch, balancers, outages, closed);
   let isInformed = false;
   const looks = setInterval(() => isInformed && services.look(), lookEveryMs);
   closed.addEventListener("abort", () => {

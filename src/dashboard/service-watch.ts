@@ -1,6 +1,7 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { OutageLog } from "./history/outage-log.ts";
-import { groupServices } from "./page/services.ts";
+import { groupServices, type Service } from "./page/services.ts";
 import { judgeStanding, type Standing } from "./page/standing.ts";
 import type { PoolWatch } from "./pool-watch.ts";
 
@@ -10,38 +11,59 @@ const judgingShareMax = 0.005;
 /** A verdict is at most this old, whatever it costs. */
 const verdictAgeMsMax = 10_000;
 
+/** A new outage counts if the agent confirms it at once, and again after a pause in which lists of instances can arrive. */
+const confirmationsMax = 2;
+const confirmAfterMs = 300;
+
 /** Judges the services as the page does, and gives the verdicts to the log of outages. */
 export class ServiceWatch {
   private readonly watch: ClusterWatch;
   private readonly balancers: PoolWatch;
   private readonly log: OutageLog;
+  private readonly closed: AbortSignal;
   private standings: ReadonlyMap<string, Standing> = new Map();
   private dueMs = 0;
+  private isLooking = false;
 
-  constructor(watch: ClusterWatch, balancers: PoolWatch, log: OutageLog) {
+  constructor(watch: ClusterWatch, balancers: PoolWatch, log: OutageLog, closed: AbortSignal) {
     this.watch = watch;
     this.balancers = balancers;
     this.log = log;
+    this.closed = closed;
   }
 
-  look(): void {
-    if (this.watch.doubt !== undefined) {
-      this.log.pause();
-      this.dueMs = 0;
-      return;
-    }
-    if (performance.now() >= this.dueMs) this.judge();
-    this.log.look(this.standings, Date.now());
+  /** Never rejects. */
+  async look(): Promise<void> {
+    if (this.isLooking) return;
+    this.isLooking = true;
+    if (this.watch.doubt === undefined && performance.now() >= this.dueMs) await this.judge();
+    this.isLooking = false;
+    if (this.closed.aborted) return;
+    if (this.watch.doubt === undefined) return this.log.look(this.standings, Date.now());
+    this.log.pause();
+    this.dueMs = 0;
   }
 
-  private judge(): void {
+  private async judge(): Promise<void> {
     const { balancers, watch } = this;
     const startMs = performance.now();
-    const services = groupServices([...watch.members].map((one) => watch.lists.complete(one)));
+    let services = this.readServices();
+    const costMs = performance.now() - startMs;
+    // In a deploy, the drain of the next member can be known before the return of the former one. That is no outage.
+    const isNewlyOut = ({ name, serving }: Service) => serving === 0 && this.standings.get(name)?.place !== "instances";
+    for (let round = 0; round < confirmationsMax && services.some(isNewlyOut); round++) {
+      await sleep(round * confirmAfterMs);
+      await watch.refresh();
+      services = this.readServices();
+    }
     const { troubles } = balancers;
     this.standings = new Map(services.map((one) => [one.name, judgeStanding(one, troubles, Date.now())]));
-    const endMs = performance.now();
-    this.dueMs = endMs + Math.min(verdictAgeMsMax, (endMs - startMs) / judgingShareMax);
+    this.dueMs = performance.now() + Math.min(verdictAgeMsMax, costMs / judgingShareMax);
     balancers.followUp(new Set(services.flatMap(({ name, serving }) => (serving > 0 ? name : []))));
+  }
+
+  private readServices(): readonly Service[] {
+    const { lists, members } = this.watch;
+    return groupServices([...members].map((one) => lists.complete(one)));
   }
 }

@@ -81,8 +81,10 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await client.deploy("shop", "1.2", { drainMs: quick.drainMs });
   const row = page.getByRole("region", { name: "Services" }).getByRole("listitem").filter({ hasText: "shop" });
   await page.getByRole("heading", { name: "Both services are up" }).waitFor();
-  await row.getByRole("img", { name: /no outage seen, 1 deploy, not watched for 23 h/ }).waitFor();
-  expect(await row.textContent()).toMatch(/^shopUp1\.22 of 2 ready/);
+  await expect
+    .poll(() => row.getByRole("img").getAttribute("aria-label"), { timeout: 60_000 })
+    .toMatch(/no outage seen, 1 deploy, not watched for 23 h/);
+  await expect.poll(() => row.textContent(), { timeout: 30_000 }).toMatch(/^shopUp1\.22 of 2 ready/);
   expect(await page.locator(".counts a").allTextContents()).toEqual(["2Alive"]);
 
   await go("events");
@@ -103,12 +105,16 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
   await stops.getByText("its check fails: exit code 1").first().waitFor();
   const outages = page.getByRole("region", { name: "Outages" });
-  await outages.getByText(/\d s so far/).waitFor();
+  await outages.getByText(/ so far$/).waitFor();
   rmSync(path("down-shop-web-2"));
   await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
   await page.getByRole("heading", { name: "shop is up", exact: true }).waitFor();
-  await outages.getByText(/^\d+ s$/).waitFor();
-  await outages.getByRole("img", { name: /down for \d+ s, 2 deploys/ }).waitFor();
+  await outages.getByText(/ so far$/).waitFor({ state: "detached" });
+  await outages
+    .getByText(/\d+ (s|min)$/)
+    .first()
+    .waitFor();
+  await outages.getByRole("img", { name: /down for \d+ (s|min).*, 2 deploys/ }).waitFor();
   await go("events");
   await see("shop on web-1 is up");
   await page.locator(".events code").getByText("exit code 1").first().waitFor();

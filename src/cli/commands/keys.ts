@@ -131,7 +131,7 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
     terminal.print(`${failing}: ${messageOf(error)}`);
     if (failures.length > 0 && failures.every(([, message]) => message.endsWith("(encryption not enabled)")))
       terminal.printError(
-        'This cluster is not encrypted. Make a key with "serf keygen", and set it as encrypt_key on all members.',
+        'This cluster is not encrypted. To add a key without a stop, follow "Encrypt a running cluster" in the manual.',
       );
     if (error instanceof KeysError) await printUnsaved(client, error.report, terminal);
     return 1;

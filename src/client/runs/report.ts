@@ -1,4 +1,5 @@
 import { isVersion } from "../../base/cluster/services.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 
@@ -21,7 +22,10 @@ export function describeDeploy(
 
 /** The warning for a plain run of a handler that deploys services. */
 export function describePlainRun(handler: string, services: readonly string[]): string {
-  const command = `serf deploy ${handler === "deploy" ? "" : `-handler=${handler} `}${services.length === 1 ? services[0] : "SERVICE"} VERSION`;
+  const flags = handler === "deploy" ? [] : [`-handler=${handler}`];
+  const service = services.length === 1 ? services[0]! : "SERVICE";
+  // A member names the service, and an operator may paste the command.
+  const command = ["serf", "deploy", ...flags, service, "VERSION"].map(shellQuote).join(" ");
   return `the handler run:${handler} deploys ${services.join(", ")}. A plain run lacks the protection of a deploy, and makes the version unknown. Use "${command}"`;
 }
 

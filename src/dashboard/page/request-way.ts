@@ -1,6 +1,7 @@
 /** The way of a request to one service, as three columns of stops: site, balancers and instances. Pure. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { BalancerView } from "../../services/consumers/balancer-view.ts";
 import { programConsumer } from "../../services/consumers/routes.ts";
@@ -122,7 +123,7 @@ export function instanceStops(
   const phases = new Map(deploy?.progress?.phases.map(({ node, phase }) => [node, phase]));
   const stops = instances.map((one): Stop => {
     const phase = phases.get(one.node);
-    const isChanging = phase !== undefined && versionOf(one) === "version unknown";
+    const isChanging = phase !== undefined && one.tags[versionTag] === unknownVersion;
     return {
       title: one.id === one.service || isPlaceholder(one) ? one.node : `${one.node} · ${one.id}`,
       label: isChanging ? `→ ${deploy!.deploy!.version}` : versionOf(one),

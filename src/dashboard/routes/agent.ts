@@ -13,7 +13,7 @@ export const showAgent = defineRoute({
   path: "/v1/agent",
   summary: "Show the agent that the server is connected to",
   description:
-    "`stats` has the sections of `serf info`. They are a few seconds old. `pools` appears if a pool is empty, impaired or unknown.",
+    "`stats` has the sections of `serf info`. They are a few seconds old. `pools` appears if a pool is empty or unknown.",
   answers: [
     {
       type: "application/json",
@@ -38,11 +38,14 @@ export const showAgent = defineRoute({
               empty: v.array(
                 v.object({ name: v.string(), label: v.string(), reason: v.string(), services: v.array(v.string()) }),
               ),
-              impaired: v.exactOptional(v.array(v.object({ reason: v.string(), service: v.string() }))),
               unknown: v.array(v.string()),
             }),
           ),
-          v.description("Only if a pool lacks a server or cannot reach it, or a load balancer cannot be asked."),
+          v.description("Only if a pool has no server that takes requests, or a load balancer cannot be asked."),
+        ),
+        impairedPools: v.pipe(
+          v.exactOptional(v.array(v.object({ reason: v.string(), service: v.string() }))),
+          v.description("Only if a pool takes requests, but lacks a server or cannot reach it."),
         ),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),
@@ -57,6 +60,7 @@ export const showAgent = defineRoute({
   ],
   handle(_, { balancers, directory, epoch, readOnly, rpcAddress, watch }) {
     const { missing, problem, selfName, stats } = watch;
+    const { empty = [], impaired, unknown = [] } = balancers.troubles ?? {};
     return json({
       name: selfName,
       rpcAddress,
@@ -66,7 +70,9 @@ export const showAgent = defineRoute({
       ...(missing.length > 0 && { missing }),
       history: directory && { problem: directory.problem },
       ...(watch.lists.revision > 0 && { listsId: `${epoch}-${watch.lists.revision}` }),
-      pools: balancers.troubles,
+      // Programs can take the presence of `pools` for an alarm, so an impaired pool must not cause it.
+      ...(empty.length + unknown.length > 0 && { pools: { empty, unknown } }),
+      impairedPools: impaired,
       stats,
     });
   },

@@ -16,11 +16,19 @@ export interface AgentInfo {
   readonly connected: boolean;
   readonly readOnly: boolean;
   readonly pools?: PoolTroubles;
+  readonly impairedPools?: NonNullable<PoolTroubles["impaired"]>;
   readonly missing?: readonly string[];
   /** Absent if history is only in memory. */
   readonly history?: { readonly problem?: string };
   /** Sections as `serf info` prints them. */
   readonly stats: Readonly<Record<string, Readonly<Record<string, string>>>>;
+}
+
+/** Adds the impaired pools to `pools`, where the page looks for all trouble of balancers. */
+export async function getAgent(signal: AbortSignal): Promise<AgentInfo> {
+  const agent = await getJson<AgentInfo>("/v1/agent", signal);
+  const { impairedPools: impaired, pools } = agent;
+  return impaired ? { ...agent, pools: { empty: [], unknown: [], ...pools, impaired } } : agent;
 }
 
 /** HashiCorp Serf is written in Go. */

@@ -2,7 +2,7 @@ import { whyNotJoined } from "../../../base/cluster/join-state.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";
-import { type AgentInfo, getJson, getRecords, type MemberList } from "./api.ts";
+import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 
 /** The time between two requests of the tab that has the focus, and of the others. */
 const focusedPollMs = 500;
@@ -58,7 +58,7 @@ export class Connection {
     if (events.length === 0 && this.state === "live" && performance.now() < this.agentDueMs) return;
     const hasGap = lastId === undefined || events.some(({ data }) => data.kind === "missed");
     const list = hasGap ? await getJson<MemberList>("/v1/members", signal) : undefined;
-    const agent = await getJson<AgentInfo>("/v1/agent", signal);
+    const agent = await getAgent(signal);
     const known = this.agent?.listsId;
     if (agent.listsId !== known)
       view.applyLists(await getJson<ListChanges>(`/v1/instance-lists?after=${known ?? 0}`, signal));

@@ -1,4 +1,5 @@
 import { listTag } from "../base/cluster/services.ts";
+import { forEachLimited } from "../host/for-each-limited.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
@@ -42,17 +43,13 @@ export class CheckWarnings {
     );
     const names = new Set(asked.map(({ name }) => name));
     for (const name of this.found.keys()) if (!names.has(name)) this.found.delete(name);
-    const waiting = names.values();
-    const readSome = async (): Promise<void> => {
-      for (const member of waiting) {
-        const checks = await this.pool
-          .use(AbortSignal.timeout(callMsMax), (client) => client.checks(member))
-          .catch(() => undefined);
-        const warnings = checks?.flatMap(({ name, state }) => (state === "warning" ? { member, check: name } : []));
-        if (warnings !== undefined) this.found.set(member, warnings);
-      }
-    };
-    await Promise.all(Array.from({ length: callsAtOnce }, readSome));
+    await forEachLimited([...names], callsAtOnce, async (member) => {
+      const checks = await this.pool
+        .use(AbortSignal.timeout(callMsMax), (client) => client.checks(member))
+        .catch(() => undefined);
+      const warnings = checks?.flatMap(({ name, state }) => (state === "warning" ? { member, check: name } : []));
+      if (warnings !== undefined) this.found.set(member, warnings);
+    });
     this.staleAtMs = performance.now() + cacheMs;
   }
 }

@@ -1,4 +1,5 @@
 import { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
+import { forEachLimited } from "../host/for-each-limited.ts";
 import type { Cluster } from "./cluster.ts";
 import type { MemberMap } from "./member-map.ts";
 
@@ -42,13 +43,10 @@ export class Coordinates {
     const startMs = performance.now();
     const names = [...this.members].filter(({ status }) => status === "alive").map(({ name }) => name);
     const places: Place[] = [];
-    const readSome = async (): Promise<void> => {
-      for (let name = names.pop(); name !== undefined; name = names.pop()) {
-        const coordinate = await this.cluster.coordinate(name);
-        if (coordinate !== undefined) places.push({ name, coordinate });
-      }
-    };
-    await Promise.all(Array.from({ length: callsAtOnce }, readSome));
+    await forEachLimited(names.reverse(), callsAtOnce, async (name) => {
+      const coordinate = await this.cluster.coordinate(name);
+      if (coordinate !== undefined) places.push({ name, coordinate });
+    });
     const endMs = performance.now();
     this.staleAtMs = endMs + Math.max(cacheMsMin, (endMs - startMs) / readShareMax);
     return places;

@@ -1,12 +1,12 @@
+import { listAbridged } from "../base/text/abridge.ts";
+
 export function sortNames(names: Iterable<string>): string[] {
   return [...new Set(names)].sort();
 }
 
 /** "a, b, c, d, e and 95 more" */
 export function listNames(names: Iterable<string>, shownMax = 5): string {
-  const sorted = sortNames(names);
-  const more = sorted.length > shownMax ? ` and ${sorted.length - shownMax} more` : "";
-  return sorted.slice(0, shownMax).join(", ") + more;
+  return listAbridged(sortNames(names), shownMax);
 }
 
 /** Collects the names that have the same key. */

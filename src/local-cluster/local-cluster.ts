@@ -9,6 +9,7 @@ import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { utf8Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 import { isAtLeast } from "../base/log-level.ts";
+import { forEachLimited } from "../host/for-each-limited.ts";
 import { silentMetrics } from "../host/loggers.ts";
 import { Directory } from "../memberlist/members/directory.ts";
 import type { MemberlistProfile } from "../memberlist/options.ts";
@@ -297,18 +298,10 @@ export class LocalCluster {
   }
 
   /** Calls `act` for all nodes that still run, with a limited number of calls at a time. */
-  private async atOnce(
-    nodes: readonly LocalNode[],
-    act: (node: LocalNode, index: number) => Promise<unknown>,
-  ): Promise<void> {
-    let next = 0;
-    const work = async (): Promise<void> => {
-      while (next < nodes.length && !this.isStopping) {
-        const index = next++;
-        if (this.running.includes(nodes[index]!)) await act(nodes[index]!, index);
-      }
-    };
-    await Promise.all(Array.from({ length: joinsAtOnce }, work));
+  private atOnce(nodes: readonly LocalNode[], act: (node: LocalNode, index: number) => Promise<unknown>) {
+    return forEachLimited(nodes, joinsAtOnce, async (node, index) => {
+      if (!this.isStopping && this.running.includes(node)) await act(node, index);
+    });
   }
 
   private pick(count: number): LocalNode[] {

@@ -1,6 +1,7 @@
 /** The only imports of plugins from `src/host`. */
 
 export { replaceFile } from "../host/files/replace-file.ts";
+export { forEachLimited } from "../host/for-each-limited.ts";
 export { requestHttp } from "../host/network/http-request.ts";
 export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";
@@ -15,5 +16,6 @@ export {
   signalProcess,
 } from "../host/processes/processes.ts";
 export { Programs } from "../host/processes/programs.ts";
+export { sleepUnlessAborted } from "../host/sleep.ts";
 export { system } from "../host/system.ts";
 export { setTimeLimit } from "../host/time-limit.ts";

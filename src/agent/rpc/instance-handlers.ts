@@ -2,6 +2,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { type RequestOf, rpcErrors } from "../../rpc/commands.ts";
 import { instancesMax } from "../../services/instance-list.ts";
@@ -41,11 +42,10 @@ export const instanceHandlers = {
     const declared = Services.slice(0, instancesMax)
       .map(readService)
       .flatMap((read) => ("value" in read ? read.value : []));
-    const named = declared.slice(0, namedMax).map((one) => `${instanceKey(one)} at port ${one.port}`);
-    const others = declared.length - named.length;
+    const named = declared.map((one) => `${instanceKey(one)} at port ${one.port}`);
     return apply(client, {
       edit: (sources) => withRegistered(sources, Services),
-      done: `registered ${named.join(", ") || "nothing"}${others > 0 ? ` and ${others} more` : ""}`,
+      done: `registered ${listAbridged(named, namedMax) || "nothing"}`,
       needsOwner: true,
       choosesCommand: declared.some(({ check }) => Boolean(check?.command)),
       awaitsGossip: false,

@@ -1,5 +1,6 @@
 /** Frees the targets that an RPC client holds when its connection ends, so that the next run need not wait for a lapse. */
 
+import { forEachLimited } from "../../host/for-each-limited.ts";
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
 
@@ -27,10 +28,6 @@ export class ClientReservations {
   release(client: object): void {
     const own = [...this.reservations].filter(([, reservation]) => reservation.client === client);
     for (const [key] of own) this.reservations.delete(key);
-    const queue = own.values();
-    const work = async (): Promise<void> => {
-      for (const [, { release }] of queue) await this.send(release);
-    };
-    for (const _ of own.slice(0, releasesAtOnce)) void work();
+    void forEachLimited(own, releasesAtOnce, ([, { release }]) => this.send(release));
   }
 }

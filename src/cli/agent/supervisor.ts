@@ -1,8 +1,8 @@
 /** Waits for the end of a running agent and determines its exit code. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { goSignalNames } from "../../base/go/signals.ts";
+import { sleepUnlessAborted } from "../../host/sleep.ts";
 
 export type AgentSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
@@ -79,7 +79,7 @@ async function finishInTime(work: Promise<void>, timeoutMs: number, say: (text: 
       return 1;
     },
   );
-  const tooLate = sleep(timeoutMs, 1, { signal: stopWaiting.signal }).catch(() => 1);
+  const tooLate = sleepUnlessAborted(timeoutMs, stopWaiting.signal).then(() => 1);
   const exitCode = await Promise.race([finished, tooLate]);
   stopWaiting.abort();
   return exitCode;

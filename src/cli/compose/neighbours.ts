@@ -1,6 +1,7 @@
 /** The containers that can hold the address of one that the deploy has replaced, besides the project's proxies. */
 
 import { messageOf } from "../../base/errors.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import { findMoved, hasHostName } from "./changes.ts";
 import { readUpstreams, reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
@@ -42,9 +43,8 @@ async function nameOtherProjects(project: Project): Promise<void> {
   const lost = moved.filter((one) =>
     others.some((other) => other.networks.some((name) => one.networks.includes(name))),
   );
-  const names = others.slice(0, namedMax).map(({ name }) => name);
-  if (others.length > namedMax) names.push(`${others.length - namedMax} more`);
+  const otherNames = others.map(({ name }) => name);
   script.say(
-    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${names.join(", ")}. If one is a proxy that looks names up only at its start, reload it now. Each deploy can change the address, so send its requests through the balancer.`,
+    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${abridge(otherNames, namedMax).join(", ")}. If one is a proxy that looks names up only at its start, reload it now. Each deploy can change the address, so send its requests through the balancer.`,
   );
 }

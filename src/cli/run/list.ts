@@ -1,6 +1,7 @@
 /** The output of `serf run -list`. */
 
 import { noProblem } from "../../base/errors.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
@@ -19,9 +20,9 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
     const rows = padColumns([titles, ...runs.map((run) => fieldsOf(run).map(escapeUnprintable))]);
     terminal.print(rows.map((row) => row.join("  ")).join("\n"));
   }
-  const lacking = unanswered.slice(0, namesMax).map(({ node, reason }) => `${node} (${reason})`);
-  const more = unanswered.length > namesMax ? `, and ${unanswered.length - namesMax} more` : "";
-  if (lacking.length > 0) terminal.printError(escapeUnprintable(`No list from ${lacking.join(", ")}${more}`));
+  const reasons = unanswered.map(({ node, reason }) => `${node} (${reason})`);
+  const lacking = listAbridged(reasons, namesMax, ", ", ", and ");
+  if (lacking !== "") terminal.printError(escapeUnprintable(`No list from ${lacking}`));
   return 0;
 }
 

@@ -1,5 +1,6 @@
 /** Shows a run while it lasts: the output of the members, and on a terminal a line of progress below it. */
 
+import { abridge } from "../../base/text/abridge.ts";
 import { plural } from "../../base/text/plural.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
@@ -118,14 +119,13 @@ export class LiveView {
   private drawProgress(): void {
     if (this.ticker === undefined || this.isSigning) return;
     const seconds = Math.round((performance.now() - this.startedMs) / 1000);
-    const names = [...this.active].slice(0, 3).map(([node, state]) => {
+    const names = [...this.active].map(([node, state]) => {
       const wait = this.steps?.describeWait(node);
       return escapeUnprintable(node + (wait === undefined ? state : ` (checks: ${wait})`));
     });
-    if (this.active.size > 3) names.push(`${this.active.size - 3} more`);
     const parts = [`[${seconds}s] ${this.done} of ${this.total} done`];
     if (this.notOk > 0) parts.push(`${this.notOk} not ok`);
-    if (names.length > 0) parts.push(`running: ${names.join(", ")}`);
+    if (names.length > 0) parts.push(`running: ${abridge(names, 3).join(", ")}`);
     // Wrapping is off for this line, because only one row is erased.
     this.terminal.screen?.write(`${eraseLine}\x1b[?7l${parts.join(", ")}\x1b[?7h`);
   }

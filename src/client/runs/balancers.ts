@@ -3,11 +3,11 @@
  * ones.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { plural } from "../../base/text/plural.ts";
+import { sleepUnlessAborted } from "../../host/sleep.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { type AskForRoutes, Consumers, concernsServices } from "../../services/consumers/consumers.ts";
 import { drainedEndpoints } from "../../services/consumers/drained-endpoints.ts";
@@ -90,7 +90,7 @@ export class Balancers {
       {
         judge,
         nowMs: () => performance.now(),
-        sleep: (ms) => sleep(ms, true, { signal }).catch(() => false),
+        sleep: (ms) => sleepUnlessAborted(ms, signal),
         waitsFor: (notes, isOverdue) => {
           const news = notes.filter((note) => !waitedFor.has(describeNote(note)));
           const isLong = performance.now() - beganMs >= quietMs;

@@ -4,6 +4,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf, noProblem } from "../../base/errors.ts";
+import { sleepUnlessAborted } from "../../host/sleep.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { decodeFormerPools } from "../../rpc/former-pools.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
@@ -92,7 +93,7 @@ export class CalledRun {
       stop: (reason) => this.stop.abort(reason),
       hasLeft: () => this.left.signal.aborted,
       limitMs: silenceMsOf(spec.options),
-      sleep: (ms) => wait(ms, this.left.signal),
+      sleep: (ms) => sleepUnlessAborted(ms, this.left.signal),
       notify: (notice) => this.notify(notice),
       warnOfPlainRun: (services) => this.warnOfPlainRun(services),
       report: (progress) => void this.report(progress),
@@ -172,7 +173,7 @@ export class CalledRun {
       reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
       run: (node) => this.target(node).run(this.proof?.formerPoolsOf(node)),
       hasFailed: this.spec.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
-      pause: async () => void (await wait(pauseMs, this.stop.signal)),
+      pause: async () => void (await sleepUnlessAborted(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
       settle,
       sign: sign === undefined ? undefined : (nodes) => this.sign(nodes, sign),
@@ -194,7 +195,7 @@ export class CalledRun {
         link.call("members-filtered", { Name: "", Status: "failed", Tags: {} }),
       );
       if (failed?.Members.some(({ Name }) => Name === node)) return true;
-    } while (performance.now() < endMs && (await wait(watchFailureMs, this.stop.signal)));
+    } while (performance.now() < endMs && (await sleepUnlessAborted(watchFailureMs, this.stop.signal)));
     return false;
   }
 
@@ -238,7 +239,7 @@ export class CalledRun {
         };
         return this.balancers.waitForDrain(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
       },
-      sleep: (ms) => wait(ms, this.stop.signal),
+      sleep: (ms) => sleepUnlessAborted(ms, this.stop.signal),
     };
   }
 
@@ -267,7 +268,7 @@ export class CalledRun {
       keepsServing: (node) => this.targets.get(node)?.startsFirst === true,
       inheritedPools: (node) => decodeFormerPools(this.targets.get(node)?.former),
       nowMs: () => performance.now(),
-      sleep: async (ms) => void (await wait(ms, this.left.signal)),
+      sleep: async (ms) => void (await sleepUnlessAborted(ms, this.left.signal)),
       members: () => side.use((link) => poll.read(link)),
       checks: (node) => side.use((link) => askForChecks(link, node)),
       lookAtPools: this.spec.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
@@ -400,9 +401,4 @@ function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunReq
 
 function silenceMsOf({ restartTimeoutMs, waitRestart }: RunOptions): number {
   return restartTimeoutMs ?? (waitRestart ? 600_000 : 60_000);
-}
-
-/** Resolves to false if the signal fires first. */
-function wait(ms: number, signal: AbortSignal): Promise<boolean> {
-  return sleep(ms, true, { signal }).catch(() => false);
 }

@@ -2,6 +2,7 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import {
   absenceReasons,
@@ -117,8 +118,7 @@ export function isShutOut(view: PoolsView, node: string): boolean {
 }
 
 export function describeNotes(notes: readonly ConsumerNote[]): string {
-  const others = notes.length - namedMax;
-  return `${notes.slice(0, namedMax).map(describeNote).join("; ")}${others > 0 ? `; and ${others} more` : ""}`;
+  return listAbridged(notes.map(describeNote), namedMax, "; ", "; and ");
 }
 
 /** Returns the ways forward after a stop because of this consumer. */

@@ -1,11 +1,11 @@
 /** Turns the lists of a member's instances into events for the history. Tags alone cannot show these changes. */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey, isAvailable } from "../../services/instances.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
-import { abridge } from "../page/member.ts";
 import { agree, type Statement } from "../page/tag-changes.ts";
 import type { Topic } from "./history.ts";
 

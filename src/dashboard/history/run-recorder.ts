@@ -1,7 +1,7 @@
 /** Adds the runs and deploys to the history that began elsewhere, such as with the command. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedRun } from "../../client/runs/types.ts";
+import { sleepUnlessAborted } from "../../host/sleep.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Cluster } from "../cluster.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
@@ -41,7 +41,7 @@ export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promi
     if (listed.some(({ state }) => state === "running")) keepLooking();
     if (!closed.aborted) record(deps, listed);
   };
-  while (await sleep(lookEveryMs, true, { signal: closed }).catch(() => false))
+  while (await sleepUnlessAborted(lookEveryMs, closed))
     if (watch.isSerfTs && watch.doubt === undefined) await look().catch(() => undefined);
 }
 

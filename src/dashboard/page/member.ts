@@ -7,6 +7,7 @@ import {
   maintenanceOf,
   serviceNamesIn,
 } from "../../base/cluster/services.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../../services/instances.ts";
 
@@ -54,11 +55,6 @@ export function describeFailing(member: Member): string {
     failingTexts.set(member, text);
   }
   return text;
-}
-
-/** Replaces the end of a long list by "95 more". */
-export function abridge(names: readonly string[], shownMax = 5): readonly string[] {
-  return names.length > shownMax ? [...names.slice(0, shownMax), `${names.length - shownMax} more`] : names;
 }
 
 /** How many members are in each state. */

@@ -2,6 +2,7 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { BalancerView } from "../../services/consumers/balancer-view.ts";
 import { programConsumer } from "../../services/consumers/routes.ts";
@@ -12,7 +13,7 @@ import { describeSightings, judgeSites, type Site } from "../../services/view/si
 import type { PoolRow } from "../pool-rows.ts";
 import { withoutColours } from "./disturbing.ts";
 import { count } from "./format.ts";
-import { abridge, type MemberState, memberStates } from "./member.ts";
+import { type MemberState, memberStates } from "./member.ts";
 import type { RunEntry } from "./run.ts";
 import { siteMarks, versionOf } from "./services.ts";
 

@@ -1,10 +1,11 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
-import { abridge, type Member, type MemberState } from "./member.ts";
+import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */
 export interface Service {

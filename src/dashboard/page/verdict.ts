@@ -1,6 +1,7 @@
+import { abridge } from "../../base/text/abridge.ts";
 import { type SiteRemark, withAdvice } from "../../services/view/site-remarks.ts";
 import { capitalize, count } from "./format.ts";
-import { abridge, countStates, type Member } from "./member.ts";
+import { countStates, type Member } from "./member.ts";
 import { groupServices, type Service, siteRemarks } from "./services.ts";
 import type { PoolTroubles } from "./standing.ts";
 

@@ -6,6 +6,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import type { Route } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
@@ -239,9 +240,9 @@ export class ServiceClient implements Service {
       ...listServices(members, this.name).map((one) => `${toTarget(one).name}: ${this.whyUnused(one) || "no port"}`),
       ...unknown.map(({ name }) => `${name}: its list of instances has not arrived`),
     ];
-    if (states.length > namedInstancesMax) states.push(`and ${states.splice(namedInstancesMax).length} more`);
+    const listed = listAbridged(states, namedInstancesMax, ", ", ", and ");
     const none = this.deps.serf.joining.isLooking ? "this node has not joined its cluster" : "no member provides it";
-    const message = `the service "${this.name}" has no instance left: ${cause?.message ?? (states.join(", ") || none)}`;
+    const message = `the service "${this.name}" has no instance left: ${cause?.message ?? (listed || none)}`;
     return new SerfError("NO_INSTANCE", message, cause && { cause });
   }
 }

@@ -12,6 +12,7 @@ import {
 } from "../../services/consumers/routes.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
+import { forEachLimited } from "../system.ts";
 import { table } from "../text/table.ts";
 import type { PoolChoice, PoolsModel } from "./pools.ts";
 import type { RunningServer } from "./program.ts";
@@ -94,15 +95,11 @@ export async function withReachability(
   const untested = [...new Set(routes.filter(isUntested).map(({ endpoint }) => endpoint))];
   const results = new Map<string, boolean>();
   const endMs = performance.now() + lastTestMs;
-  const testInTurn = async (): Promise<void> => {
-    while (untested.length > 0) {
-      const endpoint = untested.shift()!;
-      const { address, port } = parseEndpoint(endpoint)!;
-      results.set(endpoint, (await pools!.connect(address, port, connectMsMax)) === "accepted");
-      if (performance.now() > endMs) return;
-    }
-  };
-  await Promise.all(Array.from({ length: testsAtOnceMax }, testInTurn));
+  await forEachLimited(untested, testsAtOnceMax, async (endpoint) => {
+    if (performance.now() > endMs) return;
+    const { address, port } = parseEndpoint(endpoint)!;
+    results.set(endpoint, (await pools!.connect(address, port, connectMsMax)) === "accepted");
+  });
   return routes.map((route) => {
     const isReachable = isUntested(route) ? results.get(route.endpoint) : undefined;
     return isReachable === undefined ? route : { ...route, isReachable };

@@ -2,6 +2,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { PluginScheduler } from "../plugin.ts";
+import { forEachLimited } from "../system.ts";
 import { stateOf } from "./container.ts";
 import { Crashes } from "./crashes.ts";
 import type { Container, Engine, EngineEvent } from "./engine.ts";
@@ -100,17 +101,13 @@ export class ContainerWatch {
       this.current.clear();
     }
     const listedMs = Date.now();
-    const queue = (await this.engine.list()).filter(({ Labels }) => isLabelled(Labels)).values();
+    const labelled = (await this.engine.list()).filter(({ Labels }) => isLabelled(Labels));
     const known = new Map<string, Known>();
-    const work = async (): Promise<void> => {
-      for (const { Id, Names } of queue) {
-        // Links add names such as "/other/alias".
-        const one = await this.inspect(Id, Names.find((name) => name.lastIndexOf("/") === 0)?.slice(1) ?? Id);
-        if (one.container || one.failure) known.set(Id, one);
-      }
-    };
-    const results = await Promise.allSettled(Array.from({ length: inspectionsAtOnce }, work));
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+    await forEachLimited(labelled, inspectionsAtOnce, async ({ Id, Names }) => {
+      // Links add names such as "/other/alias".
+      const one = await this.inspect(Id, Names.find((name) => name.lastIndexOf("/") === 0)?.slice(1) ?? Id);
+      if (one.container || one.failure) known.set(Id, one);
+    });
     this.known = known;
     this.listedMs = listedMs;
     for (const ids of [this.current, this.signals]) for (const id of ids.keys()) if (!known.has(id)) ids.delete(id);

@@ -1,10 +1,10 @@
 /** Delivers posts to one URL, one after another. Each is retried until it is accepted or dropped. */
 
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { backoffMs } from "../../base/limits/backoff.ts";
 import type { PluginScheduler } from "../plugin.ts";
+import { sleepUnlessAborted } from "../system.ts";
 import { chats, renderMessage } from "./chat-message.ts";
 import type { TargetOptions } from "./options.ts";
 import type { Post, PostAnswer } from "./post.ts";
@@ -134,13 +134,10 @@ export class Delivery {
   }
 
   /** The server's pause also holds while the plugin stops, and its scheduler no longer runs. */
-  private attemptLast(post: Waiting): Promise<Verdict> {
+  private async attemptLast(post: Waiting): Promise<Verdict> {
     const leftMs = this.pause.sinceMs + this.pause.ms - this.deps.wallClockMs();
-    if (leftMs <= 0) return this.attempt(post);
-    return sleep(leftMs, undefined, { signal: this.ended.signal }).then(
-      () => this.attempt(post),
-      (): Verdict => ({ kind: "again", why: "the plugin stopped while the server wanted a pause", afterMs: 0 }),
-    );
+    if (leftMs <= 0 || (await sleepUnlessAborted(leftMs, this.ended.signal))) return this.attempt(post);
+    return { kind: "again", why: "the plugin stopped while the server wanted a pause", afterMs: 0 };
   }
 
   private async attempt(post: Waiting): Promise<Verdict> {

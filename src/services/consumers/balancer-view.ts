@@ -1,3 +1,4 @@
+import { listAbridged } from "../../base/text/abridge.ts";
 import type { Route } from "./routes.ts";
 
 const namedMax = 3;
@@ -29,8 +30,7 @@ export function describeFile({ balancer, isReachable, member, pool, state }: Bal
 /** For an instance that no pool and no file has. `unconfirmed` names those that may still send requests to it. */
 export function describeNoRoute(unconfirmed: readonly string[]): string {
   if (unconfirmed.length === 0) return "no balancer routes to it";
-  const others = unconfirmed.length > namedMax ? ` and ${unconfirmed.length - namedMax} more` : "";
-  return `no known route, but ${unconfirmed.slice(0, namedMax).join(", ")}${others} cannot confirm that`;
+  return `no known route, but ${listAbridged(unconfirmed, namedMax)} cannot confirm that`;
 }
 
 function describeReach(isReachable: boolean | undefined): string[] {

@@ -7,6 +7,7 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import {
   type Absence,
   type AbsentMember,
@@ -167,8 +168,7 @@ export function describeNote({ member, reader, reason }: ConsumerNote): string {
 
 export function nameEndpoints(routes: readonly Route[]): string {
   const endpoints = [...new Set(routes.map(({ endpoint }) => endpoint))];
-  const others = endpoints.length - endpointsNamedMax;
-  return `${endpoints.slice(0, endpointsNamedMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+  return listAbridged(endpoints, endpointsNamedMax);
 }
 
 export function withCause(reason: string, cause: string): string {

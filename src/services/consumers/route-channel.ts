@@ -5,6 +5,7 @@ import { utf8Encode } from "../../base/bytes.ts";
 import { balancerTag, isProgram, isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
 import { noProblem } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
+import { forEachLimited } from "../../host/for-each-limited.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { isServiceDrain } from "../drain-marks.ts";
@@ -67,11 +68,9 @@ export async function askForRoutes(
   const asked = names ?? node.serf.members().flatMap((member) => (counts(member) ? member.name : []));
   const details = utf8Encode(JSON.stringify(question));
   const answers: MemberRoutes[] = [];
-  const queue = asked.entries();
-  const work = async (): Promise<void> => {
-    for (const [at, name] of queue) answers[at] = await askMember(node, name, details);
-  };
-  await Promise.all(asked.slice(0, membersAtOnce).map(work));
+  await forEachLimited(asked, membersAtOnce, async (name, at) => {
+    answers[at] = await askMember(node, name, details);
+  });
   return answers;
 }
 

@@ -1,6 +1,7 @@
 /** Decides whether a service is up or down at one moment, from its instances and the verdicts on its URLs. Pure. */
 
 import type { InstanceStanding, ListedInstance } from "../../base/cluster/service-instance.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { isNodeDrain, isServiceDrain } from "../drain-marks.ts";
 import { isResting } from "../instances.ts";
 import { isPlaceholder } from "../own/deployed.ts";
@@ -43,6 +44,5 @@ function describeInstances(instances: readonly ListedInstance[]): string {
   const standingOf = (one: ListedInstance) =>
     one.why === "down" && isPlaceholder(one) ? "none runs" : (standings[one.why] ?? one.why);
   const parts = [...new Set(instances.map((one) => `${standingOf(one)} on ${one.node}`))];
-  const others = parts.length - namedMembersMax;
-  return `${parts.slice(0, namedMembersMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+  return listAbridged(parts, namedMembersMax);
 }

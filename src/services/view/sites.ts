@@ -1,6 +1,7 @@
 /** Judges each URL by what the live members see. The doctor, the dashboard, alerts and deploys all ask here. Pure. */
 
 import type { ListedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { isResting } from "../instances.ts";
 
 const warningMsMax = 14 * 86_400_000;
@@ -44,8 +45,7 @@ export function describeSightings({ sightings }: Pick<Site, "sightings">, state:
   const answers = [...new Set(chosen.map(({ answer }) => answer))].slice(0, namedMembersMax);
   const parts = answers.map((answer) => {
     const nodes = chosen.flatMap((one) => (one.answer === answer ? one.node : []));
-    const others = nodes.length - namedMembersMax;
-    return `${answer} on ${nodes.slice(0, namedMembersMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+    return `${answer} on ${listAbridged(nodes, namedMembersMax)}`;
   });
   return parts.join("; ");
 }

@@ -25,28 +25,19 @@ export type Step =
   | "result"
   | "list";
 
-/** Why a target does not take a step. `detail` is the whole message. */
-export type Refusal =
-  | { readonly kind: "no-handler"; readonly detail: string }
-  /** The node lacks the checks, the data directory or the declaration that the run needs. */
-  | { readonly kind: "lacks-means"; readonly detail: string }
-  | { readonly kind: "handler-taken"; readonly detail: string }
-  /** Another run has taken the handler while the reservation of this one had lapsed. The caller must stop. */
-  | { readonly kind: "reservation-lost"; readonly detail: string }
-  | { readonly kind: "already-started"; readonly id: string }
-  | { readonly kind: "other-caller" }
-  | { readonly kind: "other-deploy" }
-  | { readonly kind: "bad-signature"; readonly detail: string }
-  | { readonly kind: "no-ticket" }
-  | { readonly kind: "not-as-signed" }
-  | { readonly kind: "signers-removed" }
-  | { readonly kind: "drain-failed"; readonly detail: string }
-  | { readonly kind: "drain-interrupted" };
+/** Why a target does not take a step. */
+export interface Refusal {
+  readonly kind: "refused";
+  /** The whole message. */
+  readonly reason: string;
+  /** Another run has taken the handler while the reservation of this run had lapsed, so the caller must stop. */
+  readonly stopsCaller?: boolean;
+  /** For a refusal to cancel: the number of the run's targets. */
+  readonly targets?: number;
+}
 
-/** The answers that keep a script from starting. A refusal to cancel has the number of the run's targets. */
-export type Rejection =
-  | { readonly kind: "refused"; readonly refusal: Refusal; readonly targets?: number }
-  | { readonly kind: "cancelled"; readonly by: string };
+/** The answers that keep a script from starting. */
+export type Rejection = Refusal | { readonly kind: "cancelled"; readonly by: string };
 
 /** What the caller of a deploy learns in advance: the version that runs, and whether a new one survives a restart. */
 export interface FormerVersion {

@@ -1,6 +1,7 @@
 /** Decides whether a target takes a request now: its handler, its caller, the node's means and the signature. */
 
 import { messageOf } from "../../base/errors.ts";
+import { runReasons } from "../../rpc/runs.ts";
 import { hashOf, hasTicket, signedText } from "../../rpc/signed-requests.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, signersOf, whyTaken } from "./admission.ts";
@@ -40,17 +41,17 @@ export class RequestCheck {
     const found = this.handlerFor(request);
     if (found.kind !== "usable") return found;
     const lack = await this.findLack(request).catch(messageOf);
-    if (lack !== undefined) return refused({ kind: "lacks-means", detail: lack });
+    if (lack !== undefined) return refused(lack);
     const step = stepOf(request);
     const { signers } = found.handler;
     // The caller needs the nonces of all targets before it can sign.
     const willBeSigned = (step === "try" || step === "reserve") && request.Signs && request.Signature === "";
     if (signers === undefined || willBeSigned) return { kind: "admitted", signer: "" };
     const verified = await verifySignature(signers, signedText(request), request.Signature);
-    if ("problem" in verified) return refused({ kind: "bad-signature", detail: verified.problem });
+    if ("problem" in verified) return refused(verified.problem);
     // A request without tickets can start nothing.
     const onlyTriesKey = step === "try" && request.Tickets.length === 0;
-    if (!onlyTriesKey && !this.hasUnusedTicket(request)) return refused({ kind: "no-ticket" });
+    if (!onlyTriesKey && !this.hasUnusedTicket(request)) return refused(runReasons.noTicket);
     return { kind: "admitted", signer: verified.signer };
   }
 
@@ -62,14 +63,14 @@ export class RequestCheck {
     const record = records.get(id);
     if (record?.cancelledBy) return { kind: "cancelled", by: record.cancelledBy };
     if ((record !== undefined && !isRenewal) || !this.isOfCaller(request))
-      return refused({ kind: "already-started", id });
+      return refused(`run ${id} has already started here`);
     const handler = chooseHandler(scripts(), name, serf.localMember);
-    if (typeof handler === "string") return refused({ kind: "no-handler", detail: handler });
+    if (typeof handler === "string") return refused(handler);
     const nowMs = host.clock.wallMs();
     const claim = { id, name, concurrency: handler.limits?.concurrency ?? 1, sinceMs: nowMs - request.HeldMs, nowMs };
     const taken = whyTaken({ ...claim, service: request.Deploy?.Service }, records.all(), this.reservations.live());
     if (taken === undefined) return { kind: "usable", handler };
-    return refused({ kind: isRenewal ? "reservation-lost" : "handler-taken", detail: taken });
+    return { ...refused(taken), stopsCaller: isRenewal };
   }
 
   /** The last check before a script starts. `signer` is the result of `admit`. */
@@ -77,7 +78,7 @@ export class RequestCheck {
     const found = this.handlerFor(request);
     if (found.kind !== "usable" || found.handler.signers === undefined) return found;
     const isAsSigned = signer !== "" && this.hasUnusedTicket(request) && hashOf(payload) === request.PayloadHash;
-    return isAsSigned ? found : refused({ kind: "not-as-signed" });
+    return isAsSigned ? found : refused("the payload or the order is not the signed one");
   }
 
   /** Cancelling needs a signature if the run has one, or if its handler has signers. */
@@ -85,8 +86,9 @@ export class RequestCheck {
     const signers = signersOf(this.deps.scripts(), run.name);
     const verified =
       signers === undefined ? { signer: "" } : await verifySignature(signers, signedText(request), request.Signature);
-    if ("problem" in verified) return { kind: "bad-signature", detail: verified.problem };
-    if (run.signer !== "" && verified.signer === "") return { kind: "signers-removed" };
+    if ("problem" in verified) return refused(verified.problem);
+    if (run.signer !== "" && verified.signer === "")
+      return refused("the run is signed, and its handler has no signers any more");
     return { kind: "admitted", signer: verified.signer };
   }
 
@@ -114,6 +116,6 @@ export class RequestCheck {
   }
 }
 
-export function refused(refusal: Refusal): Rejection {
-  return { kind: "refused", refusal };
+export function refused(reason: string): Refusal {
+  return { kind: "refused", reason };
 }

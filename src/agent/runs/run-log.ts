@@ -5,7 +5,7 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { ReceivedRequest, Refusal } from "./answers.ts";
 import type { StoredRun } from "./run-records.ts";
-import { describeRefusal, stepOf } from "./wire-answers.ts";
+import { stepOf } from "./wire-answers.ts";
 
 export class RunLog {
   private readonly logger: Logger;
@@ -25,13 +25,13 @@ export class RunLog {
   }
 
   /** Renewals repeat, and an unsigned try changes nothing, so their refusals are not logged. */
-  refusal(request: ReceivedRequest, refusal: Refusal): void {
+  refusal(request: ReceivedRequest, { reason }: Refusal): void {
     const { ID, Name, Signature, User, from } = request;
     const step = stepOf(request);
     const isLogged = ["reserve", "drain", "run", "cancel"].includes(step) || (step === "try" && Signature !== "");
     if (!isLogged) return;
     const what = step === "cancel" ? "Cancelling run" : "Run";
     const caller = describeCaller({ From: from, Signer: "", User });
-    this.line("WARN", `${what} ${ID} of '${Name}' by ${caller}: refused: ${describeRefusal(refusal)}`);
+    this.line("WARN", `${what} ${ID} of '${Name}' by ${caller}: refused: ${reason}`);
   }
 }

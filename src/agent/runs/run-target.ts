@@ -29,6 +29,8 @@ import { newRecord, type RunRecords, type StoredRun } from "./run-records.ts";
 import { issueToken } from "./run-token.ts";
 import { stepOf } from "./wire-answers.ts";
 
+const otherCaller = refused("another caller has this run");
+
 const survivorsPollMs = 500;
 
 export interface RunTargetDeps extends LocalRunDeps, RequestCheckDeps {
@@ -100,7 +102,7 @@ export class RunTarget {
       reservation.deploy?.service !== request.Deploy?.Service ||
       reservation.deploy?.version !== request.Deploy?.Version
     )
-      return this.reject(request, refused({ kind: "other-deploy" }));
+      return this.reject(request, refused("it has announced another deploy"));
     this.keepReservation(reservation, found.handler, admitted.signer);
     const hasVersion = reservation.blocks && this.hasVersion(request);
     if (hasVersion) this.recordWithoutScript(reservation, "ok", runReasons.hasVersion);
@@ -138,7 +140,7 @@ export class RunTarget {
       await drains.begin(request.ID, scopeOfRun(request.Deploy?.Service), runDrainLeaseMs(request.Targets), creditMs);
     } catch (error) {
       drains.undo(request.ID);
-      return this.reject(request, refused({ kind: "drain-failed", detail: messageOf(error) }));
+      return this.reject(request, refused(messageOf(error)));
     }
     return { kind: "draining", lastedMs: drains.lastedMs(request.ID) };
   }
@@ -165,7 +167,7 @@ export class RunTarget {
     const startsFirst = this.startsFirst(request);
     if (startsFirst) drains.undo(request.ID);
     const drainMs = startsFirst ? 0 : request.DrainMs;
-    if (drains.lastedMs(request.ID) < drainMs) return this.reject(request, refused({ kind: "drain-interrupted" }));
+    if (drains.lastedMs(request.ID) < drainMs) return this.reject(request, refused("its drain was interrupted"));
     const service = request.Deploy?.Service;
     const { handler } = found;
     const reservation = this.reservations.get(request.ID);
@@ -198,7 +200,7 @@ export class RunTarget {
     const { records, urls } = this.deps;
     const { deploy, status } = records.get(request.ID) ?? {};
     if (deploy === undefined || status !== "ok") return { kind: "no-record" };
-    if (!this.check.isOfCaller(request)) return refused({ kind: "other-caller" });
+    if (!this.check.isOfCaller(request)) return otherCaller;
     const visits = await (stepOf(request) === "visit" ? urls.visitAll(deploy.service) : urls.proveFormer(deploy));
     return { kind: "visited", visits };
   }
@@ -206,7 +208,7 @@ export class RunTarget {
   /** Frees the handler. The caller's verdict goes into the record, so that nobody finds a success that it has taken back. */
   release(request: ReceivedRequest): Answer {
     const { drains, records, versions } = this.deps;
-    if (!this.check.isOfCaller(request) || request.Nonce === "") return refused({ kind: "other-caller" });
+    if (!this.check.isOfCaller(request) || request.Nonce === "") return otherCaller;
     const { Problem = noProblem, Proved = false, Reason = "", Status = "", Succeeded = false } = request.Verdict ?? {};
     const reservation = this.reservations.get(request.ID);
     const hasMissedItsTurn = records.get(request.ID) === undefined && reservation?.blocks === true && Status !== "";
@@ -237,7 +239,7 @@ export class RunTarget {
     const admitted = await this.check.admitCancel(request, known);
     if (admitted.kind !== "admitted") {
       this.log.refusal({ ...request, Name: known.name }, admitted);
-      return { kind: "refused", refusal: admitted, targets: known.targets };
+      return { ...admitted, targets: known.targets };
     }
     const begun = records.get(request.ID);
     if (begun !== undefined && stepOf(request) === "stop") return { kind: "run", run: begun, isHeld: false };
@@ -375,7 +377,7 @@ export class RunTarget {
   }
 
   private reject(request: ReceivedRequest, rejection: Rejection): Rejection {
-    if (rejection.kind === "refused") this.log.refusal(request, rejection.refusal);
+    if (rejection.kind === "refused") this.log.refusal(request, rejection);
     return rejection;
   }
 }

@@ -6,7 +6,7 @@
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
 import { encodeVisits } from "../../rpc/url-visits.ts";
-import type { Answer, FormerVersion, Progress, Refusal, Step } from "./answers.ts";
+import type { Answer, FormerVersion, Progress, Step } from "./answers.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 
 export function stepOf({ Action, Hold }: RunRequest): Step {
@@ -17,8 +17,8 @@ export function stepOf({ Action, Hold }: RunRequest): Step {
 export function answerRecord(answer: Answer): RunRecord {
   switch (answer.kind) {
     case "refused":
-      return resultRecord("refused", describeRefusal(answer.refusal), {
-        Cancelled: answer.refusal.kind === "reservation-lost",
+      return resultRecord("refused", answer.reason, {
+        Cancelled: answer.stopsCaller === true,
         Targets: answer.targets ?? 0,
       });
     case "cancelled":
@@ -54,27 +54,6 @@ export function answerRecord(answer: Answer): RunRecord {
 export function progressRecord(progress: Progress): RunRecord {
   if (progress.kind === "output") return runRecord("output", { Output: progress.bytes });
   return runRecord(progress.kind, { Run: { ...factsOf(progress.run, false), Saved: progress.isSaved } });
-}
-
-export function describeRefusal(refusal: Refusal): string {
-  switch (refusal.kind) {
-    case "already-started":
-      return `run ${refusal.id} has already started here`;
-    case "other-caller":
-      return "another caller has this run";
-    case "other-deploy":
-      return "it has announced another deploy";
-    case "no-ticket":
-      return runReasons.noTicket;
-    case "not-as-signed":
-      return "the payload or the order is not the signed one";
-    case "signers-removed":
-      return "the run is signed, and its handler has no signers any more";
-    case "drain-interrupted":
-      return "its drain was interrupted";
-    default:
-      return refusal.detail;
-  }
 }
 
 function readinessOf({ hasVersion }: { readonly hasVersion: boolean }): string {

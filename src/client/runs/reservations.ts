@@ -25,7 +25,7 @@ export class Reservations {
   constructor(targets: readonly Target[]) {
     this.targets = targets;
     const renewAll = () => void this.renew(this.reserved);
-    const renewDrains = () => void this.renew(this.reserved.filter(({ phase }) => phase === "draining"));
+    const renewDrains = () => void this.renew(this.reserved.filter(({ isDraining }) => isDraining));
     this.timers = [setInterval(renewAll, renewMs).unref(), setInterval(renewDrains, renewDrainsMs).unref()];
   }
 
@@ -54,7 +54,7 @@ export class Reservations {
   private renew(targets: readonly Target[]): Promise<void> {
     return forEachTarget(targets, async (target) => {
       const open = this.renewing.get(target) ?? new Set();
-      const isUrgent = target.phase === "draining" && targets.length <= smallBatchMax;
+      const isUrgent = target.isDraining && targets.length <= smallBatchMax;
       if (this.isOver || open.size >= (isUrgent ? renewalsAtOnceMax : 1)) return;
       const asked = target.renew();
       this.renewing.set(target, open.add(asked));

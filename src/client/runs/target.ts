@@ -1,10 +1,4 @@
-/**
- * One target as the caller of a run sees it, with one method for each step that it asks for.
- *
- *     waiting ── drain ──► draining ── run ──► started ──► settled
- *        ▲                    │
- *        └───── undrain ──────┘
- */
+/** One target as the caller of a run sees it, with one method for each step that the caller asks for. */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
@@ -17,8 +11,6 @@ import { awaitResult, type Patience } from "./await-result.ts";
 import { emptyResult } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
 import type { RunNotice, RunProgress, RunResult } from "./types.ts";
-
-type TargetPhase = "waiting" | "draining" | "started" | "settled";
 
 /** These need no signature, whose tickets grow with the number of targets. */
 const unsignedSteps: readonly CallerStep[] = ["renew", "revisit", "visit", "release"];
@@ -42,7 +34,8 @@ export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
 
 export class Target {
   readonly node: string;
-  phase: TargetPhase = "waiting";
+  /** True from the start of a drain until it is undone, the script starts, or the target has a result. */
+  isDraining = false;
   result: RunResult | undefined;
   /** For a deploy: the version that the target had, and whether it saves the new one. */
   former: RunRecord["Deployed"];
@@ -74,7 +67,7 @@ export class Target {
 
   /** Sets the target's result. It can replace an earlier one, if the target has gone down since. */
   settle(result: RunResult): void {
-    this.phase = "settled";
+    this.isDraining = false;
     this.result = result;
   }
 
@@ -100,9 +93,9 @@ export class Target {
   async drain(): Promise<number | RunResult> {
     const { node } = this;
     const { notify, request } = this.deps;
-    const wasDraining = this.phase === "draining";
+    const wasDraining = this.isDraining;
     notify({ kind: "phase", node, phase: "draining" });
-    this.phase = "draining";
+    this.isDraining = true;
     const reply = await this.askAside("drain");
     if (kindOfReply(reply) !== "draining") {
       const { Reason, Status } = reply;
@@ -116,7 +109,7 @@ export class Target {
 
   async undrain(): Promise<void> {
     this.deps.notify({ kind: "phase", node: this.node, phase: "waiting" });
-    this.phase = "waiting";
+    this.isDraining = false;
     await this.askAside("undrain");
   }
 
@@ -134,7 +127,7 @@ export class Target {
     let isSaved = false;
     let reply = await askMember(connection, request, ({ Output, Replaces, Run, Type: kind }) => {
       if (Replaces) this.deps.warnOfPlainRun(Replaces);
-      this.phase = "started";
+      this.isDraining = false;
       this.hasRecord = true;
       isSaved ||= Run?.Saved === true;
       output.add(Output);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { ipToBytes } from "./address.ts";
 import { SerfError } from "./errors.ts";
-import { Networks } from "./networks.ts";
+import { isInNetwork, Networks, parseNetwork } from "./networks.ts";
 
 describe("allowed networks", () => {
   test.each([
@@ -60,4 +61,17 @@ describe("allowed networks", () => {
     const expected = new SerfError("INVALID_OPTION", `"${cidr}" is not a network such as 10.0.0.0/8 or fd00::/8`);
     expect(() => new Networks([cidr])).toThrow(expected);
   });
+});
+
+test.each([
+  ["10.0.0.1", "10.0.0.1", true],
+  ["10.0.0.1", "10.0.0.2", false],
+  ["fd00::1", "fd00::1", true],
+  ["fd00::1", "fd00::2", false],
+  ["::/0", "10.0.0.1", true],
+  ["::ffff:0:0/80", "10.0.0.1", true],
+  ["::fffe:0:0/96", "10.0.0.1", false],
+  ["0.0.0.0/0", "::1", false],
+])("the network '%s' of a DNS client has the address '%s': %s", (text, address, expected) => {
+  expect(isInNetwork(parseNetwork(text)!, ipToBytes(address)!)).toBe(expected);
 });

@@ -1,19 +1,48 @@
 import { ipToBytes } from "./address.ts";
 import { SerfError } from "./errors.ts";
 
-interface Network {
-  /** 4 or 16 bytes; those bits beyond the prefix are ignored. */
+/** A network in the form of IPv6. An IPv4 network lies within ::ffff:0:0/96. */
+export interface Network {
+  /** 16 bytes. The bits beyond the prefix are ignored. */
   readonly bytes: Uint8Array;
   readonly prefixBits: number;
+  readonly isIpv4: boolean;
 }
 
-/** A list of IP networks. IPv4 addresses written as IPv6 ("::ffff:10.0.0.1") are IPv4 addresses. */
+const ipv4Prefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+const ipv4PrefixBits = 96;
+
+/** Parses "10.0.0.0/8" or "fd00::/8". An address without bits is a network of that one address. */
+export function parseNetwork(text: string): Network | undefined {
+  const [, address = "", bits] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  const bytes = ipToBytes(address);
+  const prefixBits = bits === undefined ? 128 : Number(bits) + (address.includes(":") ? 0 : ipv4PrefixBits);
+  if (bytes === undefined || prefixBits > 128) return undefined;
+  const isIpv4 = bytes.length === 4;
+  return { bytes: isIpv4 ? Uint8Array.of(...ipv4Prefix, ...bytes) : bytes, prefixBits, isIpv4 };
+}
+
+/** `address` has 4 or 16 bytes. An IPv6 network that covers ::ffff:0:0/96, such as ::/0, has every IPv4 address. */
+export function isInNetwork({ bytes, prefixBits }: Network, address: Uint8Array): boolean {
+  const leadingBytes = bytes.length - address.length;
+  for (let at = 0; at * 8 < prefixBits; at++) {
+    const byte = at < leadingBytes ? ipv4Prefix[at]! : address[at - leadingBytes]!;
+    const ignoredBits = Math.max(0, (at + 1) * 8 - prefixBits);
+    if (byte >> ignoredBits !== bytes[at]! >> ignoredBits) return false;
+  }
+  return true;
+}
+
+/**
+ * A list of networks by Go's rules: each needs its bits, and has only addresses of its own family. IPv4 addresses
+ * written as IPv6 ("::ffff:10.0.0.1") are IPv4 addresses.
+ */
 export class Networks {
   private readonly networks: readonly Network[];
 
   /** `cidrs` are "10.0.0.0/8", "fd00::/8" and the like. Throws INVALID_OPTION for anything else. */
   constructor(cidrs: readonly string[]) {
-    this.networks = cidrs.map(parseNetwork);
+    this.networks = cidrs.map(readCidr);
   }
 
   /** For a list of allowed networks: an empty one allows every address. */
@@ -24,32 +53,13 @@ export class Networks {
   /** Returns false for a string that is not an IP literal, or that has a zone. */
   contains(address: string): boolean {
     const bytes = ipToBytes(address);
-    return bytes !== undefined && this.networks.some((network) => contains(network, bytes));
+    if (bytes === undefined) return false;
+    return this.networks.some((network) => network.isIpv4 === (bytes.length === 4) && isInNetwork(network, bytes));
   }
 }
 
-function parseNetwork(text: string): Network {
-  const match = /^([^/]+)\/(\d{1,3})$/.exec(text.trim());
-  const bytes = match === null ? undefined : ipToBytes(match[1]!);
-  if (match === null || bytes === undefined) throw invalid(text);
-  // The prefix of an IPv4 network written as IPv6 counts the 96 bits in front of it.
-  const leadingBits = bytes.length === 4 && match[1]!.includes(":") ? 96 : 0;
-  const prefixBits = Number(match[2]) - leadingBits;
-  if (prefixBits < 0 || prefixBits > bytes.length * 8) throw invalid(text);
-  return { bytes, prefixBits };
-}
-
-function contains(network: Network, address: Uint8Array): boolean {
-  const { bytes, prefixBits } = network;
-  if (bytes.length !== address.length) return false;
-  const wholeBytes = prefixBits >> 3;
-  for (let i = 0; i < wholeBytes; i++) if (bytes[i] !== address[i]) return false;
-  const restBits = prefixBits & 7;
-  if (restBits === 0) return true;
-  const shift = 8 - restBits;
-  return bytes[wholeBytes]! >> shift === address[wholeBytes]! >> shift;
-}
-
-function invalid(text: string): SerfError {
-  return new SerfError("INVALID_OPTION", `"${text}" is not a network such as 10.0.0.0/8 or fd00::/8`);
+function readCidr(text: string): Network {
+  const network = text.includes("/") ? parseNetwork(text.trim()) : undefined;
+  if (network !== undefined && (!network.isIpv4 || network.prefixBits >= ipv4PrefixBits)) return network;
+  throw new SerfError("INVALID_OPTION", `"${text}" is not a network such as 10.0.0.0/8 or fd00::/8`);
 }

@@ -5,6 +5,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import { notJoinedText } from "../../base/cluster/join-state.ts";
 import { instancesInTags, serviceTag } from "../../base/cluster/services.ts";
 import { assert } from "../../base/errors.ts";
+import { type Network, parseNetwork } from "../../base/networks.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { startWaitOption } from "../files/file-options.ts";
@@ -15,7 +16,6 @@ import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
 import { NameServer } from "./name-server.ts";
 import { type Labels, nameBytes, parseName } from "./names.ts";
-import { parseNetworks } from "./networks.ts";
 import { Placing } from "./places.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 import { dnsPort, parseServer, Resolvers } from "./resolvers.ts";
@@ -128,7 +128,7 @@ export const plugin = definePlugin({
     const server = new NameServer({
       zone: () => zone.current,
       isJoining: () => zone.isJoining,
-      clients: clientsOf(context.options),
+      clients: context.options.clients.flatMap((text) => parseClients(text) ?? []),
       limiter: new RateLimiter(context.options.rateMax),
       forwarder,
       udpBytesMax: context.options.udpBytesMax,
@@ -241,8 +241,8 @@ function checkOptions(given: Options): string | undefined {
   }
   if (given.listen.some((server) => parseServer(server, portDefault)?.port === 0))
     return "listen: port 0 is none that anybody could ask";
-  const networks = parseNetworks(given.clients);
-  return "problem" in networks ? `clients: ${networks.problem}` : undefined;
+  const wrong = given.clients.find((text) => parseClients(text) === undefined);
+  return wrong === undefined ? undefined : `clients: ${JSON.stringify(wrong)} is no network like "10.0.0.0/8"`;
 }
 
 function parseZone(zone: string): Labels | undefined {
@@ -255,8 +255,7 @@ function parseAll(servers: readonly string[], port: number): readonly Endpoint[]
   return servers.flatMap((server) => parseServer(server, port) ?? []);
 }
 
-function clientsOf({ clients }: Options) {
-  const networks = parseNetworks(clients);
-  assert(!("problem" in networks), "checkOptions looked at the networks");
-  return networks;
+/** Ignores the zone of an IPv6 network, as in "fe80::%eth0/64". */
+function parseClients(text: string): Network | undefined {
+  return parseNetwork(text.replace(/^([^/%]*:[^/%]*)%[\da-z.:-]+/i, "$1"));
 }

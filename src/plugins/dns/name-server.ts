@@ -1,10 +1,10 @@
 /** Handles each received message: parses it, checks permission and rate, and answers it or forwards it. */
 
-import type { BlockList } from "node:net";
+import { ipToBytes } from "../../base/address.ts";
+import { isInNetwork, type Network } from "../../base/networks.ts";
 import { type Asking, answerError, answerTruncated, decideAnswer } from "./answer.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Incoming } from "./listeners.ts";
-import { isWithin } from "./networks.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import { readRequest } from "./request.ts";
 import type { Zone } from "./zone.ts";
@@ -13,7 +13,7 @@ export interface NameServerOptions {
   readonly zone: () => Zone;
   readonly isJoining?: () => boolean;
   /** Networks whose clients get answers. */
-  readonly clients: BlockList;
+  readonly clients: readonly Network[];
   readonly limiter: RateLimiter;
   /** Undefined if questions about other names are refused. */
   readonly forwarder: Forwarder | undefined;
@@ -61,4 +61,9 @@ export class NameServer {
       void answered.then((answer) => reply(answer ?? answerError(request, "SERVFAIL", asking)));
     }
   }
+}
+
+function isWithin(networks: readonly Network[], address: string): boolean {
+  const bytes = ipToBytes(address.replace(/%.*$/, ""));
+  return bytes !== undefined && networks.some((network) => isInNetwork(network, bytes));
 }

@@ -1,18 +1,17 @@
 /** Tests invalid messages: each gets an error or no answer, and none throws. */
 
-import type { BlockList } from "node:net";
 import { decode, encode } from "dns-packet";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { parseNetwork } from "../../base/networks.ts";
 import { NameServer } from "./name-server.ts";
-import { parseNetworks } from "./networks.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 import { headerBytes, readRequest, requestBytesMax } from "./request.ts";
 import { Zone } from "./zone.ts";
 
 const self = { name: "web1", address: "10.0.0.1", port: 7946, status: "alive", tags: { role: "web" } } as const;
 const zone = new Zone([self], self, 1, { zone: ["serf"], portTag: "port", weightTag: "weight", ttlSeconds: 5 });
-const networks = parseNetworks(["127.0.0.0/8", "10.0.0.0/8"]) as BlockList;
+const networks = ["127.0.0.0/8", "10.0.0.0/8"].map((text) => parseNetwork(text)!);
 const server = new NameServer({
   zone: () => zone,
   clients: networks,

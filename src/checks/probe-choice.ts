@@ -18,7 +18,7 @@ import {
   probeTcp,
   type Shell,
 } from "./probes.ts";
-import { readTarget, type Target } from "./targets.ts";
+import { type CheckedAddress, readTarget } from "./targets.ts";
 
 export interface ProbeSurroundings {
   readonly processes: Shell;
@@ -70,7 +70,7 @@ async function tlsOptions({ ca, verify }: CheckOptions): Promise<NonNullable<Htt
 
 /** Checks only the dates of the certificates. A check of an https URL shows whether clients trust it. */
 async function probeCertificate(
-  { host, port }: Target,
+  { host, port }: CheckedAddress,
   { host: name, warnDays, minDays, timeoutMs }: CheckOptions,
   wallClockMs: () => number,
 ): Promise<Finding> {

@@ -13,7 +13,7 @@ import { OutputTail } from "../base/limits/output-tail.ts";
 import type { ProcessResult, RunOptions } from "../base/program-options.ts";
 import { dropBody, type HttpRequest, readHttp } from "../host/network/http-request.ts";
 import { setTimeLimit } from "../host/time-limit.ts";
-import type { Target } from "./targets.ts";
+import type { CheckedAddress } from "./targets.ts";
 
 /** The result of one check. A warning counts as passed. */
 export interface Finding {
@@ -136,7 +136,7 @@ export async function probeCommand(
   return withOutput({ level: exitCode === 1 && nagios ? "warning" : "failed", text }, output);
 }
 
-export async function probeTcp({ host, port }: Target, timeoutMs: number): Promise<Finding> {
+export async function probeTcp({ host, port }: CheckedAddress, timeoutMs: number): Promise<Finding> {
   await opened(connect({ host, port }), "connect", timeoutMs, () => undefined);
   return passed("connected");
 }

@@ -141,15 +141,15 @@ async function openDashboard(
     const instances = [...watch.members].flatMap((one) => servicesOf(watch.lists.complete(one)));
     sites.look(instances, Date.now());
   };
-  const surveys = setInterval(survey, options.surveyMs ?? surveyMsDefault);
+  const surveyTimer = setInterval(survey, options.surveyMs ?? surveyMsDefault);
   const outages = new OutageLog(directory);
   const services = new ServiceWatch(watch, balancers, outages, closed);
   let isInformed = false;
-  const looks = setInterval(() => isInformed && services.look(), lookEveryMs);
+  const lookTimer = setInterval(() => isInformed && services.look(), lookEveryMs);
   closed.addEventListener("abort", () => {
-    clearInterval(looks);
+    clearInterval(lookTimer);
     outages.pause();
-    clearInterval(surveys);
+    clearInterval(surveyTimer);
     clearInterval(upkeep);
     watch.stop();
     pool.close();

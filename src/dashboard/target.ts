@@ -2,14 +2,14 @@ import { utf8Decode } from "../base/bytes.ts";
 import { Problem } from "./problem.ts";
 
 /** The target of a request line, divided. */
-export interface Target {
+export interface RequestTarget {
   /** The parts of the path between slashes, decoded. */
   readonly segments: readonly string[];
   readonly query: URLSearchParams;
 }
 
 /** Reads "/v1/members/web-1?status=alive". Throws a Problem. */
-export function readTarget(target: string): Target {
+export function readTarget(target: string): RequestTarget {
   const [, path = "", query = ""] = /^(?:https?:\/\/[^/?]*)?\/?([^?]*)\??(.*)$/s.exec(target) ?? [];
   return { segments: path.split("/").map(decodeSegment), query: new URLSearchParams(query) };
 }

@@ -27,7 +27,7 @@ export type NextBatch =
     }
   | { readonly waitsFor: string };
 
-interface Pool {
+interface CountedPool {
   readonly name: string;
   readonly minimum: number;
   available: number;
@@ -36,11 +36,11 @@ interface Pool {
 }
 
 /** The members with one service or role. */
-interface MemberPool extends Pool {
+interface MemberPool extends CountedPool {
   readonly members: readonly Tracked[];
 }
 
-interface BalancerPool extends Pool {
+interface BalancerPool extends CountedPool {
   /** By member, the number of its servers that take requests. Only members that get requests are listed. */
   readonly shares: ReadonlyMap<string, number>;
 }
@@ -97,8 +97,8 @@ export function chooseBatch(
 }
 
 /** Returns the pools in which a member may serve, each with the number of instances that it has without that member. */
-function poolsWithout(one: Tracked, pools: ReadonlyMap<string, Pool>, balancerPools: readonly BalancerPool[]) {
-  const shares = new Map<Pool, number>();
+function poolsWithout(one: Tracked, pools: ReadonlyMap<string, CountedPool>, balancerPools: readonly BalancerPool[]) {
+  const shares = new Map<CountedPool, number>();
   for (const [name, { available, mayServe }] of one.memberships) if (mayServe) shares.set(pools.get(name)!, available);
   for (const pool of balancerPools) {
     const share = pool.shares.get(one.member.name);

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../simulator/seeded-random.ts";
-import { Chooser, type Target } from "./chooser.ts";
+import { type Candidate, Chooser } from "./chooser.ts";
 
 /** Returns the shares of the first of five instances: while it fails at once, and then while it works. */
 function measureShares(everyMs: number, workMs: number): number[] {
   let nowMs = 0;
   const chooser = new Chooser({ clock: { monotonicMs: () => nowMs, wallMs: () => 0 }, random: new SeededRandom(1, 1) });
-  const targets = [..."abcde"].map((name) => ({ name, instance: { weight: 1 } }) as Target);
+  const candidates = [..."abcde"].map((name) => ({ name, instance: { weight: 1 } }) as Candidate);
   const running: { endMs: number; end(hasFailed: boolean): void }[] = [];
   return [true, false].map((isBroken) => {
     let count = 0;
@@ -14,10 +14,10 @@ function measureShares(everyMs: number, workMs: number): number[] {
       const nextMs = nowMs + everyMs;
       for (; running[0] && running[0].endMs <= nextMs; running.shift()!.end(false)) nowMs = running[0].endMs;
       nowMs = nextMs;
-      const target = chooser.choose(targets, undefined)!;
-      const end = chooser.begin(target);
-      count += Number(target.name === "a");
-      if (isBroken && target.name === "a") end(true);
+      const candidate = chooser.choose(candidates, undefined)!;
+      const end = chooser.begin(candidate);
+      count += Number(candidate.name === "a");
+      if (isBroken && candidate.name === "a") end(true);
       else running.push({ endMs: nowMs + workMs, end });
     }
     return count / 4_000;

@@ -2,13 +2,13 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { Clock, Host, Random } from "../../base/host.ts";
 import { ownersOf } from "../owners.ts";
 
-export interface Target {
+export interface Candidate {
   /** Keys are hashed with it, so its form must never change. */
   readonly name: string;
   readonly instance: ListedInstance;
 }
 
-export function toTarget(instance: ListedInstance): Target {
+export function toCandidate(instance: ListedInstance): Candidate {
   const { node, id, service } = instance;
   return { name: id === service ? node : `${node}:${id}`, instance };
 }
@@ -44,25 +44,25 @@ export class Chooser {
     this.random = random;
   }
 
-  choose(targets: readonly Target[], key: string | undefined): Target | undefined {
+  choose(candidates: readonly Candidate[], key: string | undefined): Candidate | undefined {
     if (this.held.length > 0) this.releaseFailures();
-    if (key !== undefined) return ownersOf(key, targets)[0];
-    let chosen: Target | undefined;
+    if (key !== undefined) return ownersOf(key, candidates)[0];
+    let chosen: Candidate | undefined;
     let least = Number.POSITIVE_INFINITY;
     let lots = 0;
-    for (const target of targets) {
-      const { weight } = target.instance;
-      const load = (this.loads.get(target.name) ?? 0) / weight;
+    for (const candidate of candidates) {
+      const { weight } = candidate.instance;
+      const load = (this.loads.get(candidate.name) ?? 0) / weight;
       if (load > least) continue;
       lots = load < least ? weight : lots + weight;
-      if (load < least || this.random.below(lots) < weight) chosen = target;
+      if (load < least || this.random.below(lots) < weight) chosen = candidate;
       least = load;
     }
     return chosen;
   }
 
   /** Counts a call or request. Returns the function for its end. */
-  begin({ name }: Target): (hasFailed: boolean) => void {
+  begin({ name }: Candidate): (hasFailed: boolean) => void {
     const beganMs = this.clock.monotonicMs();
     this.addLoad(name, 1);
     return (hasFailed) => {

@@ -11,7 +11,7 @@ import type { Route } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
 import { ownersOf } from "../owners.ts";
-import { Chooser, memberOf, type Target, toTarget } from "./chooser.ts";
+import { type Candidate, Chooser, memberOf, toCandidate } from "./chooser.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { FailedMembers } from "./failed-members.ts";
 import { HttpExchange } from "./http-exchange.ts";
@@ -41,7 +41,7 @@ export class ServiceClient implements Service {
   private readonly chooser: Chooser;
   private readonly watchers = new Set<() => void>();
   /** Undefined after a change, until the next use. */
-  private known: readonly Target[] | undefined;
+  private known: readonly Candidate[] | undefined;
   /** The requests under way, up to the last byte of their responses. */
   private readonly exchanges = new Map<HttpExchange, ListedInstance>();
   private readonly calls = new Set<{ readonly instance: ListedInstance }>();
@@ -107,19 +107,19 @@ export class ServiceClient implements Service {
   }
 
   instances(): readonly ListedInstance[] {
-    return this.targets.map(({ instance }) => ({ ...instance }));
+    return this.candidates.map(({ instance }) => ({ ...instance }));
   }
 
   ownersOf(key: string, count = 1): readonly ListedInstance[] {
-    return ownersOf(key, this.targets, count).map(({ instance }) => ({ ...instance }));
+    return ownersOf(key, this.candidates, count).map(({ instance }) => ({ ...instance }));
   }
 
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void {
     expectFunction("listener", listener);
-    let last = this.targets;
+    let last = this.candidates;
     return this.watch(() => {
-      if (isDeepStrictEqual(last, this.targets)) return;
-      last = this.targets;
+      if (isDeepStrictEqual(last, this.candidates)) return;
+      last = this.candidates;
       this.deps.context(() => listener(this.instances()));
     });
   }
@@ -137,14 +137,14 @@ export class ServiceClient implements Service {
     const asked = new Set(endpoints);
     const isAsked = (instance: ListedInstance) => asked.has(formatEndpoint(instance));
     const routed = new Set(
-      this.targets
+      this.candidates
         .map(({ instance }) => instance)
         .filter(isAsked)
         .map(formatEndpoint),
     );
     // A question cannot name an instance that has no port, or that shares its port with one that stays.
-    const targets = new Set(this.targets.map((target) => target.name));
-    const isDrained = (one: ListedInstance) => draining.includes(one.node) && !targets.has(toTarget(one).name);
+    const candidates = new Set(this.candidates.map((candidate) => candidate.name));
+    const isDrained = (one: ListedInstance) => draining.includes(one.node) && !candidates.has(toCandidate(one).name);
     const called = Array.from(this.calls, ({ instance }) => instance).filter((one) => isAsked(one) || isDrained(one));
     const open = new Map<string, number>();
     for (const endpoint of [...this.exchanges.values()].filter(isAsked).concat(called).map(formatEndpoint))
@@ -163,8 +163,10 @@ export class ServiceClient implements Service {
     for (const watcher of this.watchers) void Promise.resolve().then(() => this.watchers.has(watcher) && watcher());
   }
 
-  private get targets(): readonly Target[] {
-    this.known ??= listServices(this.members, this.name).flatMap((one) => (this.whyUnused(one) ? [] : toTarget(one)));
+  private get candidates(): readonly Candidate[] {
+    this.known ??= listServices(this.members, this.name).flatMap((one) =>
+      this.whyUnused(one) ? [] : toCandidate(one),
+    );
     if (this.known.length > 0) this.gap = undefined;
     return this.known;
   }
@@ -186,16 +188,16 @@ export class ServiceClient implements Service {
   }
 
   private async spread<T>({ key, signal, suits, send, isFailure, whyNotSent }: Way<T>): Promise<T> {
-    if (!this.hasView || this.targets.length === 0 || this.deps.serf.state === "shutdown")
+    if (!this.hasView || this.candidates.length === 0 || this.deps.serf.state === "shutdown")
       await this.deps.keepingAlive(this.untilAvailable(signal, () => this.isPatient()));
     const refused: ListedInstance[] = [];
     for (let cause: Error | undefined; ; ) {
-      const left = this.targets.filter(({ instance }) => suits(instance, refused));
-      const target = this.chooser.choose(left, key);
-      if (target === undefined) throw this.noInstance(cause);
-      const end = this.chooser.begin(target);
+      const left = this.candidates.filter(({ instance }) => suits(instance, refused));
+      const candidate = this.chooser.choose(left, key);
+      if (candidate === undefined) throw this.noInstance(cause);
+      const end = this.chooser.begin(candidate);
       try {
-        const result = await send(target.instance);
+        const result = await send(candidate.instance);
         end(isFailure?.(result) ?? false);
         return result;
       } catch (error) {
@@ -203,7 +205,7 @@ export class ServiceClient implements Service {
         // The reason of a signal can be the error of another call.
         cause = signal?.aborted ? undefined : whyNotSent(error as Error);
         if (cause === undefined) throw error;
-        refused.push(target.instance);
+        refused.push(candidate.instance);
       }
     }
   }
@@ -214,7 +216,7 @@ export class ServiceClient implements Service {
     // A node that has just started knows neither the members nor their lists.
     if (!this.hasView) await wait((done) => serf.joining.whenTried(() => catalog.whenComplete(done)));
     this.hasView = true;
-    while (serf.state !== "shutdown" && this.targets.length === 0 && keepsWaiting()) {
+    while (serf.state !== "shutdown" && this.candidates.length === 0 && keepsWaiting()) {
       const stops: (() => void)[] = [];
       await wait((done) => stops.push(this.watch(done))).finally(() => stops[0]?.());
     }
@@ -237,7 +239,7 @@ export class ServiceClient implements Service {
     const { members } = this;
     const unknown = members.filter(({ status, outdated }) => status === "alive" && outdated !== undefined);
     const states = [
-      ...listServices(members, this.name).map((one) => `${toTarget(one).name}: ${this.whyUnused(one) || "no port"}`),
+      ...listServices(members, this.name).map((one) => `${toCandidate(one).name}: ${this.whyUnused(one) || "no port"}`),
       ...unknown.map(({ name }) => `${name}: its list of instances has not arrived`),
     ];
     const listed = listAbridged(states, namedInstancesMax, ", ", ", and ");

@@ -14,7 +14,7 @@ const pingsPerTimeout = 10;
 const paddingHeaderBytes = 2;
 
 /** An empty name fits any node. */
-type Target = Endpoint & { readonly name: string };
+type TestedMember = Endpoint & { readonly name: string };
 
 export interface UdpTest {
   /** The number of pings, unless one is answered. The default tells a firewall from packet loss. */
@@ -41,7 +41,7 @@ export class PathTests {
     this.deps = deps;
   }
 
-  testUdp(target: Target, test: UdpTest, done: (isAnswered: boolean) => void): Timer {
+  testUdp(target: TestedMember, test: UdpTest, done: (isAnswered: boolean) => void): Timer {
     if (this.isStopped) return { cancel: () => undefined };
     const { acks, options, packets, timers } = this.deps;
     const { pings = pingsPerTest, slowdown = 1, packetBytes = 0 } = test;
@@ -69,7 +69,7 @@ export class PathTests {
     return running;
   }
 
-  testTcp(target: Target, limitMs: number, done: (outcome: StreamOutcome) => void): void {
+  testTcp(target: TestedMember, limitMs: number, done: (outcome: StreamOutcome) => void): void {
     this.ask(target, encodePing(this.deps, streamSequence, target.name), limitMs, done);
   }
 

@@ -4,7 +4,7 @@ import type { Labels } from "./names.ts";
 import { classIn, type Malformed, type Rcode, type Request, types } from "./request.ts";
 import { encodeData, ResponseWriter } from "./response.ts";
 import type { Zone } from "./zone.ts";
-import type { Target, ZoneRecord } from "./zone-member.ts";
+import type { RecordTarget, ZoneRecord } from "./zone-member.ts";
 
 /** The circumstances of a question. */
 export interface Asking {
@@ -94,7 +94,7 @@ class ZoneAnswer {
    */
   write(records: readonly ZoneRecord[]): Uint8Array {
     const { ttlSeconds } = this.zone.options;
-    const targets = new Map<string, Target>();
+    const targets = new Map<string, RecordTarget>();
     let isTruncated = false;
     const shuffled = records.slice();
     for (let drawn = 0; drawn < shuffled.length; drawn++) {
@@ -110,7 +110,7 @@ class ZoneAnswer {
     return this.finish("NOERROR", isTruncated);
   }
 
-  private addAddresses(targets: Iterable<Target>): void {
+  private addAddresses(targets: Iterable<RecordTarget>): void {
     for (const { address, labels } of targets) {
       if (address !== undefined && !this.writer.add("additional", labels, address, this.zone.options.ttlSeconds))
         return;

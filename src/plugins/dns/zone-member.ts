@@ -16,7 +16,7 @@ export interface MemberOptions {
 }
 
 /** A name with one address: NODE.node.ZONE or HEX.addr.ZONE. */
-export interface Target {
+export interface RecordTarget {
   readonly labels: Labels;
   readonly address: RecordData | undefined;
   /** Equal for targets with the same name and address. */
@@ -26,19 +26,19 @@ export interface Target {
 /** A record, and the name whose address the client will ask for next. */
 export interface ZoneRecord {
   readonly data: RecordData;
-  readonly target?: Target;
+  readonly target?: RecordTarget;
 }
 
 const portMax = 65_535;
 
 export class ZoneMember {
-  readonly node: Target;
+  readonly node: RecordTarget;
   readonly tags: Readonly<Record<string, string>>;
   /** The available instances of each service that it declares. */
   readonly services: ReadonlyMap<string, readonly AnnouncedInstance[]>;
   private readonly source: PluginMember;
   private readonly options: MemberOptions;
-  private readonly targets = new Map<string, Target>();
+  private readonly targets = new Map<string, RecordTarget>();
   private readonly servers = new Map<AnnouncedInstance, ZoneRecord>();
 
   constructor(source: PluginMember, labels: Labels, options: MemberOptions) {
@@ -53,12 +53,12 @@ export class ZoneMember {
   }
 
   /** Address records have no weight, so they leave out an instance whose own weight is 0. */
-  targetsOf(service: string): readonly Target[] {
+  targetsOf(service: string): readonly RecordTarget[] {
     return (this.services.get(service) ?? []).filter(({ weight }) => weight !== 0).map((one) => this.targetOf(one));
   }
 
   /** Returns the names HEX.addr.ZONE that its SRV records can have. */
-  addressTargets(): Iterable<Target> {
+  addressTargets(): Iterable<RecordTarget> {
     for (const instances of this.services.values()) for (const one of instances) this.targetOf(one);
     return this.targets.values();
   }
@@ -76,7 +76,7 @@ export class ZoneMember {
     );
   }
 
-  private targetOf({ address = this.source.address }: AnnouncedInstance): Target {
+  private targetOf({ address = this.source.address }: AnnouncedInstance): RecordTarget {
     if (address === this.source.address) return this.node;
     return remembered(this.targets, address, () =>
       targetAt([Buffer.from(ipToBytes(address)!).toString("hex"), "addr", ...this.options.zone], address),
@@ -102,12 +102,12 @@ export function remembered<K, V>(
   return value;
 }
 
-function targetAt(labels: Labels, ip: string): Target {
+function targetAt(labels: Labels, ip: string): RecordTarget {
   const bytes = ipToBytes(ip);
   return { labels, address: bytes && encodeAddress(ip, bytes), key: [ip, ...labels].join(".") };
 }
 
-function serverAt(target: Target, { port, weight }: { port: number; weight: number }): ZoneRecord {
+function serverAt(target: RecordTarget, { port, weight }: { port: number; weight: number }): ZoneRecord {
   return { data: encodeServer(target.labels, port, weight), target };
 }
 

@@ -21,9 +21,9 @@ import { type Question, types } from "./request.ts";
 import { encodeData, type RecordData } from "./response.ts";
 import {
   type MemberOptions,
+  type RecordTarget,
   remembered,
   serviceNamesOf,
-  type Target,
   type ZoneMember,
   type ZoneRecord,
 } from "./zone-member.ts";
@@ -83,7 +83,7 @@ export class Zone {
   /** The services that any member announces, even if it is down or gone. */
   private readonly services = new Set<string>();
   private readonly members: readonly ZoneMember[];
-  private addresses: Map<string, Target> | undefined;
+  private addresses: Map<string, RecordTarget> | undefined;
 
   /** Pass the `placing` of the previous zone to reuse its results. */
   constructor(
@@ -132,7 +132,7 @@ export class Zone {
   }
 
   /** Created on demand, because there can be thousands, and most clients take them from additional records. */
-  private addressesByHex(): ReadonlyMap<string, Target> {
+  private addressesByHex(): ReadonlyMap<string, RecordTarget> {
     this.addresses ??= new Map(
       this.members.flatMap((member) => [...member.addressTargets()]).map((target) => [target.labels[0]!, target]),
     );

@@ -91,14 +91,14 @@ async function warnOfLoss({ path, owner, mode, warn }: CheckedFile, before: File
 }
 
 /** The file to write, with the defaults filled in. */
-interface Target {
+interface FileToWrite {
   readonly path: string;
   readonly content: Buffer;
   readonly mode: number;
   readonly setRights: (handle: FileHandle) => Promise<void>;
 }
 
-async function replace(file: CheckedFile, { path, content, mode, setRights }: Target): Promise<FileOutcome> {
+async function replace(file: CheckedFile, { path, content, mode, setRights }: FileToWrite): Promise<FileOutcome> {
   // Some programs read every `*.json` or `*.cfg` file of a folder at any time, and must not find this one. A check
   // keeps the original ending, because it may depend on it.
   const ending = file.check === undefined ? ".tmp" : "";
@@ -114,7 +114,7 @@ async function replace(file: CheckedFile, { path, content, mode, setRights }: Ta
 }
 
 /** Writes into the existing file. Its folder may be read-only, so the check gets a file in another folder. */
-async function overwrite(file: CheckedFile, { path, content, mode, setRights }: Target): Promise<FileOutcome> {
+async function overwrite(file: CheckedFile, { path, content, mode, setRights }: FileToWrite): Promise<FileOutcome> {
   const problem = (await checkElsewhere(file, basename(path), content)) ?? (await file.confirm?.());
   if (problem !== undefined) return { kind: "refused", problem };
   const handle = await open(path, "w", mode);

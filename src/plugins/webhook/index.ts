@@ -25,7 +25,7 @@ export const plugin = definePlugin({
     test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it.", open: true },
   },
   async start(context) {
-    const targets = context.options.urls.map((options) => new Target(options, context, () => report()));
+    const targets = context.options.urls.map((options) => new WebhookTarget(options, context, () => report()));
     const publish = (notice: Notice): void => {
       for (const target of targets) target.offer(notice);
     };
@@ -57,7 +57,7 @@ export const plugin = definePlugin({
 });
 
 /** A URL with its filters. */
-class Target {
+class WebhookTarget {
   readonly delivery: Delivery;
   private readonly options: TargetOptions;
   private readonly context: PluginContext<WebhookOptions>;
@@ -107,7 +107,7 @@ class Target {
   }
 }
 
-async function testTargets(targets: readonly Target[]): Promise<string> {
+async function testTargets(targets: readonly WebhookTarget[]): Promise<string> {
   if (targets.length === 0) throw new Error("there is no URL to test. Set the option urls");
   const deliveries = await Promise.all(targets.map((target) => target.test()));
   const lines = deliveries.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
@@ -145,7 +145,7 @@ async function startReceiving(
 
 function reportState(
   { setStatus, setProblem }: PluginContext,
-  targets: readonly Target[],
+  targets: readonly WebhookTarget[],
   listener: HttpListener | undefined,
   down: readonly string[],
 ): void {

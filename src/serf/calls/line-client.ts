@@ -19,14 +19,14 @@ interface Call {
 
 /** A channel for calls. */
 interface Line {
-  readonly pool: Pool;
+  readonly pool: LinePool;
   readonly channel: Channel;
   call?: Call | undefined;
   idleTimer?: Timer;
 }
 
 /** The lines to one member, and the calls that wait for one. */
-class Pool {
+class LinePool {
   readonly member: string;
   readonly lines = new Set<Line>();
   readonly opening = new Set<Line>();
@@ -57,10 +57,10 @@ class Pool {
 /** Calls members of 0.3.0, one call at a time on each channel. One that a handler may have seen is never sent again. */
 export class LineClient {
   private readonly deps: CallDeps;
-  private readonly pools = new Map<string, Pool>();
+  private readonly pools = new Map<string, LinePool>();
   private readonly lines = new Set<Line>();
   /** Pools that have no line because of `linesMax`. */
-  private readonly starved = new Set<Pool>();
+  private readonly starved = new Set<LinePool>();
 
   constructor(deps: CallDeps) {
     this.deps = deps;
@@ -68,7 +68,7 @@ export class LineClient {
 
   /** Returns a function that gives the call up, without `done`. */
   send(member: string, call: Call): () => void {
-    const pool = this.pools.get(member) ?? new Pool(member);
+    const pool = this.pools.get(member) ?? new LinePool(member);
     this.pools.set(member, pool);
     pool.waiting.add(call);
     this.dispatch(pool);
@@ -84,7 +84,7 @@ export class LineClient {
   }
 
   /** Gives waiting calls to idle lines, and opens lines for the rest. */
-  private dispatch(pool: Pool): void {
+  private dispatch(pool: LinePool): void {
     const { idle, lines, waiting } = pool;
     const peer = findPeer(this.deps.serf, pool.member);
     if ("code" in peer) pool.failWaiting(peer);
@@ -101,7 +101,7 @@ export class LineClient {
     this.pools.delete(pool.member);
   }
 
-  private grow(pool: Pool, peer: ChannelPeer): void {
+  private grow(pool: LinePool, peer: ChannelPeer): void {
     // The lines at most double, so that many callers do not flood a member with connections that it has to refuse.
     const openingMax = Math.min(pool.waiting.size, Math.max(1, pool.lines.size - pool.opening.size));
     while (pool.opening.size < openingMax && pool.lines.size < linesPerMemberMax) {
@@ -125,7 +125,7 @@ export class LineClient {
     return false;
   }
 
-  private open(pool: Pool, peer: ChannelPeer): void {
+  private open(pool: LinePool, peer: ChannelPeer): void {
     const { memberlist, options } = this.deps.serf;
     const channel = memberlist.channels.open(peer, lineService, {
       messageBytesMax: 1 + options.callBytesMax,

@@ -4,7 +4,7 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
-import { askBalancers } from "../client/instance-details.ts";
+import { askAllConsumers } from "../client/instance-details.ts";
 import { judgeBalancers } from "../services/consumers/outages.ts";
 import { describeNote, isEmpty, type Pool, showPool } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
@@ -34,7 +34,7 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
     // These are certain, even if the balancers cannot be asked.
     for (const name of own) if (!healthy.has(name)) warnOfEnd(name);
     const asked = instances.filter((one) => healthy.has(one.service));
-    const answers = await askBalancers(client, asked);
+    const answers = await askAllConsumers(client, asked);
     // A member that is alive and silent may have a balancer without a tag.
     const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
     const { pools, unknown } = judgeBalancers(answers, members, asked, silent);

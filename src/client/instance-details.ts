@@ -41,7 +41,7 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
   if (nodes.length > membersMax) problems.push(`Only the checks of ${membersMax} members are shown. Name a service`);
   for (const node of nodes.slice(0, membersMax))
     checks.set(node, (await client.checks(node).catch(recordProblem)) ?? []);
-  const answers = await askBalancers(client, instances).catch(recordProblem);
+  const answers = await askAllConsumers(client, instances).catch(recordProblem);
   const { pools, unknown } = viewPools(answers ?? [], instances);
   const balancers = viewsByInstance(pools.filter(({ kind }) => kind !== "file"));
   const files = viewsByInstance(pools.filter(({ kind }) => kind === "file"));
@@ -53,14 +53,14 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
   }));
   const unconfirmed = unknown
     .filter(({ kind }) => kind !== "off")
-    .map(({ member, reader }) => (reader === "" ? member : `${reader} on ${member}`));
+    .map(({ member, consumer }) => (consumer === "" ? member : `${consumer} on ${member}`));
   if (answers === undefined || instances.length > endpointsMax) unconfirmed.push("the local agent");
-  const stranded = unknown.filter(({ kind, reader }) => kind === "stranded" && reader === "").map(describeNote);
+  const stranded = unknown.filter(({ kind, consumer }) => kind === "stranded" && consumer === "").map(describeNote);
   return { services, problems: [...problems, ...(answers ?? []).flatMap(problemsIn), ...stranded], unconfirmed };
 }
 
 /** Asks all members. Call it as the last use of the client: an agent before 0.6.0 closes the connection. */
-export async function askBalancers(
+export async function askAllConsumers(
   client: SerfClient,
   instances: readonly ListedInstance[],
 ): Promise<readonly MemberRoutes[]> {
@@ -80,9 +80,10 @@ function concerns({ service, id = service, state }: CheckView, one: ListedInstan
 
 function viewsByInstance(pools: readonly Pool[]) {
   const views = new Map<ListedInstance, BalancerView[]>();
-  for (const { member, reader, servers } of pools)
+  for (const { member, consumer, servers } of pools)
     for (const { endpoint, front, instances, service, use, ...route } of servers)
-      for (const one of instances) views.set(one, [...(views.get(one) ?? []), { member, balancer: reader, ...route }]);
+      for (const one of instances)
+        views.set(one, [...(views.get(one) ?? []), { member, balancer: consumer, ...route }]);
   return views;
 }
 

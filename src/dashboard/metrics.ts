@@ -261,8 +261,8 @@ function poolGauges({ pools, standby, unknown, unresponsive }: Balancers, selfNa
     gauge(
       "serf_pool_serving",
       "Servers that take requests in a pool of a load balancer.",
-      pools.map(({ isStopped, member, name, reader, servers, service, unlisted }) => ({
-        labels: { member, balancer: reader, pool: name, service },
+      pools.map(({ isStopped, member, name, consumer, servers, service, unlisted }) => ({
+        labels: { member, balancer: consumer, pool: name, service },
         value: isStopped ? 0 : servers.filter(getsRequests).length + unlisted,
       })),
     ),
@@ -277,13 +277,13 @@ function poolGauges({ pools, standby, unknown, unresponsive }: Balancers, selfNa
     gauge(
       "serf_balancer_unresponsive",
       "1 for each load balancer that is frozen, or whose plugin has failed.",
-      unresponsive.map(({ member, reader }) => ({ labels: { member, balancer: reader }, value: 1 })),
+      unresponsive.map(({ member, consumer }) => ({ labels: { member, balancer: consumer }, value: 1 })),
     ),
     gauge(
       "serf_balancer_standby",
       "1 for each load balancer that is off while others have its services.",
-      standby.map(({ member, reader }) => ({
-        labels: { member, balancer: reader, local: String(member === selfName) },
+      standby.map(({ member, consumer }) => ({
+        labels: { member, balancer: consumer, local: String(member === selfName) },
         value: 1,
       })),
     ),

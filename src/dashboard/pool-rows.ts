@@ -17,8 +17,8 @@ export type PoolRow = InferOutput<typeof balancerPool>;
 
 /** `servicesOf` returns the services of a member whose balancer has not listed its pools. */
 export function poolRows(found: Balancers, servicesOf: (member: string) => string[]): PoolRow[] {
-  const withoutPools = ({ member, reader }: Pick<Pool, "member" | "reader">) => ({
-    ...{ member, balancer: reader, name: "", services: servicesOf(member) },
+  const withoutPools = ({ member, consumer }: Pick<Pool, "member" | "consumer">) => ({
+    ...{ member, balancer: consumer, name: "", services: servicesOf(member) },
     ...{ hosts: [], ports: [], servers: [] },
   });
   return [
@@ -33,10 +33,10 @@ export function poolRows(found: Balancers, servicesOf: (member: string) => strin
 }
 
 function rowOf(pool: Pool): PoolRow {
-  const { member, name, reader, servers, service } = pool;
+  const { member, name, consumer, servers, service } = pool;
   return {
     member,
-    balancer: reader,
+    balancer: consumer,
     name,
     services: service === "" ? [] : [service],
     ...judgePool(pool),

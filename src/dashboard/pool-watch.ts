@@ -48,7 +48,7 @@ export class PoolWatch {
     const rowsIn = (wanted: PoolRow["state"]) => this.pools.filter(({ state }) => state === wanted);
     const empty = rowsIn("down").map(({ balancer, member, name, reason, services }) => ({
       name: name || `of ${member}`,
-      label: name === "" ? `of ${member}` : labelOf({ name, reader: balancer, service: services[0] ?? "" }),
+      label: name === "" ? `of ${member}` : labelOf({ name, consumer: balancer, service: services[0] ?? "" }),
       reason,
       // Otherwise the pool was empty for lack of instances, and these may be back.
       services: services.filter((service) => this.served.has(service)),

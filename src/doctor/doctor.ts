@@ -64,14 +64,14 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
     failedDeploys: canExamine ? await findFailedDeploys(client, down) : [],
-    ...(await askBalancers(client, agent, after, examinations)),
+    ...(await askConsumers(client, agent, after, examinations)),
     plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
 }
 
 /** Asks the members that have just answered and know the question. The survey includes all announced balancers. */
-async function askBalancers(
+async function askConsumers(
   client: SerfClient,
   agent: string,
   members: readonly AgentMember[],

@@ -73,7 +73,7 @@ function poolSymptoms(facts: Facts): Symptom[] {
     if (unresponsive.includes(note)) return { id: "balancer-unresponsive", ...found };
     return { id: note.kind === "off" ? "balancer-down" : "pools-unexamined", ...found };
   });
-  const spare = standby.map(({ member, reader }) => [reader, member] as const);
+  const spare = standby.map(({ member, consumer }) => [consumer, member] as const);
   return [...empty, ...unanswered, ...grouped("balancer-standby", spare)];
 }
 

@@ -41,7 +41,7 @@ function faults(facts: Facts): Symptom[] {
   const inMaintenance = new Set(facts.members.flatMap((one) => (maintenanceOf(one) === undefined ? [] : one.name)));
   const { standby } = balancersOf(facts);
   const waitsForStandby = (name: string, detail: string) =>
-    standby.some(({ member, reader }) => member === name && detail.startsWith(`${reader} (waiting)`));
+    standby.some(({ member, consumer }) => member === name && detail.startsWith(`${consumer} (waiting)`));
   const all = reportsOf(facts).flatMap(({ name, faults, notes = [] }) =>
     [...faults, ...notes.filter(({ kind }) => Object.hasOwn(catalog, kind))]
       .filter(({ kind, detail }) => kind !== "plugin-failed" || !waitsForStandby(name, detail))

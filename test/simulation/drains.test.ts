@@ -1,4 +1,4 @@
-/** Drains that ask their readers, under loss, partitions and restarts. Only the load balancers are stand-ins. */
+/** Drains that ask their consumers, under loss, partitions and restarts. Only the load balancers are stand-ins. */
 
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
@@ -132,11 +132,11 @@ async function drainUnderFaults(seed: number) {
 
   const service = chance(50) ? "shop" : undefined;
   const question = { endpoints: [endpoint], services: service ? [service] : [], draining: ["web"] };
-  const readers = new Consumers((asked, members) => askForRoutes(caller, asked, members));
+  const consumers = new Consumers((asked, members) => askForRoutes(caller, asked, members));
   shop.own.drains.begin("run", scopeOfRun(service), 3_600_000).catch(() => undefined);
   const seen = { outcome: undefined as DrainOutcome | undefined };
   const deps = {
-    judge: () => readers.judgeDrain(question, () => true),
+    judge: () => consumers.judgeDrain(question, () => true),
     nowMs: () => caller.host.clock.monotonicMs(),
     sleep: (ms: number) => new Promise<boolean>((resolve) => caller.timers.after(ms, () => resolve(true))),
     waitsFor: () => undefined,
@@ -157,7 +157,7 @@ async function drainUnderFaults(seed: number) {
   return { outcome, routing: [...routing], unasked: vouched.filter(({ hasAnswered }) => !hasAnswered) };
 }
 
-test("under faults every drain ends, and none vouches for a reader that still routes or was not asked", async () => {
+test("under faults every drain ends, and none vouches for a consumer that still routes or was not asked", async () => {
   const endings = new Set<string>();
   for (let seed = 1; seed <= seeds; seed++) {
     const { outcome, routing, unasked } = await drainUnderFaults(seed);
@@ -174,7 +174,7 @@ test("under faults every drain ends, and none vouches for a reader that still ro
 });
 
 test.each([[["shop"]], [[]]])(
-  "a reader is behind a drain of %j until it sees that, also if it sees the instance down",
+  "a consumer is behind a drain of %j until it sees that, also if it sees the instance down",
   async (services) => {
     const { caller, shop, startBalancer, run } = createCluster(1);
     const place = { name: "lb", address: "10.0.0.3" };

@@ -1,4 +1,4 @@
-/** Addresses that mean something else on each machine, in pools and in the answers of readers. */
+/** Addresses that mean something else on each machine, in pools and in the answers of consumers. */
 
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";

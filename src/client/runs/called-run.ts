@@ -11,7 +11,6 @@ import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { agentLost } from "./ask-member.ts";
-import { Balancers } from "./balancers.ts";
 import type { DeployProof } from "./deploy-proof.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
@@ -20,6 +19,7 @@ import { askConsumers, askForChecks } from "./questions.ts";
 import { describeDeploy, describePlainRun, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
+import { RunConsumers } from "./run-consumers.ts";
 import type { SideLink } from "./side-link.ts";
 import { SiteProof } from "./site-proof.ts";
 import { Target, type TargetDeps } from "./target.ts";
@@ -55,7 +55,7 @@ export class CalledRun {
   private readonly side: SideLink;
   private readonly spec: RunSpec;
   private readonly targets: ReadonlyMap<string, Target>;
-  private readonly balancers: Balancers;
+  private readonly consumers: RunConsumers;
   private readonly site = new SiteProof({
     visit: (node, step) => this.target(node).visit(step),
     reportWait: (reason) => this.notify({ kind: "waiting", reason }),
@@ -98,7 +98,7 @@ export class CalledRun {
       warnOfPlainRun: (services) => this.warnOfPlainRun(services),
       report: (progress) => void this.report(progress),
     };
-    this.balancers = new Balancers({
+    this.consumers = new RunConsumers({
       askForRoutes: (question, members) => {
         // After a stop, such as by a restart of the local agent, the scripts that have run still need their proof.
         const { signal } = this.stop.signal.aborted ? this.left : this.stop;
@@ -237,7 +237,7 @@ export class CalledRun {
           others: gate.instances.filter(({ node }) => !nodes.includes(node)),
           isDown: gate.isDown.bind(gate),
         };
-        return this.balancers.waitForDrain(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
+        return this.consumers.waitForDrain(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
       },
       sleep: (ms) => sleepUnlessAborted(ms, this.stop.signal),
     };
@@ -271,7 +271,7 @@ export class CalledRun {
       sleep: async (ms) => void (await sleepUnlessAborted(ms, this.left.signal)),
       members: () => side.use((link) => poll.read(link)),
       checks: (node) => side.use((link) => askForChecks(link, node)),
-      lookAtPools: this.spec.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
+      lookAtPools: this.spec.drain.asks ? (instances, owner) => this.consumers.look(instances, owner) : undefined,
       needsProof,
       site: needsProof ? this.site : undefined,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
@@ -346,7 +346,7 @@ export class CalledRun {
       name,
       state: stateOf(ok, results),
       ...(notes.length > 0 && { notes }),
-      ...(this.balancers.reports.length > 0 && { drains: this.balancers.reports }),
+      ...(this.consumers.reports.length > 0 && { drains: this.consumers.reports }),
       ...(this.site.checked.length > 0 && { urls: this.site.checked }),
       ...(deploy && { deploy: describeDeploy(deploy, former) }),
     };

@@ -11,7 +11,6 @@ import { deployDrainMsDefault } from "../../rpc/runs.ts";
 import { describePool, type Pool, type PoolsView, whyNotTaken } from "../../services/consumers/pools.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { type AgentLink, againIfClosed } from "../connection.ts";
-import { Balancers } from "./balancers.ts";
 import {
   describeObstacle,
   dnsOverlapMs,
@@ -24,6 +23,7 @@ import {
   takes,
 } from "./pool-rules.ts";
 import { askConsumers } from "./questions.ts";
+import { RunConsumers } from "./run-consumers.ts";
 import { watchWork } from "./watch-work.ts";
 
 const pollMs = 50;
@@ -107,30 +107,30 @@ export class CalledCutover {
   }
 
   private async cutOver(ready: CutoverStatus, times: CutoverTimes): Promise<CutoverStatus> {
-    const balancers = times.asks ? this.balancersOf(ready, times) : undefined;
-    if (balancers) await this.awaitFollowing(ready, balancers);
+    const consumers = times.asks ? this.consumersOf(ready, times) : undefined;
+    if (consumers) await this.awaitFollowing(ready, consumers);
     const shared = await this.advance("share", "sharing");
-    if (balancers) await this.awaitPools(shared, balancers);
+    if (consumers) await this.awaitPools(shared, consumers);
     if (shared.old.length > 0 && !this.isRepair(shared)) await this.awaitDns(times);
     const draining = await this.advance("drain", "draining");
-    if (balancers && shared.old.length > 0) await this.drainOld(draining, balancers, times.minimumMs);
+    if (consumers && shared.old.length > 0) await this.drainOld(draining, consumers, times.minimumMs);
     return this.advance("finish", "done");
   }
 
   /**
    * Waits until all balancers can follow the members, before the new instances get a request. A repair does not wait.
    */
-  private async awaitFollowing(ready: CutoverStatus, balancers: Balancers): Promise<void> {
+  private async awaitFollowing(ready: CutoverStatus, consumers: RunConsumers): Promise<void> {
     if (this.isRepair(ready)) return;
-    await this.until(ready, async () => obstacleOf(findStranded(await balancers.look([]))));
-    if (ready.old.length > 0) await refuseUnannounced(ready, balancers);
+    await this.until(ready, async () => obstacleOf(findStranded(await consumers.look([]))));
+    if (ready.old.length > 0) await refuseUnannounced(ready, consumers);
   }
 
-  private async awaitPools(shared: CutoverStatus, balancers: Balancers): Promise<void> {
+  private async awaitPools(shared: CutoverStatus, consumers: RunConsumers): Promise<void> {
     const whyWait = async (status: CutoverStatus) => {
       const { fresh, hasFailed, node, old, problem } = status;
       if (hasFailed) throw new Failure(problem);
-      const view = await balancers.look([...old, ...fresh], node);
+      const view = await consumers.look([...old, ...fresh], node);
       this.view = view;
       return obstacleOf([...(this.isRepair(status) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
     };
@@ -151,33 +151,33 @@ export class CalledCutover {
   /**
    * Drains the old instances. Fails if a new one goes down meanwhile, by its own check or in a pool that had taken it.
    */
-  private async drainOld(status: CutoverStatus, balancers: Balancers, minimumMs: number) {
+  private async drainOld(status: CutoverStatus, consumers: RunConsumers, minimumMs: number) {
     const { fresh, node, old } = status;
     // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
     const instances = { drained, others: fresh, isDown: this.isDown };
     let lookedMs = performance.now();
     const end = await watchWork(
-      (signal) => balancers.waitForDrain([node], instances, minimumMs, signal),
+      (signal) => consumers.waitForDrain([node], instances, minimumMs, signal),
       () => sleep(watchMs, undefined, { ref: false }),
       async () => {
         this.failIfAborted();
         const { hasFailed, problem } = await this.take("look");
         if (hasFailed) return problem;
         if (performance.now() - lookedMs < watchPoolsMs) return undefined;
-        const why = this.whyDropped(await balancers.look(fresh, node));
+        const why = this.whyDropped(await consumers.look(fresh, node));
         lookedMs = performance.now();
         return why;
       },
     );
-    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyUnconfirmed(status, balancers)));
+    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyUnconfirmed(status, consumers)));
     if (why !== undefined) throw new Failure(why);
   }
 
   /** The last look before the old instances may stop. Each balancer must answer it, except in a repair. */
-  private async whyUnconfirmed(status: CutoverStatus, balancers: Balancers): Promise<string | undefined> {
+  private async whyUnconfirmed(status: CutoverStatus, consumers: RunConsumers): Promise<string | undefined> {
     for (const beganMs = performance.now(); ; await sleep(pauseAfterLook(performance.now() - beganMs, pollMs))) {
-      const view = await balancers.look(status.fresh, status.node);
+      const view = await consumers.look(status.fresh, status.node);
       const silence = this.isRepair(status) ? undefined : obstacleOf(findStranded(view));
       if (silence === undefined) return this.whyDropped(view);
       if (performance.now() - beganMs >= answerMsMax) return describeObstacle(silence);
@@ -213,7 +213,7 @@ export class CalledCutover {
     if (!plan?.asks || before.plan?.phase === "holding" || drained.length === 0) return { kind: "failed", reason };
     const instances = { drained, others: old, isDown: this.isDown };
     const never = new AbortController().signal;
-    const whyStuck = await this.balancersOf(status, plan).waitForDrain([node], instances, plan.minimumMs, never);
+    const whyStuck = await this.consumersOf(status, plan).waitForDrain([node], instances, plan.minimumMs, never);
     if (whyStuck === undefined) return { kind: "failed", reason };
     return { kind: "unknown", reason: `${reason}. A balancer may still use the new instances too` };
   }
@@ -258,8 +258,8 @@ export class CalledCutover {
     if (this.options.signal?.aborted) throw new Failure(messageOf(this.options.signal.reason));
   }
 
-  private balancersOf({ fresh, service }: CutoverStatus, { minimumMs, requestsMs }: CutoverTimes): Balancers {
-    return new Balancers({
+  private consumersOf({ fresh, service }: CutoverStatus, { minimumMs, requestsMs }: CutoverTimes): RunConsumers {
+    return new RunConsumers({
       askForRoutes: (question, members) =>
         againIfClosed(() => askConsumers(this.link, question, members)).catch(() => undefined),
       services: [...new Set([service, ...fresh.map((one) => one.service)])],
@@ -296,7 +296,7 @@ export class CalledCutover {
  * Fails if a balancer of the last cutover still runs, but has not answered. No tag shows such a balancer if its agent is
  * of 0.6.0, if the tags are full, or if its plugin is disabled.
  */
-async function refuseUnannounced({ formerFronts }: CutoverStatus, { consumers }: Balancers): Promise<void> {
+async function refuseUnannounced({ formerFronts }: CutoverStatus, consumers: RunConsumers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));
   const states = await Promise.all(unheard.map((frontend) => probePort(frontend, connectMsMax)));
   const { member, port } = unheard.find((_, index) => states[index] === "accepted") ?? {};

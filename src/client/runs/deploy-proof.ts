@@ -35,7 +35,7 @@ const checkSlackMs = 500;
 interface ProofDeps {
   readonly limitMs: number;
   nowMs(): number;
-  /** See `Balancers.look`. */
+  /** See `RunConsumers.look`. */
   lookAtPools(instances: readonly ListedInstance[], owner?: string): Promise<PoolsView>;
   /** The instances of all members that count in the deploy. */
   instances(): readonly ListedInstance[];
@@ -88,23 +88,23 @@ export class DeployProof {
     const formerPools = this.formerPoolsOf(node);
     const owed = keepsServing?.(node) ? formerPools : await this.withoutNewLeaders(formerPools, view);
     const whyNotIn = (pool: Pool): ConsumerNote | undefined => {
-      const { kind, member, name, problem, reader, servers } = pool;
+      const { kind, member, name, problem, consumer, servers } = pool;
       // In place, the last result of the balancer's check can still be that of the former version.
       const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
-      if (mayBeStale && !keepsServing?.(node)) return { member, reader, reason: "waits for its own check" };
+      if (mayBeStale && !keepsServing?.(node)) return { member, consumer, reason: "waits for its own check" };
       if (isWithin(followMsMax) && servers.some(isPending)) return whyNotTaken(pool, servers);
       const isOwed = owed.some((one) => one.name === describePool(pool));
       if (!isOwed || pool.isStopped || servers.some(takes)) return undefined;
       if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
       // The new version may belong in another pool. With an own template, only a problem of the plugin shows a lack.
       const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== noProblem);
-      return mayLack ? { member, reader, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
+      return mayLack ? { member, consumer, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
     const formerMembers = formerPools.map(({ member }) => member);
     const silent = findStranded(view).filter(({ member }) => member === "" || formerMembers.includes(member));
     const unheard = view.behind
       .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
-      .map((reader) => ({ ...reader, reason: "has not heard of that" }));
+      .map((consumer) => ({ ...consumer, reason: "has not heard of that" }));
     const obstacle =
       obstacleOf([...silent, ...unheard]) ?? obstacleOf(view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
     if (obstacle !== undefined) return obstacle;
@@ -148,8 +148,8 @@ function toFormerPool(pool: Pool): FormerPool {
 export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obstacle | undefined {
   const targets = new Set(deployed);
   const targetsOf = ({ instances }: PoolServer) => instances.flatMap(({ node }) => (targets.has(node) ? node : []));
-  const balancers = view.pools.filter(({ kind }) => kind === "balancer");
-  const taken = new Set(balancers.flatMap(({ servers }) => servers.filter(takes).flatMap(targetsOf)));
+  const consumers = view.pools.filter(({ kind }) => kind === "balancer");
+  const taken = new Set(consumers.flatMap(({ servers }) => servers.filter(takes).flatMap(targetsOf)));
   const whyNotServed = (pool: Pool): ConsumerNote | undefined => {
     const isStuck = pool.problem !== noProblem && isEmpty(pool) && pool.servers.some(isPending);
     if (isStuck) return whyNotTaken(pool, pool.servers);

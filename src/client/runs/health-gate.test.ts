@@ -299,7 +299,7 @@ test("a member that is no target is asked for its checks twice, and then counts 
 const noPools = { pools: [], unknown: [], behind: [] };
 
 test("a run with a drain chooses no batch while its question about the pools fails", async () => {
-  const unknown = [{ member: "", reader: "", kind: "stranded", reason: "does not answer" } as const];
+  const unknown = [{ member: "", consumer: "", kind: "stranded", reason: "does not answer" } as const];
   const { gate } = setUp({ a: up, b: up }, [], { drains: true, lookAtPools: async () => ({ ...noPools, unknown }) });
   expect(await gate.choose(["a"], 1, never)).toMatch(/^stopped after waiting 1s: the local agent does not answer/);
 });
@@ -316,7 +316,7 @@ test.each([
   ["does not wait for DNS if a third member stays", { a: up, b: up, c: up }, true, 0],
   ["does not wait without DNS", { a: up, b: up }, false, 0],
 ])("the next batch %s", async (_, tags, isDns, waitedMs) => {
-  const unknown = [{ member: "a", reader: "dns", kind: "blind", reason: "cannot confirm", isDns } as const];
+  const unknown = [{ member: "a", consumer: "dns", kind: "blind", reason: "cannot confirm", isDns } as const];
   const lookAtPools = async () => ({ ...noPools, unknown });
   const { gate, nowMs } = setUp(tags, ["a"], { drains: true, drainMs: 10_000, limitMs: 60_000, lookAtPools });
   expect([await gate.choose(["b"], 1, never), nowMs()]).toEqual([["b"], waitedMs]);

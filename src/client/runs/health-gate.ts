@@ -47,7 +47,7 @@ export interface GateDeps extends Plan {
   members(): Promise<readonly ServiceProvider[] | undefined>;
   /** Asks a member for its checks, which can be newer than its tags. Resolves to undefined if that fails. */
   checks(node: string): Promise<readonly CheckView[] | undefined>;
-  /** See `Balancers.look`. Absent if the run asks no balancers. */
+  /** See `RunConsumers.look`. Absent if the run asks no balancers. */
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
   /** A deployed member is ok only when the balancers take it. */
   readonly needsProof?: boolean;
@@ -109,7 +109,7 @@ export class HealthGate {
   ): Promise<readonly string[] | string> {
     let batch: readonly string[] = [];
     const problem = await this.waitUntil(isStopped, async () => {
-      await this.askBalancers();
+      await this.askConsumers();
       const next = this.chooseAmong([...this.tracked.values()], pending, size);
       if ("waitsFor" in next) return { reason: next.waitsFor };
       const stranded = this.whyStranded(next.batch);
@@ -171,7 +171,7 @@ export class HealthGate {
     if (deployed().length === 0) return undefined;
     const problem = await this.waitUntil(isStopped, async () => {
       if (this.proof === undefined || isStopped()) return undefined;
-      await this.askBalancers();
+      await this.askConsumers();
       const obstacle = whySiteFails(this.view!, deployed());
       if (obstacle !== undefined)
         return { ...obstacle, reason: `the members have the version, but clients may not get it: ${obstacle.reason}` };
@@ -218,7 +218,7 @@ export class HealthGate {
   }
 
   /** Updates the view of pools. An instance that a balancer lacks or cannot reach does not count as available. */
-  private async askBalancers(): Promise<void> {
+  private async askConsumers(): Promise<void> {
     const { deps, tracked } = this;
     if (deps.lookAtPools === undefined) return;
     this.view = await deps.lookAtPools(this.instances.filter(({ serving }) => serving));

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { viewPools } from "../../services/consumers/pools.ts";
 import type { Consumer, MemberRoutes, Route } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
-import { Balancers } from "./balancers.ts";
 import { type GateDeps, HealthGate } from "./health-gate.ts";
 import { describeNotes, findUnready } from "./pool-rules.ts";
+import { RunConsumers } from "./run-consumers.ts";
 
 const member = (host: number, verdict = "up", status = "alive") => {
   return { name: `web-${host}`, address: `10.0.0.${host}`, status, tags: { "svc.shop": `80:${verdict}` } };
@@ -73,7 +73,7 @@ async function deploy({
   let nowMs = 0;
   let deployed: string[] = [];
   const lines: string[] = [];
-  const balancers = new Balancers({
+  const consumers = new RunConsumers({
     askForRoutes: async ({ endpoints }) => {
       if (lost-- > 0) return undefined;
       const later = Object.entries(after).findLast(([second]) => deployed.length > 0 && Number(second) * 1000 <= nowMs);
@@ -95,7 +95,7 @@ async function deploy({
     },
     members: async () => cluster,
     checks: async () => [],
-    lookAtPools: (instances, owner) => balancers.look(instances, owner),
+    lookAtPools: (instances, owner) => consumers.look(instances, owner),
     deployed: () => deployed,
     fall: (_, reason) => {
       deployed = [];

@@ -78,16 +78,16 @@ function isComplete({ unknown }: PoolsView): boolean {
 export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): ConsumerNote[] {
   const endpoints = new Set(fresh.map(formatEndpoint));
   const whyUnready = (pool: Pool): ConsumerNote | undefined => {
-    const { kind, member, name, problem, reader, servers } = pool;
+    const { kind, member, name, problem, consumer, servers } = pool;
     const added = servers.filter(({ endpoint }) => endpoints.has(endpoint));
     const usesOld = servers.some((one) => !endpoints.has(one.endpoint) && getsRequests(one));
     // A template may list only some instances, so only its own rendering says that a file lacks one.
     if (kind === "file") return usesOld ? whyNotTaken(pool, added) : undefined;
     if (!usesOld) return whyNotTaken(pool, added.filter(isPending));
     if (added.some(({ use }) => use !== "idle")) return whyNotTaken(pool, added);
-    return { member, reader, reason: withCause(`has no new instance in the pool ${name}`, problem) };
+    return { member, consumer, reason: withCause(`has no new instance in the pool ${name}`, problem) };
   };
-  const behind = view.behind.map((reader) => ({ ...reader, reason: "has not heard of the new instances" }));
+  const behind = view.behind.map((consumer) => ({ ...consumer, reason: "has not heard of the new instances" }));
   return behind.length > 0 ? behind : view.pools.flatMap((one) => whyUnready(one) ?? []);
 }
 
@@ -122,11 +122,11 @@ export function describeNotes(notes: readonly ConsumerNote[]): string {
 }
 
 /** Returns the ways forward after a stop because of this consumer. */
-export function adviseOn({ member, reader }: ConsumerNote): string {
+export function adviseOn({ member, consumer }: ConsumerNote): string {
   const accept = "To skip these checks, which can take the site down, use -drain 0";
   if (member === "") return `Check the agent. ${accept}`;
-  if (reader !== "" && reader !== programConsumer)
-    return `Run "serf plugin logs ${reader}" on ${member}, and repair the cause. ${accept}`;
+  if (consumer !== "" && consumer !== programConsumer)
+    return `Run "serf plugin logs ${consumer}" on ${member}, and repair the cause. ${accept}`;
   return `Check the agent on ${member}. If that machine is retired, run "serf force-leave -prune ${shellQuote(member)}". ${accept}`;
 }
 

@@ -42,7 +42,7 @@ export interface DrainStatus {
   readonly ignored: ConsumerNote[];
 }
 
-const localAgent = { member: "", reader: "" };
+const localAgent = { member: "", consumer: "" };
 
 export class Consumers {
   private readonly askForRoutes: AskForRoutes;
@@ -71,11 +71,11 @@ export class Consumers {
     for (const answer of answers ?? []) {
       const { member } = answer;
       if ("readers" in answer) {
-        const readers = answer.readers.flatMap((one) => this.withHistory(member, one, question.services) ?? []);
-        current.push({ ...answer, readers });
+        const consumers = answer.readers.flatMap((one) => this.withHistory(member, one, question.services) ?? []);
+        current.push({ ...answer, readers: consumers });
       } else if (answer.balancer === undefined && (answer.absence === "silent" || this.mayHaveBalancer(member))) {
         const cause = answer.absence === "silent" ? answer.problem : `it ${absenceReasons[answer.absence]}`;
-        stranded.push({ member, reader: "", kind: "stranded", reason: `has stopped answering: ${cause}` });
+        stranded.push({ member, consumer: "", kind: "stranded", reason: `has stopped answering: ${cause}` });
       } else current.push(answer);
     }
     const view = viewPools(current, instances);
@@ -91,7 +91,9 @@ export class Consumers {
     for (const member of question.draining) this.drained.add(member);
     const { behind, pools, unknown } = await this.look(question);
     const ofKinds = (...kinds: UnknownConsumer["kind"][]) =>
-      unknown.flatMap(({ kind, member, reader, reason }) => (kinds.includes(kind) ? { member, reader, reason } : []));
+      unknown.flatMap(({ kind, member, consumer, reason }) =>
+        kinds.includes(kind) ? { member, consumer, reason } : [],
+      );
     const status: DrainStatus = {
       routing: ofKinds("stranded"),
       doubtful: [],
@@ -102,7 +104,7 @@ export class Consumers {
       ignored: ofKinds("off"),
     };
     for (const pool of pools) judgePool(pool, pool.servers.filter(counts), isDown, status);
-    for (const reader of behind) addOnce(status.routing, { ...reader, reason: "has not heard of the drain" });
+    for (const consumer of behind) addOnce(status.routing, { ...consumer, reason: "has not heard of the drain" });
     return status;
   }
 
@@ -179,7 +181,7 @@ function judgePool(
   isDown: (endpoint: string) => boolean,
   status: DrainStatus,
 ): void {
-  const note = (reason: string): ConsumerNote => ({ member: pool.member, reader: pool.reader, reason });
+  const note = (reason: string): ConsumerNote => ({ member: pool.member, consumer: pool.consumer, reason });
   const fixed = all.filter(({ isFixed }) => isFixed);
   const routes = all.filter(({ endpoint, isFixed }) => !isFixed && !isDown(endpoint));
   const routed = routes.filter(({ state }) => state === "routed" || state === "missing");
@@ -198,5 +200,5 @@ function judgePool(
 
 /** Adds a note, unless the list has one about the same consumer. */
 function addOnce(notes: ConsumerNote[], note: ConsumerNote): void {
-  if (!notes.some(({ member, reader }) => member === note.member && reader === note.reader)) notes.push(note);
+  if (!notes.some(({ member, consumer }) => member === note.member && consumer === note.consumer)) notes.push(note);
 }

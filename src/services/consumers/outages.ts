@@ -8,7 +8,7 @@ import { type Pool, type PoolsView, showPool, type UnknownConsumer, viewPools, w
 import { endpointsMax, type MemberRoutes, type RouteQuestion } from "./routes.ts";
 
 type Tagged = Pick<ServiceProvider, "name" | "tags">;
-type BalancerName = Pick<Pool, "member" | "reader">;
+type BalancerName = Pick<Pool, "member" | "consumer">;
 
 /** In a survey, the agent adds the tags of a member that only its data directory knows. */
 export type SurveyAnswer = MemberRoutes & { readonly savedTags?: Tagged["tags"] | undefined };
@@ -92,13 +92,13 @@ export function explainEmptyPool(pool: Pool): string {
 function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownConsumer[] {
   const pools = balancerPools(view);
   return view.unknown.filter((note) => {
-    if (note.reader === "") return note.isSaved || expected.includes(note.member);
+    if (note.consumer === "") return note.isSaved || expected.includes(note.member);
     return note.isBalancer && !pools.some((pool) => isSameBalancer(pool, note));
   });
 }
 
 function isSameBalancer(one: BalancerName, other: BalancerName): boolean {
-  return one.member === other.member && one.reader === other.reader;
+  return one.member === other.member && one.consumer === other.consumer;
 }
 
 /** Empty if its balancers may have any service. */
@@ -118,9 +118,9 @@ function mayRun(note: UnknownConsumer): boolean {
 // Released agents tell the following cases apart only by the text of their problem.
 
 /** The agent answers, but its balancer does not. That is normal while the plugin starts, stops or is disabled. */
-function isUnresponsive({ kind, reader, reason }: UnknownConsumer): boolean {
+function isUnresponsive({ kind, consumer, reason }: UnknownConsumer): boolean {
   if (kind === "blind") return reason.includes(": the plugin has failed");
-  return reader !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
+  return consumer !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
 }
 
 /** A stopped HAProxy looks like this while another machine has its floating address. */

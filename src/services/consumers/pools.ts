@@ -35,8 +35,8 @@ export interface PoolServer extends Route {
 
 export interface Pool {
   readonly member: string;
-  /** The consumer: the instance of a plugin, or "program". The field has its name from the public `DrainReader`. */
-  readonly reader: string;
+  /** The instance of a plugin, or "program". */
+  readonly consumer: string;
   readonly name: string;
   /** Empty for a pool by tag, and for a file. */
   readonly service: string;
@@ -58,7 +58,7 @@ export interface ConsumerNote {
   /** Empty for the local agent. */
   readonly member: string;
   /** The instance of a plugin, or "program". Empty if the note is about the member as a whole. */
-  readonly reader: string;
+  readonly consumer: string;
   /** The rest of a sentence about it, such as "still routes to 10.0.0.2:8000". */
   readonly reason: string;
 }
@@ -102,15 +102,15 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
     const { member } = answer;
     if ("absence" in answer) {
       const found = judgeAbsence(answer);
-      if (found !== undefined) view.unknown.push({ member, reader: "", ...found, isSaved: "savedBy" in answer });
+      if (found !== undefined) view.unknown.push({ member, consumer: "", ...found, isSaved: "savedBy" in answer });
       continue;
     }
     for (const one of answer.readers) {
-      const { files = [], name: reader, state } = one;
+      const { files = [], name: consumer, state } = one;
       view.pools.push(...poolsOf(member, one, byEndpoint));
-      if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, reader });
+      if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, consumer });
       const found = judgeConsumer(one);
-      if (found !== undefined) view.unknown.push({ member, reader, ...found });
+      if (found !== undefined) view.unknown.push({ member, consumer, ...found });
     }
   }
   return view;
@@ -131,13 +131,13 @@ export function isEmpty({ isStopped, servers, unlisted }: Pool): boolean {
 }
 
 /** "the pool shop of haproxy on lb-1". No other pool has the same description. Members save it, so it must not change. */
-export function describePool({ kind, member, name, reader }: Pool): string {
-  return `the ${kind === "file" ? "file" : "pool"} ${name} of ${reader} on ${member}`;
+export function describePool({ kind, member, name, consumer }: Pool): string {
+  return `the ${kind === "file" ? "file" : "pool"} ${name} of ${consumer} on ${member}`;
 }
 
 /** A plugin with a single pool gives it its own name. People know that pool by its service. */
-export function labelOf({ name, reader, service }: Pick<Pool, "name" | "reader" | "service">): string {
-  return name === reader && service !== "" ? `for ${service}` : name;
+export function labelOf({ name, consumer, service }: Pick<Pool, "name" | "consumer" | "service">): string {
+  return name === consumer && service !== "" ? `for ${service}` : name;
 }
 
 /** As `describePool`, for messages. */
@@ -147,11 +147,11 @@ export function showPool(pool: Pool): string {
 
 /** Returns why the pool does not take all of these servers, although it should. */
 export function whyNotTaken(
-  { member, problem, reader }: Pool,
+  { member, problem, consumer }: Pool,
   servers: readonly PoolServer[],
 ): ConsumerNote | undefined {
   const named = (wanted: ServerUse) => nameEndpoints(servers.filter(({ use }) => use === wanted));
-  const note = (reason: string) => ({ member, reader, reason });
+  const note = (reason: string) => ({ member, consumer, reason });
   if (named("missing") !== "") return note(withCause(`lacks ${named("missing")}`, problem));
   if (named("unreachable") !== "") {
     const hasOwnCheck = servers.some(({ checkMs }) => checkMs !== undefined);
@@ -161,9 +161,9 @@ export function whyNotTaken(
 }
 
 /** Returns a sentence without its full stop, such as "haproxy on lb-1 still routes to 10.0.0.2:8000". */
-export function describeNote({ member, reader, reason }: ConsumerNote): string {
+export function describeNote({ member, consumer, reason }: ConsumerNote): string {
   const machine = member || "the local agent";
-  return `${reader === "" ? machine : `${reader} on ${machine}`} ${reason}`;
+  return `${consumer === "" ? machine : `${consumer} on ${machine}`} ${reason}`;
 }
 
 export function nameEndpoints(routes: readonly Route[]): string {
@@ -175,7 +175,7 @@ export function withCause(reason: string, cause: string): string {
   return cause === "" ? reason : `${reason}: ${cause}`;
 }
 
-function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "reader"> | undefined {
+function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
   // In 0.6.0, only a balancer can be silent.
   const { problem, state, isBalancer = state === "silent" } = one;
   if (state === "known") return undefined;
@@ -198,7 +198,7 @@ function judgeAbsence({
 }
 
 function poolsOf(member: string, one: Consumer, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
-  const { files, isStopped = false, name: reader, problem } = one;
+  const { files, isStopped = false, name: consumer, problem } = one;
   const kind = kindOf(one);
   const routes = groupBy(files ?? one.routes, ({ pool }) => pool);
   const summaries = new Map(one.pools?.map((summary) => [summary.name, summary]));
@@ -208,7 +208,7 @@ function poolsOf(member: string, one: Consumer, byEndpoint: ReadonlyMap<string, 
     const owners = new Set(servers.flatMap(({ instances }) => instances.map(({ node }) => node)));
     const { members = owners.size, service = servers[0]!.service, unlisted = 0 } = summary ?? {};
     const isConfigured = summary !== undefined;
-    return { member, reader, name, service, kind, isConfigured, isStopped, problem, servers, members, unlisted };
+    return { member, consumer, name, service, kind, isConfigured, isStopped, problem, servers, members, unlisted };
   });
 }
 

@@ -50,10 +50,10 @@ export function serveRoutes(serf: Serf, own: OwnConsumers): void {
     // Consumers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
     const hasSeen = question.owner === undefined ? hasSeenDrain : hasSeenInstance;
     const isBehind = ask !== undefined && !hasSeen(serf, own.catalog(), question);
-    const readers = ((await ask?.()) ?? []).map((consumer) =>
+    const consumers = ((await ask?.()) ?? []).map((consumer) =>
       withoutMisleading(serf, own.catalog(), question, consumer),
     );
-    const answer: RouteAnswer = { isBehind, readers };
+    const answer: RouteAnswer = { isBehind, readers: consumers };
     return utf8Encode(JSON.stringify(answer));
   });
 }

@@ -124,6 +124,7 @@ export interface RouteAnswer {
    * instances.
    */
   readonly isBehind: boolean;
+  /** The member's consumers. Released agents send the field under this name. */
   readonly readers: readonly Consumer[];
 }
 

@@ -16,14 +16,14 @@ import { endpointsMax, type Route } from "../../services/consumers/routes.ts";
 import { type DrainOutcome, routingMsMax, waitForDrain } from "../../services/consumers/wait-for-drain.ts";
 import { hasPort } from "../../services/instances.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
-import type { DrainReport, RunNotice } from "./types.ts";
+import type { DrainReader, DrainReport, RunNotice } from "./types.ts";
 
 /** The run reports only waits above this time. Consumers normally follow sooner. */
 const quietMs = 2_000;
 /** The most consumers in a list of the report. */
 const listedMax = 20;
 
-interface BalancersDeps {
+interface RunConsumersDeps {
   readonly askForRoutes: AskForRoutes;
   /** Empty for a plain run, which drains all services of a member. */
   readonly services: readonly string[];
@@ -39,14 +39,14 @@ interface DrainedInstances {
   isDown?(instance: ListedInstance): boolean;
 }
 
-export class Balancers {
+export class RunConsumers {
   /** A report for each drain that was not undone early. */
   readonly reports: DrainReport[] = [];
-  readonly consumers: Consumers;
-  private readonly deps: BalancersDeps;
+  private readonly consumers: Consumers;
+  private readonly deps: RunConsumersDeps;
   private readonly warnings = new Set<string>();
 
-  constructor(deps: BalancersDeps) {
+  constructor(deps: RunConsumersDeps) {
     this.deps = deps;
     this.consumers = new Consumers(deps.askForRoutes);
   }
@@ -62,6 +62,11 @@ export class Balancers {
       .filter(({ service }) => concernsServices(service, services))
       .map((pool) => ({ ...pool, servers: pool.servers.filter(({ isFixed }) => !isFixed) }));
     return { ...view, pools };
+  }
+
+  /** See `Consumers.knowsBalancerOf`. */
+  knowsBalancerOf(member: string): boolean {
+    return this.consumers.knowsBalancerOf(member);
   }
 
   /** See `DrainSteps.waitForDrain`. */
@@ -104,7 +109,7 @@ export class Balancers {
     this.reports.push({
       nodes,
       durationMs: Math.round(performance.now() - beganMs),
-      waitedFor: [...waitedFor.values()].slice(0, listedMax),
+      waitedFor: toDrainReaders([...waitedFor.values()]),
       ...verdictOf(outcome),
     });
     if (outcome.kind === "stuck") return describeStuck(outcome.routing);
@@ -150,11 +155,15 @@ function endpointsOf(instances: readonly ListedInstance[]): string[] {
 function verdictOf(
   outcome: Exclude<DrainOutcome, { kind: "given up" }>,
 ): Pick<DrainReport, "state" | "cutRequests" | "readers"> {
-  if (outcome.kind === "stuck")
-    return { state: "undone", cutRequests: 0, readers: outcome.routing.slice(0, listedMax) };
+  if (outcome.kind === "stuck") return { state: "undone", cutRequests: 0, readers: toDrainReaders(outcome.routing) };
   const { cutRequests, unconfirmed } = outcome;
   const state = unconfirmed.length > 0 ? "unconfirmed" : "confirmed";
-  return { state, cutRequests, readers: unconfirmed.slice(0, listedMax) };
+  return { state, cutRequests, readers: toDrainReaders(unconfirmed) };
+}
+
+/** The public report calls a consumer a reader. */
+function toDrainReaders(notes: readonly ConsumerNote[]): DrainReader[] {
+  return notes.slice(0, listedMax).map(({ member, consumer, reason }) => ({ member, reader: consumer, reason }));
 }
 
 function describeStuck(routing: readonly ConsumerNote[]): string {

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { Route } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
-import { Balancers } from "./balancers.ts";
 import { HealthGate } from "./health-gate.ts";
+import { RunConsumers } from "./run-consumers.ts";
 
 const members = ["a", "b"].map((name, at) => {
   return { name, address: `10.0.0.${at + 1}`, status: "alive", tags: { "svc.shop": "80:up", "svc.blog": "80:up" } };
@@ -12,8 +12,8 @@ const route = (host: number, changes: Partial<Route> = {}): Route => {
   return { pool: "shop", service: "shop", endpoint: `10.0.0.${host}:80`, state: "routed", requests: 0, ...changes };
 };
 
-function balancersWith(routes: readonly Route[], asked: string[] = [], requestsMs = 0) {
-  return new Balancers({
+function consumersWith(routes: readonly Route[], asked: string[] = [], requestsMs = 0) {
+  return new RunConsumers({
     askForRoutes: async ({ endpoints }) => {
       asked.push(...endpoints);
       return [{ member: "lb", isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes }] }];
@@ -47,7 +47,7 @@ test.each<[string, Route[], string | RegExp]>([
   ["reaches neither", [route(1, unreachable), route(2, unreachable)], "a"],
 ])("the choice of a for a deploy, if its balancer %s", async (_, routes, expected) => {
   let nowMs = 0;
-  const balancers = balancersWith(routes);
+  const consumers = consumersWith(routes);
   const gate = new HealthGate({
     limitMs: 1_000,
     minAvailable: undefined,
@@ -61,7 +61,7 @@ test.each<[string, Route[], string | RegExp]>([
     },
     members: async () => members,
     checks: async () => [],
-    lookAtPools: (serving) => balancers.look(serving),
+    lookAtPools: (serving) => consumers.look(serving),
     deployed: () => [],
     fall: () => {},
     reportWait: () => {},
@@ -73,17 +73,17 @@ test.each<[string, Route[], string | RegExp]>([
 
 test("a drain waits neither for another service at its port, nor for a server that another member announces", async () => {
   const asked: string[] = [];
-  const balancers = balancersWith([route(1, { service: "blog" })], asked);
+  const consumers = consumersWith([route(1, { service: "blog" })], asked);
   const { signal } = new AbortController();
-  await balancers.waitForDrain(["a"], withoutA(listServices(members, "shop")), 0, signal);
+  await consumers.waitForDrain(["a"], withoutA(listServices(members, "shop")), 0, signal);
   const sharing = members.map((member) => ({ ...member, address: "10.0.0.9" }));
-  await balancers.waitForDrain(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
-  expect([asked, balancers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
+  await consumers.waitForDrain(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
+  expect([asked, consumers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
 });
 
 test("a drain does not wait for an instance that is down, and counts its requests as cut", async () => {
-  const balancers = balancersWith([route(1, { requests: 4 })], [], 600_000);
+  const consumers = consumersWith([route(1, { requests: 4 })], [], 600_000);
   const instances = { ...withoutA(listServices(members, "shop")), isDown: () => true };
-  await balancers.waitForDrain(["a"], instances, 0, new AbortController().signal);
-  expect(balancers.reports).toMatchObject([{ state: "confirmed", cutRequests: 4 }]);
+  await consumers.waitForDrain(["a"], instances, 0, new AbortController().signal);
+  expect(consumers.reports).toMatchObject([{ state: "confirmed", cutRequests: 4 }]);
 });

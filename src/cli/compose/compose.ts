@@ -1,9 +1,9 @@
 /** Makes all calls of `docker compose`, so that each sees the same project, and answers in the same form. */
 
+import { type Config, nameBuiltImages, readConfig } from "./config.ts";
 import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
 import type { Environment } from "./engine.ts";
-import { type Config, nameBuiltImages, readConfig } from "./plan.ts";
 
 /** What a call has in place of Compose's own choice in the project's folder. */
 interface Choice {
@@ -46,8 +46,8 @@ export class Compose {
   async config(): Promise<Config & { unset: string[] }> {
     const { stdout, stderr } = await this.read("config", "--format=json");
     const config = readConfig(stdout);
-    if (Object.values(config.services).some(({ build, image }) => build && image === ""))
-      nameBuiltImages(config, (await this.read("config", "--images")).stdout.split(/\s+/));
+    const hasUnnamedImage = Object.values(config.services).some(({ build, image }) => build && image === "");
+    if (hasUnnamedImage) nameBuiltImages(config, (await this.read("config", "--images")).stdout.split(/\s+/));
     const unset = [...stderr.matchAll(/(\w+)\\?" variable is not set/g)].map(([, name]) => name!);
     return { ...config, unset: [...new Set(unset)] };
   }
@@ -57,7 +57,8 @@ export class Compose {
     const { stdout, stderr } = await this.read("--dry-run", "up", "--no-start", ...args);
     const steps = [...(stdout + stderr).matchAll(/Container (\S+) +(\w+)/g)];
     // Compose has a line for each running container that it keeps.
-    if (steps.length === 0 && containers.some(({ part, status }) => status === "running" && args.includes(part)))
+    const expectsSteps = containers.some(({ part, status }) => status === "running" && args.includes(part));
+    if (expectsSteps && steps.length === 0)
       throw new Error(
         '"docker compose --dry-run up" does not say which containers it would stop. Use Compose 2.20 or later, without a wrapper that changes its output',
       );

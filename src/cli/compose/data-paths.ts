@@ -3,8 +3,8 @@
 import { readdirSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import * as v from "valibot";
-import { findMoves } from "./changes.ts";
 import type { Project } from "./project.ts";
+import { findChangedMounts } from "./volumes.ts";
 
 const volumesSchema = v.array(
   v.fallback(v.object({ source: v.string(), target: v.string() }), { source: "", target: "" }),
@@ -17,8 +17,9 @@ export async function refuseOtherPaths(project: Project): Promise<void> {
     plan.versioned.includes(part) ? deployStatus.isFirst : plan.followers.includes(part),
   );
   for (const old of replaced)
-    for (const { next, source, target, type } of findMoves(config, old)) {
-      if (type !== "bind" || isEmpty(source) || !isEmpty(resolve(folder, next))) continue;
+    for (const { next, source, target, type } of findChangedMounts(config, old)) {
+      const wouldLoseData = type === "bind" && !isEmpty(source) && isEmpty(resolve(folder, next));
+      if (!wouldLoseData) continue;
       const written = await readWritten(project, old.part, target).catch(() => undefined);
       const isRelative = next === resolve(folder, relative(old.folder, source));
       if (isRelative || written === undefined || canMean(written, source, ["VERSION", ...envFile.names]))

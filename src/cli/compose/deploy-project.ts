@@ -6,24 +6,26 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
-import { describeLosses, findBehindProxy, findCutOff, findOrphanedVolumes, runsProxy } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
 import { refuseOtherPaths } from "./data-paths.ts";
 import { failDeploy } from "./failure.ts";
 import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
+import { describeLosses } from "./losses.ts";
 import { reportOtherProjects } from "./neighbours.ts";
 import { refuseOtherOrigin } from "./origin.ts";
 import { whyOnlyOne } from "./plan.ts";
 import type { Project } from "./project.ts";
+import { findBehindProxy, findCutOff, runsProxy } from "./proxies.ts";
 import { startBeside, startInPlace } from "./start.ts";
 import { listNew, remove, reportInherited, stop } from "./steps.ts";
+import { findOrphanedVolumes } from "./volumes.ts";
 
 const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
 /** Rejects with a message for the operator. */
 export async function deployProject(project: Project): Promise<void> {
-  const { config, docker, envFile, plan, startsFirst, version } = project;
+  const { envFile, startsFirst, version } = project;
   await refuseOtherOrigin(project);
   await refuseOtherPaths(project);
   refuseUnfit(project);
@@ -33,21 +35,14 @@ export async function deployProject(project: Project): Promise<void> {
     await images.restoreTags();
     throw error;
   });
-  const result = await (startsFirst ? startBeside(project) : startInPlace(project, oldStay)).then(
+  const started = startsFirst ? startBeside(project) : startInPlace(project, oldStay);
+  const result = await started.then(
     () => cutOver(project),
     (error: unknown): CutoverResult => ({ kind: "failed", reason: messageOf(error) }),
   );
   if (result.kind !== "done") return failDeploy(project, images, result);
   await envFile.saveVersion(version);
-  const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
-  await stop(project, old);
-  // A stopped container keeps its volumes from "docker volume prune".
-  const isKept = (one: Container) => findOrphanedVolumes(config, one).length > 0;
-  for (const { id } of old.filter(isKept)) await docker.read(["update", "--restart=no", id]);
-  await remove(
-    project,
-    old.filter((one) => !isKept(one)),
-  );
+  await removeOld(project);
   await updateFollowers(project).finally(() => reportOtherProjects(project));
   await reportOutdated(project);
 }
@@ -103,15 +98,17 @@ async function prepare({ compose, containers, plan, startsFirst }: Project, imag
   );
   const isUndrained = ({ part }: Container) => startsFirst || !plan.own.has(part);
   // With fewer containers than now, Compose would stop some for that reason.
-  const scales = [...plan.own.keys()].map(
-    (part) => `--scale=${part}=${containers.filter((one) => one.part === part).length || 1}`,
-  );
+  const countOf = (part: string) => containers.filter((one) => one.part === part).length || 1;
+  const own = [...plan.own.keys()];
+  const scales = own.map((part) => `--scale=${part}=${countOf(part)}`);
   const findStopped = async (...flags: string[]) =>
-    serving.length === 0 ? [] : compose.findStopped(serving, "--no-recreate", ...flags, ...scales, ...plan.own.keys());
+    serving.length === 0 ? [] : compose.findStopped(serving, "--no-recreate", ...flags, ...scales, ...own);
   // The dry run can fail for an image that is not here yet.
-  const [early] = await Promise.all([findStopped("--no-build", "--pull=never").catch(() => undefined), images.fetch()]);
+  const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
+  const [early] = await Promise.all([earlyTry, images.fetch()]);
   // If all that serve are drained, the answer chooses only the order of the steps.
-  const stopped = early ?? (serving.some(isUndrained) ? await findStopped() : await findStopped().catch(() => []));
+  const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));
+  const stopped = early ?? (await tryAgain());
   const first = stopped.find(isUndrained);
   if (first)
     throw new Error(`a network of the Compose file has changed, so Compose would stop ${first.name}. ${networkRemedy}`);
@@ -137,9 +134,22 @@ async function cutOver(project: Project): Promise<CutoverResult> {
   if (result.kind !== "failed") return result;
   const now = await listNew(project).catch(() => []);
   const [exited] = now.flatMap((one) => describeExit(one, { countsSuccess: true }) ?? []);
-  const pending = result.reason.startsWith("not healthy after") && now.find(({ health }) => health === "starting");
+  const hasTimedOut = result.reason.startsWith("not healthy after");
+  const pending = hasTimedOut && now.find(({ health }) => health === "starting");
   const hint = pending
     ? `. The HEALTHCHECK of ${pending.name} has not passed yet. Shorten its interval, or raise -health-timeout`
     : "";
   return { ...result, reason: exited ?? result.reason + hint };
+}
+
+async function removeOld(project: Project): Promise<void> {
+  const { config, docker, plan, startsFirst } = project;
+  // In place, Compose has already replaced the containers of the parts that are still in the file.
+  const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
+  await stop(project, old);
+  // A stopped container keeps its volumes from "docker volume prune".
+  const kept = old.filter((one) => findOrphanedVolumes(config, one).length > 0);
+  const others = old.filter((one) => !kept.includes(one));
+  for (const { id } of kept) await docker.read(["update", "--restart=no", id]);
+  await remove(project, others);
 }

@@ -2,12 +2,12 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
-import { inheritedBy, isMounted } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
 import type { Images } from "./images.ts";
 import { reportOtherProjects } from "./neighbours.ts";
 import type { Project } from "./project.ts";
 import { isNew, listNew, listParts, remove, renewDependents, showLog, stop } from "./steps.ts";
+import { inheritedBy, isMounted } from "./volumes.ts";
 
 type Failure = Exclude<CutoverResult, { kind: "done" }>;
 
@@ -26,10 +26,12 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   }
   for (const container of added) await showLog(project, container);
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
-  if (startsFirst) await discard(project, [...added, ...early.filter((one) => mustGo(project, one))]).catch(warn);
+  const ofFailedVersion = [...added, ...early.filter((one) => mustGo(project, one))];
+  if (startsFirst) await discard(project, ofFailedVersion).catch(warn);
   // The dependents are renewed now, because a repeat would not know what this deploy has replaced. In start_first,
   // a container that was stopped has no successor, so it is no reason to restart a proxy that serves.
-  const before = { ...project, containers: project.containers.filter(({ isStopped }) => !(startsFirst && isStopped)) };
+  const containers = startsFirst ? project.containers.filter(({ isStopped }) => !isStopped) : project.containers;
+  const before = { ...project, containers };
   await renewDependents(before, plan.untouched).catch(warn);
   await images.restoreTags();
   await reportOtherProjects(before);

@@ -2,11 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
-import { findBehindProxy, findJobs } from "./changes.ts";
+import { only } from "./config.ts";
 import { type Container, describeExit } from "./container.ts";
 import { reloadOwn } from "./neighbours.ts";
-import { findCompanions, only } from "./plan.ts";
+import { findCompanions, findJobs } from "./plan.ts";
 import type { Project } from "./project.ts";
+import { findBehindProxy } from "./proxies.ts";
 import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog } from "./steps.ts";
 
 /** A container without a check must run for this time. */
@@ -28,10 +29,8 @@ export async function updateFollowers(project: Project): Promise<void> {
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);
   reportInherited(project, started);
-  await judge(
-    project,
-    started.filter((one) => isNew(project, one) || [...plan.versioned, ...renewed].includes(one.part)),
-  );
+  const isAffected = (one: Container) => isNew(project, one) || [...plan.versioned, ...renewed].includes(one.part);
+  await judge(project, started.filter(isAffected));
 }
 
 async function judge(project: Project, started: readonly Container[]): Promise<void> {
@@ -46,10 +45,8 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
     const formerRestarts = first?.restarts ?? 0;
     // Docker counts a restart before it happens, so the count can be the same at both looks.
     const earlyExit = first && describeExit(first, { formerRestarts });
-    if (earlyExit) return earlyExit;
-    return (
-      describeExit(one, { formerRestarts }) ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`)
-    );
+    const exit = earlyExit || describeExit(one, { formerRestarts });
+    return exit ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`);
   };
   const jobs = findJobs(project);
   const whyPending = (one: Container) => {
@@ -61,14 +58,7 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   await sleep(followerMs);
   const parts = started.map(({ part }) => part);
   const settled = await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each));
-  // A worker that has crashed has ended too, and a cutover would wait for it for ever.
-  const succeeded = [...project.containers, ...settled].filter(
-    ({ exitCode, status }) => status === "exited" && exitCode === 0,
-  );
-  for (const job of jobs.filter((name) => succeeded.some(({ part }) => part === name)))
-    script.say(
-      `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
-    );
+  adviseOnJobs(project, jobs, settled);
   for (const one of settled) {
     if (whyPending(one)) script.say(`Warning: ${whyPending(one)}.`);
     if (!whyFailed(one)) continue;
@@ -76,6 +66,15 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
     const remedy = jobs.includes(one.part) ? `. If ${one.part} must run only once, give it profiles: [setup]` : "";
     throw new Error(`${whyFailed(one)}. ${script.service} already has the new version${remedy}`);
   }
+}
+
+function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly string[], settled: readonly Container[]) {
+  // A worker that has crashed has ended too, and a cutover would wait for it for ever.
+  const succeeded = [...containers, ...settled].filter(({ exitCode, status }) => status === "exited" && exitCode === 0);
+  for (const job of jobs.filter((name) => succeeded.some(({ part }) => part === name)))
+    script.say(
+      `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
+    );
 }
 
 export async function reportOutdated({ compose, containers, plan, script }: Project): Promise<void> {

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../../base/errors.ts";
+import { builtImagesOf } from "./config.ts";
 import { repositoryOf } from "./container.ts";
 import type { Image } from "./docker.ts";
-import { builtImagesOf } from "./plan.ts";
 import type { Project } from "./project.ts";
 
 /** Docker has one exit code for all failures of a pull. Its image stores agree only in the registry's own words. */
@@ -42,40 +42,48 @@ export class Images {
   }
 
   private async pull(part: string): Promise<"present" | "build"> {
-    const { config, docker, other, script, deployStatus } = this.project;
-    const { build, image, pull_policy } = config.services[part]!;
+    const { config, docker, deployStatus } = this.project;
+    const { build, image } = config.services[part]!;
     const former = await docker.findImage(image);
     if (former) this.undoing.push(["tag", former.id, image]);
     const failure = await this.whyNotPulled(part);
     if (failure === undefined) return "present";
-    if (!former && !build)
-      throw new Error(refusedLogin.test(failure) ? `${failure}. Check the name. ${logIn(image)}` : failure);
-    if (deployStatus.isForced && refusedLogin.test(failure) && (await this.isMeantToMove(part)))
+    const isLoginRefused = refusedLogin.test(failure);
+    if (!former && !build) throw new Error(isLoginRefused ? `${failure}. Check the name. ${logIn(image)}` : failure);
+    if (deployStatus.isForced && isLoginRefused && (await this.isMeantToMove(part)))
       throw new Error(`${failure}. ${logIn(image)}. To use this machine's image, set pull_policy: never`);
-    // A build would give today's code the tag of the version that the operator goes back to.
-    const isBuilt = image !== other.services[part]?.image && !deployStatus.isForced && pull_policy !== "build";
+    return this.goOnWithoutPull(part, failure, former !== undefined);
+  }
+
+  /** Chooses between a build and this machine's image. `failure` says why the image was not pulled. */
+  private async goOnWithoutPull(part: string, failure: string, isPresent: boolean): Promise<"present" | "build"> {
+    const { config, other, script, deployStatus } = this.project;
+    const { build, image, pull_policy } = config.services[part]!;
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
-    const isOnlyAway = hasSource && unreachable.test(failure) && (await this.originOf(part)) !== "machine";
-    // A build that fails its deploy gets another tag, so that the repeat builds again.
-    if (!former) this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
-    // The operator may have mistyped the version, or may want to go back to an image that is gone.
-    if (!former && failure !== notPulled)
-      script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
-    if (!former || (hasSource && !isBuilt && !isOnlyAway)) return "build";
-    script.say(
-      `Going on with this machine's ${image}, because ${failure}${hasSource && !isOnlyAway ? ". To build it again, add -force" : ""}`,
-    );
+    const isRegistryAway = hasSource && unreachable.test(failure) && (await this.originOf(part)) !== "machine";
+    if (!isPresent) {
+      // A build that fails its deploy gets another tag, so that the repeat builds again.
+      this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
+      // The operator may have mistyped the version, or may want to go back to an image that is gone.
+      if (failure !== notPulled)
+        script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
+      return "build";
+    }
+    const canBuild = hasSource && !isRegistryAway;
+    const hasVersionInTag = image !== other.services[part]?.image;
+    // A build would give today's code the tag of the version that the operator goes back to.
+    const keepsImage = hasVersionInTag && !deployStatus.isForced && pull_policy !== "build";
+    if (canBuild && !keepsImage) return "build";
+    const hint = canBuild ? ". To build it again, add -force" : "";
+    script.say(`Going on with this machine's ${image}, because ${failure}${hint}`);
     return "present";
   }
 
   private async whyNotPulled(part: string): Promise<string | undefined> {
     const { compose, config, docker } = this.project;
     const { build, image, platform, pull_policy } = config.services[part]!;
-    if (
-      build &&
-      (builtImagesOf(config.name, part).includes(image) || pull_policy === "build" || pull_policy === "never")
-    )
-      return notPulled;
+    const hasComposeName = builtImagesOf(config.name, part).includes(image);
+    if (build && (hasComposeName || pull_policy === "build" || pull_policy === "never")) return notPulled;
     // Compose hides the failure for an image that it could build.
     const pull = build
       ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])

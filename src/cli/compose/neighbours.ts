@@ -2,9 +2,9 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { abridge } from "../../base/text/abridge.ts";
-import { findMoved, hasHostName } from "./changes.ts";
 import { readUpstreams, reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
+import { findLostAddresses, hasHostName } from "./proxies.ts";
 import { listParts } from "./steps.ts";
 
 const namedMax = 5;
@@ -14,7 +14,7 @@ const networksWithoutNames = ["bridge", "host", "none"];
 /** Reloads an nginx of the service itself, if it sends requests to a part that was replaced after the cutover. */
 export async function reloadOwn(project: Project): Promise<void> {
   const { config, docker, plan, script } = project;
-  const moved = findMoved(project, await docker.list(config.name));
+  const moved = findLostAddresses(project, await docker.list(config.name));
   if (moved.length === 0) return;
   const own = await listParts(project, [...plan.own.keys()]);
   const upstreams = await readUpstreams(docker, own);
@@ -36,15 +36,15 @@ export function reportOtherProjects(project: Project): Promise<void> {
 
 async function nameOtherProjects(project: Project): Promise<void> {
   const { config, docker, script } = project;
-  const moved = findMoved(project, await docker.list(config.name));
+  const moved = findLostAddresses(project, await docker.list(config.name));
   const networks = moved.flatMap((one) => one.networks).filter((name) => !networksWithoutNames.includes(name));
   const others = (await docker.listInNetworks([...new Set(networks)])).filter((one) => one.project !== config.name);
   if (others.length === 0) return;
-  const lost = moved.filter((one) =>
-    others.some((other) => other.networks.some((name) => one.networks.includes(name))),
-  );
+  const otherNetworks = others.flatMap((other) => other.networks);
+  const shared = moved.filter((one) => one.networks.some((name) => otherNetworks.includes(name)));
+  const parts = [...new Set(shared.map(({ part }) => part))];
   const otherNames = others.map(({ name }) => name);
   script.say(
-    `The address of ${[...new Set(lost.map(({ part }) => part))].join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${abridge(otherNames, namedMax).join(", ")}. If one is a proxy that looks names up only at its start, reload it now. Each deploy can change the address, so send its requests through the balancer.`,
+    `The address of ${parts.join(", ")} has changed. Containers of other projects share its network, and may hold the former address: ${abridge(otherNames, namedMax).join(", ")}. If one is a proxy that looks names up only at its start, reload it now. Each deploy can change the address, so send its requests through the balancer.`,
   );
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { configOf, running, runningOf } from "../../../test/support/fakes/compose.ts";
-import { planDeploy, whyOnlyOne } from "./plan.ts";
+import { compare, configOf, running, runningOf } from "../../../test/support/fakes/compose.ts";
+import { findJobs, planDeploy, whyOnlyOne } from "./plan.ts";
 
 const file = (version: string) =>
   configOf({
@@ -77,4 +77,16 @@ test.each([
   [{ networks: { default: null, back: { ipv4_address: "10.1.0.2" } } }, "has a fixed IP address"],
 ])("a part with %j can run twice unless it %s", (part, why) => {
   expect(whyOnlyOne(configOf({ part }).services["part"]!)?.split(". ")[0]).toBe(why);
+});
+
+const versioned = { image: "shop:VERSION" };
+test.each([
+  [versioned, 0, ["job"]],
+  [versioned, 1, ["job"]],
+  [versioned, 143, []],
+  [{ ...versioned, restart: "always" }, 0, []],
+  [{ image: "postgres" }, 0, []],
+])("with a part %j that has exited with %i, the jobs are %j", (job, exitCode, jobs) => {
+  const ended = running("job", { exitCode, isStopped: true, status: "exited" });
+  expect(findJobs(compare({ shop: versioned, job }, [running("shop"), ended]))).toEqual(jobs);
 });

@@ -1,48 +1,11 @@
-/**
- * What a deploy does with each service of a Compose file. These are called *parts* here, because a service of serf-ts
- * can consist of several. Pure.
- */
+/** What a deploy does with each part of a Compose file. Pure. */
 
 import { isDeepStrictEqual } from "node:util";
-import * as v from "valibot";
+import { type Config, findNeeded, isFixedPort, type Labels, type Part, servicesOf } from "./config.ts";
 import type { Container } from "./container.ts";
 
-const optional = <S extends v.GenericSchema>(schema: S) => v.nullish(v.record(v.string(), schema), {});
-const list = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
-const text = v.nullish(v.string(), "");
-const flag = v.nullish(v.boolean());
-const named = optional(v.nullish(v.object({ name: v.nullish(v.string()) })));
-const partSchema = v.looseObject({
-  image: text,
-  build: v.nullish(v.looseObject({ context: text, dockerfile: text })),
-  environment: optional(v.nullish(v.string())),
-  volumes: list(v.looseObject({ type: text, source: text, target: text })),
-  volumes_from: list(v.string()),
-  links: list(v.string()),
-  labels: optional(v.string()),
-  profiles: list(v.string()),
-  scale: v.nullish(v.number()),
-  deploy: v.nullish(v.looseObject({ replicas: v.nullish(v.number()) })),
-  depends_on: optional(v.looseObject({ condition: text, required: flag, restart: flag })),
-  container_name: v.nullish(v.string()),
-  network_mode: v.nullish(v.string()),
-  networks: optional(v.nullish(v.looseObject({}))),
-  ports: list(v.looseObject({ target: v.number(), published: v.nullish(v.union([v.string(), v.number()])) })),
-});
-const configSchema = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({
-    name: v.string(),
-    services: optional(partSchema),
-    networks: named,
-    volumes: named,
-  }),
-);
-
-export type Config = v.InferOutput<typeof configSchema>;
-export type Part = v.InferOutput<typeof partSchema>;
-type Labels = Part["labels"];
+/** The exit codes after SIGKILL and SIGTERM. */
+const stopCodes = [137, 143];
 
 /** What runs before the deploy. */
 export interface Running {
@@ -80,25 +43,14 @@ export interface Plan {
   readonly versioned: readonly string[];
 }
 
-/** Reads the output of `docker compose config --format json`. */
-export function readConfig(json: string): Config {
-  const read = v.safeParse(configSchema, json);
-  if (!read.success)
-    throw new Error(`"docker compose config" prints what Compose 2.20 or later would not: ${read.issues[0].message}`);
-  return read.output;
-}
-
-/** Gives the parts that are built, and have no `image`, theirs. `images` is the output of `config --images`. */
-export function nameBuiltImages(config: Config, images: readonly string[]): void {
-  for (const [name, part] of Object.entries(config.services)) {
-    const names = builtImagesOf(config.name, name);
-    if (part.build) part.image ||= names.find((image) => images.includes(image)) ?? names[0];
-  }
-}
-
-/** Compose gives one of these names to an image that the file does not name: the second with COMPOSE_COMPATIBILITY. */
-export function builtImagesOf(project: string, part: string): [string, string] {
-  return [`${project}-${part}`, `${project}_${part}`];
+/** What runs, beside what will run. */
+export interface Comparison {
+  readonly config: Config;
+  readonly plan: Plan;
+  /** The containers as they were before the deploy. */
+  readonly containers: readonly Container[];
+  /** By the ID of a container: the hosts to which its nginx sends requests. */
+  readonly upstreams: ReadonlyMap<string, readonly string[]>;
 }
 
 /** `other` is the same file with another version. Throws if no part provides the service. */
@@ -114,22 +66,17 @@ export function planDeploy(service: string, config: Config, other: Config, runni
     throw new Error(
       `the Compose file has no service with the label serf.service: ${service}:PORT/PATH. Add that label`,
     );
+  const ownParts = own.map((name) => parts[name]!);
   const strangers = names.filter((name) => !own.includes(name) && provided(name).length > 0);
   const needed = findNeeded(config, own);
-  const sharesContext = (name: string, { build }: Part) =>
-    Boolean(build) && parts[name]!.build?.context === build!.context;
-  const hasCodeOf = (name: string, ownPart: Part) => {
-    const { build, image } = parts[name]!;
-    if (!sharesContext(name, ownPart)) return image === ownPart.image;
-    // A database can have a Dockerfile of its own in the same folder.
-    return build!.dockerfile === ownPart.build!.dockerfile || !needed.includes(name);
-  };
-  const isVersioned = (name: string) =>
-    own.some((one) => hasCodeOf(name, parts[one]!)) || !isDeepStrictEqual(parts[name], other.services[name]);
+
+  const usesVersion = (name: string) => !isDeepStrictEqual(parts[name], other.services[name]);
+  const hasOwnCode = (name: string) => ownParts.some((one) => hasCodeOf(one, parts[name]!, needed.includes(name)));
+  const isVersioned = (name: string) => hasOwnCode(name) || usesVersion(name);
   const replaced = names.filter((name) => isVersioned(name) && !strangers.includes(name));
-  const migrations = findMigrations(config, replaced).filter(
-    (name) => needed.includes(name) || !findNeeded(config, [name]).some((one) => own.includes(one)),
-  );
+  const needsOwn = (name: string) => findNeeded(config, [name]).some((one) => own.includes(one));
+  const migrations = findMigrations(config, replaced).filter((name) => needed.includes(name) || !needsOwn(name));
+
   const alive = containers.filter(({ isStopped }) => !isStopped);
   const runs = (name: string) => alive.some(({ part }) => part === name);
   const instances = alive.filter(({ labels }) => servicesOf(labels).includes(service));
@@ -137,7 +84,10 @@ export function planDeploy(service: string, config: Config, other: Config, runni
   const stays = (name: string) => !replaced.includes(name) && !instances.some(({ part }) => part === name);
   const rest = names.filter((name) => !own.includes(name) && !migrations.includes(name));
   const untouched = rest.filter((name) => runs(name) && stays(name));
+
   const isBroken = (name: string) => replaced.includes(name) && mayBeBroken(config, name, running);
+  const hasOwnFolder = (name: string) => ownParts.some((one) => sharesContext(one, parts[name]!));
+  const isOfRemovedPart = (one: Container) => !names.includes(one.part) && instances.includes(one);
   return {
     own: new Map(own.map((name) => [name, parts[name]!.deploy?.replicas ?? parts[name]!.scale ?? 1])),
     services: [...new Set(own.flatMap(provided))],
@@ -147,13 +97,23 @@ export function planDeploy(service: string, config: Config, other: Config, runni
     followers: rest.filter((name) => !untouched.includes(name)),
     untouched,
     strangers,
-    unbuilt: rest.filter(
-      (name) => !isVersioned(name) && !strangers.includes(name) && own.some((one) => sharesContext(name, parts[one]!)),
-    ),
-    old: alive.filter((one) => own.includes(one.part) || (!names.includes(one.part) && instances.includes(one))),
-    ignoresVersion: own.every((name) => isDeepStrictEqual(parts[name], other.services[name])),
+    unbuilt: rest.filter((name) => !isVersioned(name) && !strangers.includes(name) && hasOwnFolder(name)),
+    old: alive.filter((one) => own.includes(one.part) || isOfRemovedPart(one)),
+    ignoresVersion: !own.some(usesVersion),
     versioned: names.filter((name) => migrations.includes(name) || (isVersioned(name) && !untouched.includes(name))),
   };
+}
+
+/** Whether both parts are built from the same folder. */
+function sharesContext(own: Part, other: Part): boolean {
+  return Boolean(own.build) && other.build?.context === own.build!.context;
+}
+
+/** Whether `other` runs the code of the deployed part `own`. `isNeeded`: a deployed part depends on `other`. */
+function hasCodeOf(own: Part, other: Part, isNeeded: boolean): boolean {
+  if (!sharesContext(own, other)) return other.image === own.image;
+  // A database can have a Dockerfile of its own in the same folder.
+  return other.build!.dockerfile === own.build!.dockerfile || !isNeeded;
 }
 
 /** Whether the present version of a dependency may keep the new containers from starting, or from passing their checks. */
@@ -172,15 +132,21 @@ export function findCompanions(config: Config, { followers, missing, old, versio
   return old.length > 0 ? [] : followers.filter((name) => !missing.includes(name) && !needsVersion(name));
 }
 
+/**
+ * Returns the followers with the version that may run to an end. They did not run beside the other parts, nobody has
+ * stopped them, and Docker would not restart them. A stopped project does not show that.
+ */
+export function findJobs({ config, containers, plan }: Comparison): string[] {
+  if (containers.every(({ isStopped }) => isStopped)) return [];
+  const servers = containers.filter(({ exitCode, isStopped }) => !isStopped || stopCodes.includes(exitCode));
+  const isServer = (name: string) => servers.some(({ part }) => part === name);
+  const restarts = (name: string) => ["always", "unless-stopped"].includes(String(config.services[name]!["restart"]));
+  return plan.followers.filter((name) => plan.versioned.includes(name) && !isServer(name) && !restarts(name));
+}
+
 /** Returns why a second container of this part cannot run beside the first, with the remedy. */
-export function whyOnlyOne({
-  container_name,
-  labels,
-  mac_address,
-  network_mode,
-  networks,
-  ports,
-}: Part): string | undefined {
+export function whyOnlyOne(part: Part): string | undefined {
+  const { container_name, labels, mac_address, network_mode, networks, ports } = part;
   const isWorker = /^[^:]+$/.test(labels["serf.service"] ?? "");
   const aliases = Object.keys(networks).map((name) => `${name}: { aliases: [${container_name}] }`);
   const keepName = aliases.length > 0 ? `, and keep the name with networks: { ${aliases.join(", ")} }` : "";
@@ -198,32 +164,9 @@ export function whyOnlyOne({
   return hasAddress ? "has a fixed IP address. Remove that" : undefined;
 }
 
-export function isFixedPort(published: unknown): boolean {
-  return /^[1-9]\d*$/.test(String(published));
-}
-
-export function servicesOf(labels: Labels): string[] {
-  return Object.entries(labels).flatMap(([key, value]) =>
-    /^serf\.service($|\.)/.test(key) && value !== "" ? value.split(":")[0]!.trim().toLowerCase() : [],
-  );
-}
-
-/** Returns the other parts that these depend on, also through others. */
-export function findNeeded({ services }: Config, parts: readonly string[]): string[] {
-  const found = new Set(parts);
-  for (const name of found)
-    for (const dependency of Object.keys(services[name]?.depends_on ?? {})) found.add(dependency);
-  return [...found].filter((name) => name in services && !parts.includes(name));
-}
-
-/** Returns the arguments by which `up` takes only these parts. They get variables from their providers, so those come too. */
-export function only(config: Config, parts: readonly string[]): string[] {
-  return ["--no-deps", ...parts, ...findNeeded(config, parts).filter((name) => config.services[name]!["provider"])];
-}
-
 function findMigrations(config: Config, parts: readonly string[]): string[] {
   const all = [...parts, ...findNeeded(config, parts)];
-  return all.filter((name) =>
-    all.some((one) => config.services[one]!.depends_on[name]?.condition === "service_completed_successfully"),
-  );
+  const awaitsEndOf = (waiting: string, name: string) =>
+    config.services[waiting]!.depends_on[name]?.condition === "service_completed_successfully";
+  return all.filter((name) => all.some((waiting) => awaitsEndOf(waiting, name)));
 }

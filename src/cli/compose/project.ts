@@ -6,12 +6,13 @@ import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { instanceKey } from "../../services/instances.ts";
 import type { DeployScript } from "../run/in-deploy.ts";
 import { Compose } from "./compose.ts";
+import { type Config, findNeeded, type Part, servicesOf } from "./config.ts";
 import type { Container } from "./container.ts";
 import { Docker } from "./docker.ts";
 import type { Engine, Environment } from "./engine.ts";
 import { EnvFile } from "./env-file.ts";
 import { readUpstreams } from "./nginx.ts";
-import { type Config, findNeeded, type Part, planDeploy, servicesOf } from "./plan.ts";
+import { planDeploy } from "./plan.ts";
 
 export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
 
@@ -32,8 +33,9 @@ export async function readProject(path: string, version: string, script: DeployS
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);
   const [[config, other], deployStatus] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
+  const running = containers.filter(({ isStopped }) => !isStopped);
   // These parts were started with --profile, or are gone from the file.
-  const hidden = containers.flatMap(({ isStopped, part }) => (isStopped || part in config.services ? [] : part));
+  const hidden = running.map(({ part }) => part).filter((part) => !(part in config.services));
   if (hidden.length > 0)
     try {
       const [all, otherAll] = await readBoth("*");
@@ -42,17 +44,12 @@ export async function readProject(path: string, version: string, script: DeployS
     } catch (error) {
       script.say(`Warning: ${[...new Set(hidden)].join(", ")} will not get the version, because ${messageOf(error)}.`);
     }
-  // The output of Compose shows `env_file` only by its variables.
-  const getsEnvFile = ({ environment }: Part) => envFile.names.every((name) => name in environment);
-  // A line such as RELEASE=${VERSION} in `.env` is no reason to replace a database.
-  for (const [name, part] of Object.entries(other.services).filter(([, one]) => getsEnvFile(one)))
-    for (const key of envFile.names)
-      if (key !== "VERSION") part.environment[key] = config.services[name]?.environment[key];
+  ignoreEnvFileChanges(other, config, envFile);
   const imageLabels = await readImageLabels(docker, containers);
   const plan = planDeploy(script.service, config, other, { containers, imageLabels, isDown: isDown(deployStatus) });
   // To Compose, the old containers of a renamed part are orphans.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
-  const neighbours = containers.filter(({ isStopped, part }) => !isStopped && !plan.own.has(part));
+  const neighbours = running.filter(({ part }) => !plan.own.has(part));
   return {
     script,
     deployStatus,
@@ -66,7 +63,7 @@ export async function readProject(path: string, version: string, script: DeployS
       variables: isRenamed ? { COMPOSE_REMOVE_ORPHANS: "false" } : {},
     }),
     envFile,
-    passesEnvFile: Object.values(config.services).some(getsEnvFile),
+    passesEnvFile: Object.values(config.services).some((part) => getsEnvFile(part, envFile)),
     isSet: (variable: string) => Boolean(variables[variable]) || envFile.names.includes(variable),
     config,
     /** The same file with another version. */
@@ -81,6 +78,23 @@ export async function readProject(path: string, version: string, script: DeployS
 function explainNoFile(error: Error): never {
   if (!error.message.includes("no configuration file provided")) throw error;
   throw new Error(`${error.message}. If the file is not compose.yaml, add COMPOSE_FILE=NAME to the project's .env`);
+}
+
+/** The output of Compose shows `env_file` only by its variables. */
+function getsEnvFile({ environment }: Part, envFile: EnvFile): boolean {
+  return envFile.names.every((name) => name in environment);
+}
+
+/**
+ * Gives `other` the values that `config` has from `.env`. A line such as RELEASE=${VERSION} there is no reason to
+ * replace a database.
+ */
+function ignoreEnvFileChanges(other: Config, config: Config, envFile: EnvFile): void {
+  const keys = envFile.names.filter((key) => key !== "VERSION");
+  for (const [name, part] of Object.entries(other.services)) {
+    if (!getsEnvFile(part, envFile)) continue;
+    for (const key of keys) part.environment[key] = config.services[name]?.environment[key];
+  }
 }
 
 function addParts(config: Config, all: Config, parts: readonly string[]): void {

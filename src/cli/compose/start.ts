@@ -3,11 +3,13 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findBehindProxy, findDependents, findInheritances, hasHostName, unnamedMounts } from "./changes.ts";
+import { only } from "./config.ts";
 import { type Container, describeExit, type Mount } from "./container.ts";
-import { findCompanions, only } from "./plan.ts";
+import { findCompanions } from "./plan.ts";
 import type { Project } from "./project.ts";
+import { findBehindProxy, findDependents, hasHostName } from "./proxies.ts";
 import { awaitParts, isNew, remove, renewDependents, reportInherited } from "./steps.ts";
+import { findInheritances, unnamedMounts } from "./volumes.ts";
 
 type Counts = readonly (readonly [part: string, count: number])[];
 
@@ -18,10 +20,8 @@ export async function startBeside(project: Project): Promise<void> {
   await withVersion(project, async () => {
     for (const part of plan.own.keys()) await createHeirs(project, part);
     // Compose would start a stopped container again, in its old version.
-    await remove(
-      project,
-      containers.filter(({ isStopped, part }) => isStopped && plan.own.has(part)),
-    );
+    const stopped = containers.filter(({ isStopped, part }) => isStopped && plan.own.has(part));
+    await remove(project, stopped);
     if (passesEnvFile) await compose.show(...creating(counts));
   });
   await migrateAndStart(project, counts);
@@ -51,17 +51,18 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
   const replaced = [...own, ...findBehindProxy(project)];
   const recreate = (parts: readonly string[]) =>
     withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
-  const hasFirstStep = oldStay && plan.needed.length + plan.migrations.length > 0;
-  const serving = own.filter(
-    (name) => hasFirstStep && plan.old.some((one) => one.part === name && one.status === "running"),
-  );
+  const hasDependencies = plan.needed.length > 0 || plan.migrations.length > 0;
+  const isRunning = (name: string) => plan.old.some(({ part, status }) => part === name && status === "running");
+  // These parts keep their old containers until the dependencies and the migrations are ready.
+  const serving = oldStay && hasDependencies ? own.filter(isRunning) : [];
   const idle = own.filter((name) => !serving.includes(name));
+  const counts: Counts = own.map((name) => [
+    name,
+    idle.includes(name) ? plan.own.get(name)! : countOf(containers, name),
+  ]);
   await createDependencies(project);
   if (idle.length > 0) await recreate(idle);
-  await migrateAndStart(
-    project,
-    [...plan.own].map(([name, count]) => [name, idle.includes(name) ? count : countOf(containers, name)]),
-  );
+  await migrateAndStart(project, counts);
   const rest = replaced.filter((name) => !idle.includes(name));
   if (rest.length === 0) return;
   await recreate(rest);
@@ -95,8 +96,8 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
   reportInherited(project, ended);
   for (const one of ended) {
     const exit = describeExit(one, {});
-    if (exit && Object.values(config.services).some(({ depends_on }) => depends_on[one.part]?.required))
-      throw new Error(exit);
+    const isRequired = Object.values(config.services).some(({ depends_on }) => depends_on[one.part]?.required);
+    if (exit && isRequired) throw new Error(exit);
   }
 }
 
@@ -115,7 +116,8 @@ async function createHeirs(project: Project, part: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "serf-ts-"));
   try {
     const file = join(folder, "volumes.json");
-    for (const [index, mounts] of findInheritances(config, all, sample).slice(0, plan.own.get(part)).entries()) {
+    const inheritances = findInheritances(config, all, sample).slice(0, plan.own.get(part));
+    for (const [index, mounts] of inheritances.entries()) {
       await writeFile(file, overrideFor(part, mounts));
       await create(index + 1, [...sample.files, file]);
     }
@@ -137,5 +139,5 @@ function withVersion({ envFile, passesEnvFile, version }: Project, create: () =>
 
 const creating = (counts: Counts) => ["up", "--no-start", "--no-recreate", ...scaled(counts)];
 const scaled = (counts: Counts) => counts.flatMap(([part, count]) => [`--scale=${part}=${count}`, part]);
-const countOf = (containers: Project["plan"]["old"], name: string) =>
+const countOf = (containers: readonly Container[], name: string) =>
   containers.filter(({ part }) => part === name).length;

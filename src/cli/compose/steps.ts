@@ -2,11 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
-import { findDependents, inheritedBy } from "./changes.ts";
+import { only } from "./config.ts";
 import type { Container } from "./container.ts";
 import { reloadNginx } from "./nginx.ts";
-import { only } from "./plan.ts";
 import type { Project } from "./project.ts";
+import { findDependents } from "./proxies.ts";
+import { inheritedBy } from "./volumes.ts";
 
 const logLines = 20;
 const pollMs = 250;
@@ -58,9 +59,10 @@ export async function renewDependents(project: Project, parts: readonly string[]
   const failures: unknown[] = [];
   for (const { container, needs } of dependents) {
     try {
-      if (needs === "reload" && (await reloadNginx(docker, container)))
-        script.say(`Reloaded nginx in ${container.name}`);
-      else (needs === "recreate" ? recreated : restarted).add(container.part);
+      const isReloaded = needs === "reload" && (await reloadNginx(docker, container));
+      if (isReloaded) script.say(`Reloaded nginx in ${container.name}`);
+      else if (needs === "recreate") recreated.add(container.part);
+      else restarted.add(container.part);
     } catch (error) {
       failures.push(error);
     }

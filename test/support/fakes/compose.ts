@@ -1,7 +1,8 @@
 /** Compose files and containers for the tests of the pure rules of `serf compose-deploy`. */
 
+import { nameBuiltImages, readConfig } from "../../../src/cli/compose/config.ts";
 import { type Container, readContainers } from "../../../src/cli/compose/container.ts";
-import { nameBuiltImages, readConfig } from "../../../src/cli/compose/plan.ts";
+import { planDeploy } from "../../../src/cli/compose/plan.ts";
 
 export function configOf(services: object) {
   const config = readConfig(JSON.stringify({ name: "shop", services }));
@@ -25,3 +26,16 @@ export function running(part: string, more: Partial<Container> = {}): Container 
   };
   return { ...readContainers(JSON.stringify([inspected]))[0]!, ...more };
 }
+
+/** "VERSION" in the parts stands for the version. */
+export function compare(parts: object, containers: readonly Container[]) {
+  const of = (version: string) => configOf(JSON.parse(JSON.stringify(parts).replaceAll("VERSION", version)));
+  return {
+    config: of("2"),
+    containers,
+    plan: planDeploy("shop", of("2"), of("20"), runningOf(...containers)),
+    upstreams: new Map(),
+  };
+}
+
+export const volume = (source: string, target = "/data") => ({ type: "volume", source, target, read_only: false });

@@ -1,0 +1,87 @@
+/**
+ * A Compose file, as `docker compose config` prints it. Its services are called *parts* here, because a service of
+ * serf-ts can consist of several. Pure.
+ */
+
+import * as v from "valibot";
+
+const optional = <S extends v.GenericSchema>(schema: S) => v.nullish(v.record(v.string(), schema), {});
+const list = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
+const text = v.nullish(v.string(), "");
+const flag = v.nullish(v.boolean());
+const named = optional(v.nullish(v.object({ name: v.nullish(v.string()) })));
+const partSchema = v.looseObject({
+  image: text,
+  build: v.nullish(v.looseObject({ context: text, dockerfile: text })),
+  environment: optional(v.nullish(v.string())),
+  volumes: list(v.looseObject({ type: text, source: text, target: text })),
+  volumes_from: list(v.string()),
+  links: list(v.string()),
+  labels: optional(v.string()),
+  profiles: list(v.string()),
+  scale: v.nullish(v.number()),
+  deploy: v.nullish(v.looseObject({ replicas: v.nullish(v.number()) })),
+  depends_on: optional(v.looseObject({ condition: text, required: flag, restart: flag })),
+  container_name: v.nullish(v.string()),
+  network_mode: v.nullish(v.string()),
+  networks: optional(v.nullish(v.looseObject({}))),
+  ports: list(v.looseObject({ target: v.number(), published: v.nullish(v.union([v.string(), v.number()])) })),
+});
+const configSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({
+    name: v.string(),
+    services: optional(partSchema),
+    networks: named,
+    volumes: named,
+  }),
+);
+
+export type Config = v.InferOutput<typeof configSchema>;
+export type Part = v.InferOutput<typeof partSchema>;
+export type Labels = Part["labels"];
+
+/** Reads the output of `docker compose config --format json`. */
+export function readConfig(json: string): Config {
+  const read = v.safeParse(configSchema, json);
+  if (!read.success)
+    throw new Error(`"docker compose config" prints what Compose 2.20 or later would not: ${read.issues[0].message}`);
+  return read.output;
+}
+
+/** Gives the parts that are built, and have no `image`, theirs. `images` is the output of `config --images`. */
+export function nameBuiltImages(config: Config, images: readonly string[]): void {
+  for (const [name, part] of Object.entries(config.services)) {
+    const names = builtImagesOf(config.name, name);
+    if (part.build) part.image ||= names.find((image) => images.includes(image)) ?? names[0];
+  }
+}
+
+/** Compose gives one of these names to an image that the file does not name: the second with COMPOSE_COMPATIBILITY. */
+export function builtImagesOf(project: string, part: string): [string, string] {
+  return [`${project}-${part}`, `${project}_${part}`];
+}
+
+export function isFixedPort(published: unknown): boolean {
+  return /^[1-9]\d*$/.test(String(published));
+}
+
+export function servicesOf(labels: Labels): string[] {
+  return Object.entries(labels)
+    .filter(([key, value]) => /^serf\.service($|\.)/.test(key) && value !== "")
+    .map(([, value]) => value.split(":")[0]!.trim().toLowerCase());
+}
+
+/** Returns the other parts that these depend on, also through others. */
+export function findNeeded({ services }: Config, parts: readonly string[]): string[] {
+  const found = new Set(parts);
+  for (const name of found)
+    for (const dependency of Object.keys(services[name]?.depends_on ?? {})) found.add(dependency);
+  return [...found].filter((name) => name in services && !parts.includes(name));
+}
+
+/** Returns the arguments by which `up` takes only these parts. They get variables from their providers, so those come too. */
+export function only(config: Config, parts: readonly string[]): string[] {
+  return ["--no-deps", ...parts, ...findNeeded(config, parts).filter((name) => config.services[name]!["provider"])];
+}

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { compare, running, volume } from "../../../test/support/fakes/compose.ts";
+import { describeLosses } from "./losses.ts";
+
+const shop = { image: "shop:VERSION" };
+
+test("a port that closes and data that stays behind are named", () => {
+  const old = running("shop", { hostPorts: ["80", "81", ""], mounts: [volume("unnamed")] });
+  const parts = { shop: { ports: [{ target: 81, published: "81" }], volumes: [volume("named", "/data/")] } };
+  expect(describeLosses(compare(parts, [old]))).toEqual([
+    expect.stringContaining("port 80 closes"),
+    "shop gets named at /data. Its former data stays in unnamed",
+  ]);
+});
+
+test("a port that closes with a follower is named too", () => {
+  const containers = [running("shop"), running("proxy", { hostPorts: ["80"] })];
+  expect(describeLosses(compare({ shop, proxy: shop }, containers))).toEqual([
+    expect.stringContaining("port 80 closes"),
+  ]);
+});
+
+test.each([
+  [{}, [expect.stringContaining("the name myapp ends")]],
+  [{ container_name: "myapp" }, []],
+  [{ networks: { default: { aliases: ["myapp"] } } }, []],
+])("a container's name is lost unless the part has it: %j", (part, losses) => {
+  expect(describeLosses(compare({ shop: part }, [running("shop", { name: "myapp" })]))).toEqual(losses);
+});
+
+test("the unnamed volume of a renamed part is named, also if its container has no label", () => {
+  const old = running("web", { mounts: [volume("a".repeat(64)), volume("named", "/logs")] });
+  expect(describeLosses(compare({ shop }, [old]))).toEqual([expect.stringMatching(/a{64}.*service web again/)]);
+});

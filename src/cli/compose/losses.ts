@@ -1,0 +1,51 @@
+/** Names the ports, the names and the data that the old containers have, and the new ones will lack. Pure. */
+
+import { type Config, isFixedPort, type Part } from "./config.ts";
+import type { Container } from "./container.ts";
+import type { Comparison } from "./plan.ts";
+import { findChangedMounts, findOrphanedVolumes } from "./volumes.ts";
+
+export function describeLosses({ config, containers, plan }: Comparison): string[] {
+  const followers = containers.filter(({ isStopped, part }) => !isStopped && plan.followers.includes(part));
+  const replaced = [...plan.old, ...followers];
+  // The former container of a renamed part can be stopped, or lack the label.
+  const isPartNew = [...plan.own.keys()].some((own) => !containers.some(({ part }) => part === own));
+  const mayBeRenamed = isPartNew ? containers : plan.old;
+  return [
+    ...replaced.flatMap((old) => [...describeClosedPorts(config, old), ...describeChangedMounts(config, old)]),
+    ...plan.old.flatMap((old) => describeLostName(config, old) ?? []),
+    ...mayBeRenamed.flatMap((old) => describeOrphanedVolumes(config, old)),
+  ];
+}
+
+function describeClosedPorts({ services }: Config, old: Container): string[] {
+  const published = Object.values(services).flatMap(({ ports }) => ports.map((one) => String(one.published)));
+  return [...new Set(old.hostPorts)]
+    .filter((port) => isFixedPort(port) && !published.includes(port))
+    .map((port) => `the host port ${port} closes with ${old.name}. If clients use it, let a balancer listen there`);
+}
+
+function describeChangedMounts(config: Config, old: Container): string[] {
+  return findChangedMounts(config, old).map(
+    ({ next, source, target }) => `${old.part} gets ${next} at ${target}. Its former data stays in ${source}`,
+  );
+}
+
+function describeLostName({ services }: Config, { name, part }: Container): string | undefined {
+  const keptNames = [...Object.keys(services), ...Object.values(services).flatMap(hostNamesOf)];
+  // A name that Compose has chosen ends with the part and a number.
+  const isChosenByCompose = /^[-_]\d+$/.test(name.split(part).at(-1)!);
+  if (keptNames.includes(name) || isChosenByCompose) return undefined;
+  return `the name ${name} ends with its container. If others use it, make it a network alias`;
+}
+
+function hostNamesOf({ container_name, networks }: Part): unknown[] {
+  return [container_name, ...Object.values(networks).flatMap((one) => one?.["aliases"])];
+}
+
+function describeOrphanedVolumes(config: Config, old: Container): string[] {
+  return findOrphanedVolumes(config, old).map(
+    ({ source, target }) =>
+      `no new container gets the data of ${target}. It stays in the volume ${source} of ${old.name}. To get it back, name the service ${old.part} again, and deploy with -force`,
+  );
+}

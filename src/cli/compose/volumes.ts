@@ -1,0 +1,63 @@
+/** Compares the mounts of containers with those in the Compose file. Pure. */
+
+import { posix } from "node:path";
+import type { Config } from "./config.ts";
+import type { Container, Mount } from "./container.ts";
+import type { Comparison } from "./plan.ts";
+
+/** Docker gives a volume without a name 64 hexadecimal digits as its name. */
+const unnamedVolume = /^[0-9a-f]{64}$/;
+
+/** Returns the volume or the path that the file mounts at `target`. */
+export function sourceOf(config: Config, part: string, target: string): string | undefined {
+  const entry = config.services[part]?.volumes.find((one) => posix.resolve("/", one.target) === target);
+  if (!entry?.source) return undefined;
+  const { source, type } = entry;
+  return type === "volume" ? (config.volumes[source]?.name ?? source) : posix.resolve("/", source);
+}
+
+/** Returns the writable mounts whose source the file does not name. */
+export function unnamedMounts(config: Config, { mounts, part }: Container): Mount[] {
+  const withData = mounts.filter(({ read_only, type }) => type === "volume" || !read_only);
+  return withData.filter(({ target }) => !sourceOf(config, part, target));
+}
+
+/** Returns, for one successor each, the mounts that Compose would pass on. `sample` is a successor without any. */
+export function findInheritances(config: Config, containers: readonly Container[], sample: Container): Mount[][] {
+  const others = containers.filter(({ id }) => id !== sample.id);
+  // A volume that another container has comes from `volumes_from`.
+  const empty = unnamedMounts(config, sample).filter((one) => one.type === "volume" && !isMounted(one, others));
+  const predecessors = others.filter(({ part }) => part === sample.part);
+  const runningFirst = predecessors.sort((a, b) => Number(a.isStopped) - Number(b.isStopped));
+  const legacyOf = ({ mounts }: Container) =>
+    empty.flatMap(({ target }) => mounts.filter((one) => one.target === target));
+  const legacies = runningFirst.map(legacyOf).filter((mounts) => mounts.length > 0);
+  // After an interrupted deploy, a container and its successor have the same volumes.
+  return legacies.filter((mounts, index) => !legacies.slice(0, index).some((earlier) => shareVolume(mounts, earlier)));
+}
+
+function shareVolume(mounts: readonly Mount[], others: Mount[]): boolean {
+  return mounts.some((one) => one.type === "volume" && isMounted(one, [{ mounts: others }]));
+}
+
+/** Returns the mounts that a new container has from its predecessor. */
+export function inheritedBy(added: Container, { config, containers }: Comparison): Mount[] {
+  const former = containers.filter(({ part }) => part === added.part);
+  return unnamedMounts(config, added).filter((mount) => isMounted(mount, former));
+}
+
+export function isMounted({ source }: Mount, containers: readonly Pick<Container, "mounts">[]): boolean {
+  return containers.some(({ mounts }) => mounts.some((one) => one.source === source));
+}
+
+/** Returns the mounts for which the file names another source, `next`. */
+export function findChangedMounts(config: Config, { mounts, part }: Container) {
+  return mounts
+    .map((mount) => ({ ...mount, next: sourceOf(config, part, mount.target) ?? mount.source }))
+    .filter(({ next, source }) => next !== source);
+}
+
+/** Returns the unnamed volumes that have no heir, because their part is gone from the file. */
+export function findOrphanedVolumes(config: Config, { mounts, part }: Container): Mount[] {
+  return part in config.services ? [] : mounts.filter(({ source }) => unnamedVolume.test(source));
+}

@@ -27,7 +27,8 @@ export async function awaitResult(
     const { Output: output, Run: facts } = answer;
     if (facts?.Phase === "") {
       const lacking = Math.max(facts.OutputBytes - seenBytes, facts.LateBytes);
-      return { ...answer, Cut: lacking > output.length, Output: output.subarray(Math.max(0, output.length - lacking)) };
+      const unseen = output.subarray(Math.max(0, output.length - lacking));
+      return { ...answer, Cut: lacking > output.length, Output: unseen };
     }
     if (kindOfReply(answer) === "no-record")
       return { ...lost, Reason: "the member is back, but has no record of the run" };

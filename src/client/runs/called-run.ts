@@ -5,10 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf, noProblem } from "../../base/errors.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
-import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { decodeFormerPools } from "../../rpc/former-pools.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
-import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
+import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { agentLost } from "./ask-member.ts";
 import type { DeployProof } from "./deploy-proof.ts";
@@ -20,26 +19,17 @@ import { describeDeploy, describePlainRun, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
 import { RunConsumers } from "./run-consumers.ts";
+import { type RunSpec, requestOf, silenceMsOf } from "./run-spec.ts";
 import type { SideLink } from "./side-link.ts";
 import { SiteProof } from "./site-proof.ts";
 import { Target, type TargetDeps } from "./target.ts";
-import { type FoundTargets, select, sortNaturally } from "./targets.ts";
-import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
+import { select, sortNaturally } from "./targets.ts";
+import type { RunNotice, RunProgress, RunReport, RunResult } from "./types.ts";
 
 const watchCutoversMs = 250;
 /** The members need about this long to mark a dead machine as failed. */
 const failureMsMax = 15_000;
 const watchFailureMs = 500;
-
-export interface RunSpec {
-  readonly name: string;
-  readonly payload: Uint8Array;
-  readonly options: RunOptions & { readonly user: string };
-  readonly targets: FoundTargets;
-  readonly drain: DrainPlan;
-  readonly deploy?: RunRequest["Deploy"];
-  readonly cutover?: RunRequest["Cutover"];
-}
 
 /**
  * An agent answers the requests of one connection in turn. So a silent consumer must not share one with the renewals.
@@ -129,17 +119,19 @@ export class CalledRun {
       if (this.hasBegun && !this.left.signal.aborted) await this.addLatecomers();
     } finally {
       for (const stop of stopListening) stop();
-      const problem = this.problem || this.describeMissed();
-      // A run that never began adds nothing to the records.
-      const { hasBegun, results } = this;
-      const hasSucceeded =
-        this.spec.deploy !== undefined &&
-        problem === noProblem &&
-        results.length === this.targets.size &&
-        results.every(({ status }) => status === "ok");
-      await reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
+      await this.release(reservations);
     }
     return this.writeReport();
+  }
+
+  /** Frees the targets, and gives each its verdict. */
+  private release(reservations: Reservations): Promise<void> {
+    const problem = this.problem || this.describeMissed();
+    const { hasBegun, results } = this;
+    const areAllOk = results.length === this.targets.size && results.every(({ status }) => status === "ok");
+    const hasSucceeded = this.spec.deploy !== undefined && problem === noProblem && areAllOk;
+    // A run that never began adds nothing to the records.
+    return reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
   }
 
   private get hasBegun(): boolean {
@@ -147,7 +139,8 @@ export class CalledRun {
   }
 
   private get results(): readonly RunResult[] {
-    return [...[...this.targets.values()].flatMap(({ result }) => result ?? []), ...this.latecomers];
+    const settled = [...this.targets.values()].flatMap(({ result }) => result ?? []);
+    return [...settled, ...this.latecomers];
   }
 
   private target(node: string): Target {
@@ -206,8 +199,8 @@ export class CalledRun {
     const result = await asked;
     const { deploy, targets } = this.spec;
     const wouldRun = result === undefined || kindOfResult(result) === "would-run";
-    if (!deploy || !targets.isOnlyOwner || !wouldRun || this.target(node).startsFirst || this.hasWarnedOfOutage)
-      return result;
+    const causesOutage = targets.isOnlyOwner && wouldRun && !this.target(node).startsFirst;
+    if (!deploy || !causesOutage || this.hasWarnedOfOutage) return result;
     this.hasWarnedOfOutage = true;
     const reason = `${deploy.Service} runs only on ${node}, so it is down while the script replaces it. To avoid that, add it to "start_first" in the handler`;
     this.notify({ kind: "warning", reason });
@@ -331,13 +324,11 @@ export class CalledRun {
     const isGood = ({ status }: RunResult) =>
       options.dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
     const ok = problem === noProblem && results.every(isGood);
-    const former = new Map(
-      [...this.targets].flatMap(([node, one]) => (one.former ? [[node, one.former] as const] : [])),
-    );
-    const unsaved = [...former].flatMap(([node, { Saved }]) => (Saved ? [] : node));
-    const notes = targets.notes.concat(
-      unsaved.length > 0 ? `Without -data-dir, a restart forgets the version on ${unsaved.join(", ")}.` : [],
-    );
+    const former = new Map<string, NonNullable<Target["former"]>>();
+    for (const [node, target] of this.targets) if (target.former) former.set(node, target.former);
+    const unsaved = [...former].filter(([, { Saved }]) => !Saved).map(([node]) => node);
+    const notes = [...targets.notes];
+    if (unsaved.length > 0) notes.push(`Without -data-dir, a restart forgets the version on ${unsaved.join(", ")}.`);
     return {
       id: this.request.ID,
       ok,
@@ -376,29 +367,4 @@ export class CalledRun {
     this.connection.close();
     this.left.abort();
   }
-}
-
-function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunRequest {
-  const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
-  // Not a secret, and loading node:crypto would slow the start of every command.
-  const id = Math.floor(Math.random() * 2 ** 48)
-    .toString(16)
-    .padStart(12, "0");
-  return runRequest("run", id, {
-    ...(deploy && { Deploy: deploy }),
-    ...(cutover && { Cutover: cutover }),
-    DrainMs: Math.ceil(drainMs),
-    HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
-    Name: name,
-    RestartTimeoutMs: waitRestart ? Math.ceil(silenceMsOf(options)) : 0,
-    Signs: options.sign !== undefined,
-    Targets: targets.nodes.length,
-    TimeoutMs: Math.ceil(timeoutMs),
-    User: options.user,
-    ...(deploy && waitHealthy && { Visits: true }),
-  });
-}
-
-function silenceMsOf({ restartTimeoutMs, waitRestart }: RunOptions): number {
-  return restartTimeoutMs ?? (waitRestart ? 600_000 : 60_000);
 }

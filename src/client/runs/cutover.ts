@@ -101,7 +101,8 @@ export class CalledCutover {
   private awaitChecks(first: CutoverStatus): Promise<CutoverStatus> {
     return this.until(first, async ({ fresh, problem }) => {
       // The agent has just read the containers, so a named one that it lacks will not come.
-      if (this.options.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
+      const isListed = (id: string) => fresh.some((one) => one.id === id);
+      if (this.options.newIds?.every(isListed) === false) throw new Failure(problem);
       return problem === noProblem ? undefined : { reason: problem };
     });
   }
@@ -132,7 +133,8 @@ export class CalledCutover {
       if (hasFailed) throw new Failure(problem);
       const view = await consumers.look([...old, ...fresh], node);
       this.view = view;
-      return obstacleOf([...(this.isRepair(status) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
+      const stranded = this.isRepair(status) ? [] : findStranded(view);
+      return obstacleOf([...stranded, ...findUnready(view, fresh)]);
     };
     await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
   }
@@ -170,17 +172,21 @@ export class CalledCutover {
         return why;
       },
     );
-    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyUnconfirmed(status, consumers)));
+    const whyStopped = "whyGivenUp" in end ? end.whyGivenUp : end.result;
+    const why = whyStopped ?? (await this.whyUnconfirmed(status, consumers));
     if (why !== undefined) throw new Failure(why);
   }
 
   /** The last look before the old instances may stop. Each balancer must answer it, except in a repair. */
   private async whyUnconfirmed(status: CutoverStatus, consumers: RunConsumers): Promise<string | undefined> {
-    for (const beganMs = performance.now(); ; await sleep(pauseAfterLook(performance.now() - beganMs, pollMs))) {
+    const beganMs = performance.now();
+    for (;;) {
       const view = await consumers.look(status.fresh, status.node);
       const silence = this.isRepair(status) ? undefined : obstacleOf(findStranded(view));
       if (silence === undefined) return this.whyDropped(view);
-      if (performance.now() - beganMs >= answerMsMax) return describeObstacle(silence);
+      const waitedMs = performance.now() - beganMs;
+      if (waitedMs >= answerMsMax) return describeObstacle(silence);
+      await sleep(pauseAfterLook(waitedMs, pollMs));
     }
   }
 
@@ -210,7 +216,8 @@ export class CalledCutover {
     const reason = `${cause}${sourceProblem && ` (${sourceProblem})`}`;
     // Without an old instance that serves, the new ones stay in their pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
-    if (!plan?.asks || before.plan?.phase === "holding" || drained.length === 0) return { kind: "failed", reason };
+    const mayHaveRequests = before.plan?.phase !== "holding" && drained.length > 0;
+    if (!plan?.asks || !mayHaveRequests) return { kind: "failed", reason };
     const instances = { drained, others: old, isDown: this.isDown };
     const never = new AbortController().signal;
     const whyStuck = await this.consumersOf(status, plan).waitForDrain([node], instances, plan.minimumMs, never);

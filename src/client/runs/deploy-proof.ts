@@ -71,7 +71,9 @@ export class DeployProof {
 
   /** A member that already had the version needs a proof only if the deploy of that version has left none. */
   isProved(node: string): boolean {
-    return this.proved.has(node) || (!this.expected.has(node) && this.formerPoolsOf(node).length === 0);
+    if (this.proved.has(node)) return true;
+    const hasHadItsTurn = this.expected.has(node);
+    return !hasHadItsTurn && this.formerPoolsOf(node).length === 0;
   }
 
   /** Resolves to undefined once each pool that used the healthy member has taken it again. */
@@ -105,8 +107,8 @@ export class DeployProof {
     const unheard = view.behind
       .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
       .map((consumer) => ({ ...consumer, reason: "has not heard of that" }));
-    const obstacle =
-      obstacleOf([...silent, ...unheard]) ?? obstacleOf(view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
+    const unknown = [...silent, ...unheard];
+    const obstacle = obstacleOf(unknown.length > 0 ? unknown : view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
     if (obstacle !== undefined) return obstacle;
     this.proved.add(node);
     this.warnIfShutOut(node, view);
@@ -116,19 +118,23 @@ export class DeployProof {
   /** Leaves out the pools that reject the member of the view, and in which a standby has begun to work in its place. */
   private async withoutNewLeaders(formerPools: readonly FormerPool[], { pools }: PoolsView) {
     const rejecting = new Set(pools.filter(({ servers }) => servers.some(isUnreachable)).map(describePool));
-    const standbys = new Set(formerPools.flatMap((one) => (rejecting.has(one.name) ? one.standbys : [])));
+    const standbys = new Set(formerPools.filter(({ name }) => rejecting.has(name)).flatMap((one) => one.standbys));
     const instances = this.deps.instances().filter(({ node, serving }) => serving && standbys.has(node));
     if (instances.length === 0) return formerPools;
-    const now = new Map((await this.deps.lookAtPools(instances)).pools.map((pool) => [describePool(pool), pool]));
-    const hasNewLeader = ({ name, standbys }: FormerPool) =>
-      rejecting.has(name) && now.has(name) && standbys.some((node) => serversOf(now.get(name)!, node).some(takes));
+    const ofStandbys = await this.deps.lookAtPools(instances);
+    const now = new Map(ofStandbys.pools.map((pool) => [describePool(pool), pool]));
+    const hasNewLeader = ({ name, standbys }: FormerPool) => {
+      const pool = rejecting.has(name) ? now.get(name) : undefined;
+      return pool !== undefined && standbys.some((node) => serversOf(pool, node).some(takes));
+    };
     return formerPools.filter((one) => !hasNewLeader(one));
   }
 
   /** Warns of a deployed member that no pool sends requests to. Its `ok` does not show that the version works. */
   private warnIfShutOut(node: string, { pools }: PoolsView): void {
     const notes = pools.flatMap((pool) => whyNotTaken(pool, pool.servers) ?? []);
-    if (notes.length > 0 && !pools.some(({ servers }) => servers.some(getsRequests)))
+    const isUsed = pools.some(({ servers }) => servers.some(getsRequests));
+    if (notes.length > 0 && !isUsed)
       this.deps.warn(`${node} has the version, but gets no requests: ${describeNotes(notes)}`);
   }
 }

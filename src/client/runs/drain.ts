@@ -45,7 +45,8 @@ export async function drainBatch(
       else if (drained.delete(node) && remaining.delete(node)) settle(left);
     });
     const reason = await whyUndo();
-    const isOver = drained.size === 0 || (waits > 0 && leftMs === 0) || waits === waitsMax;
+    const hasLasted = waits > 0 && leftMs === 0;
+    const isOver = drained.size === 0 || hasLasted || waits === waitsMax;
     if (reason === undefined && isOver) return { kind: "drained", nodes: [...remaining] };
     const failure = reason === undefined ? await wait([...drained], leftMs, steps, whyUndo) : undone(reason);
     if (failure === undefined) continue;

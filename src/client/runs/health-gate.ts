@@ -205,7 +205,8 @@ export class HealthGate {
     if (this.view === undefined) return undefined;
     const replaced = this.instances.filter(({ node }) => batch.includes(node));
     const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
-    return obstacleOf(this.deps.isDeploy && !isRepair ? findStranded(this.view) : findFailedQuestion(this.view));
+    const needsAllAnswers = this.deps.isDeploy && !isRepair;
+    return obstacleOf(needsAllAnswers ? findStranded(this.view) : findFailedQuestion(this.view));
   }
 
   /** Whether the batch would leave only members that have just returned to the zone. */
@@ -239,9 +240,9 @@ export class HealthGate {
   private async findLostRoles(): Promise<boolean> {
     if (this.hasAskedForRoles) return false;
     this.hasAskedForRoles = true;
-    const lacking = [...this.tracked].flatMap(([name, { member }]) =>
-      member.status === "alive" && !member.tags["role"] ? name : [],
-    );
+    const lacking = [...this.tracked]
+      .filter(([, { member }]) => member.status === "alive" && !member.tags["role"])
+      .map(([name]) => name);
     let hasFound = false;
     await forEachTarget(lacking, async (node) => {
       const role = (await this.checksOfBystander(node)).find((check) => check.role !== undefined)?.role;
@@ -258,9 +259,14 @@ export class HealthGate {
     for (const name of names) {
       if (Object.hasOwn(this.tracked.get(name)!.member.tags, healthTag)) continue;
       const checks = await this.checksOfBystander(name);
-      if (checks.some(({ service, state }) => service === "" && state === "starting")) this.awaitedResults.add(name);
-      else if (this.awaitedResults.delete(name)) await this.deps.sleep(pausePollMs);
-      else continue;
+      if (checks.some(({ service, state }) => service === "" && state === "starting")) {
+        this.awaitedResults.add(name);
+        return name;
+      }
+      const hasJustEnded = this.awaitedResults.delete(name);
+      if (!hasJustEnded) continue;
+      // The result is known, but the tag that shows it is still on its way.
+      await this.deps.sleep(pausePollMs);
       return name;
     }
     return undefined;
@@ -275,8 +281,10 @@ export class HealthGate {
   private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
     const { limitMs, lookAtPools, reportWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
-    const pause = (waitedMs: number) =>
-      lookAtPools ? Math.min(pauseAfterLook(waitedMs, pollMs), Math.max(0, limitMs - waitedMs)) : pollMs;
+    const pause = (waitedMs: number) => {
+      const leftMs = Math.max(0, limitMs - waitedMs);
+      return lookAtPools ? Math.min(pauseAfterLook(waitedMs, pollMs), leftMs) : pollMs;
+    };
     for (let noted = ""; ; await sleep(pause(nowMs() - beganMs))) {
       const isLate = nowMs() - beganMs >= limitMs;
       const doubt = await this.look(isLate);
@@ -316,7 +324,8 @@ export class HealthGate {
     if (checks !== undefined) this.askedTags.set(name, tags);
     const doubt = why ?? (checks === undefined ? "it does not report its checks" : undefined);
     const failed = checks?.find((check) => check.state === "down" && (!isDeploy || check.service === service));
-    const failure = failed ? `${failed.name} is down: ${failed.result}` : isLate ? doubt : undefined;
+    const overdueDoubt = isLate ? doubt : undefined;
+    const failure = failed ? `${failed.name} is down: ${failed.result}` : overdueDoubt;
     if (failure === undefined) return doubt ? `${name} has been deployed, but: ${doubt}` : this.prove(one, isLate);
     this.deps.fall(name, `down again after its script: ${failure}`);
     return undefined;

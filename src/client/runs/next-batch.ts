@@ -6,9 +6,17 @@
  * remain, the run waits for the first result of their plugin `check`.
  */
 
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
-import { describeNote, getsRequests, type PoolsView, showPool, whyNotTaken } from "../../services/consumers/pools.ts";
+import {
+  describeNote,
+  getsRequests,
+  type Pool,
+  type PoolsView,
+  showPool,
+  whyNotTaken,
+} from "../../services/consumers/pools.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { crashedId } from "../../services/own/deployed.ts";
 import { isShutOut, takes } from "./pool-rules.ts";
@@ -61,11 +69,12 @@ export function chooseBatch(
   const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
   // If no member serves the selected service, the run repairs it. The minimum of another pool must not stop that.
   const isFix = service !== undefined && all.every(({ memberships }) => !memberships.get(service)?.mayServe);
-  const alive = new Map(all.flatMap((one) => (one.member.status === "alive" ? [[one.member.name, one]] : [])));
+  const alive = new Map(all.filter(({ member }) => member.status === "alive").map((one) => [one.member.name, one]));
+  const candidates = pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b));
   const batch: string[] = [];
   const emptied: string[] = [];
   let waitsFor: string | undefined;
-  for (const one of pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b))) {
+  for (const one of candidates) {
     const { name } = one.member;
     const taken = plan.keepsServing?.(name) ? [] : poolsWithout(one, pools, balancerPools);
     const isRepair = isFix || needsNoMinimum(one, plan, view);
@@ -84,7 +93,8 @@ export function chooseBatch(
   }
   if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
   const isTaken = new Set(batch);
-  const reliedOn = [...new Set(batch.flatMap((name) => [...alive.get(name)!.memberships.keys()]))].flatMap((name) => {
+  const poolsOfBatch = new Set(batch.flatMap((name) => [...alive.get(name)!.memberships.keys()]));
+  const reliedOn = [...poolsOfBatch].flatMap((name) => {
     const rest = pools.get(name)!.members.filter((one) => serves(one, name) && !isTaken.has(one.member.name));
     return rest.length <= fewMax ? rest.map(({ member }) => member.name) : [];
   });
@@ -127,10 +137,11 @@ function countPools(all: readonly Tracked[], plan: Plan, size: number): Readonly
     const usual = members.length === 1 || (isOneBatch && !plan.isDeploy) ? 0 : 1;
     // Roles such as "canary" are small. The operator's minimum is meant for the services of their members.
     const isSecondary = name.startsWith(rolePrefix) && (service !== undefined || members.length === 1);
-    const limit = isSecondary && members.some(({ memberships }) => memberships.size > 1) ? usual : Infinity;
+    const hasOtherPools = members.some(({ memberships }) => memberships.size > 1);
+    const minimum = Math.min(minAvailable ?? usual, isSecondary && hasOtherPools ? usual : Infinity);
     const available = members.reduce((sum, { memberships }) => sum + memberships.get(name)!.available, 0);
     const explain = () => listDown(members, name);
-    return [name, { name, members, available, explain, minimum: Math.min(limit, minAvailable ?? usual) }] as const;
+    return [name, { name, members, available, explain, minimum }] as const;
   });
   return new Map(pools);
 }
@@ -142,14 +153,7 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
   return view.pools
     .filter(({ kind }) => kind !== "program")
     .map((pool) => {
-      const shares = new Map<string, number>();
-      for (const server of pool.servers.filter(getsRequests)) {
-        const healthy = server.instances.filter(
-          ({ node, service }) => byName.get(node)?.memberships.get(service)?.mayServe,
-        );
-        for (const [node, service] of new Map(healthy.map((one) => [one.node, one.service])))
-          shares.set(node, (shares.get(node) ?? 0) + Number(takes(server) && serves(byName.get(node)!, service)));
-      }
+      const shares = countShares(pool, byName);
       // The question has named all serving instances. So only a pool by tag can have further servers that work.
       const others = pool.service === "" ? pool.unlisted : 0;
       const available = [...shares.values()].reduce((sum, share) => sum + share, others);
@@ -162,16 +166,29 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
     });
 }
 
+/** Returns `BalancerPool.shares`. A server counts once for each member that has an instance at its endpoint. */
+function countShares({ servers }: Pool, byName: ReadonlyMap<string, Tracked>): Map<string, number> {
+  const mayServe = ({ node, service }: ListedInstance) => byName.get(node)?.memberships.get(service)?.mayServe;
+  const shares = new Map<string, number>();
+  for (const server of servers.filter(getsRequests)) {
+    const serviceByNode = new Map(server.instances.filter(mayServe).map(({ node, service }) => [node, service]));
+    for (const [node, service] of serviceByNode) {
+      const counts = takes(server) && serves(byName.get(node)!, service);
+      shares.set(node, (shares.get(node) ?? 0) + Number(counts));
+    }
+  }
+  return shares;
+}
+
 function serves({ memberships }: Tracked, pool: string): boolean {
   return memberships.get(pool)!.available > 0;
 }
 
 /** Targets that are down go first, then those that may serve, and those that do serve last. */
 function rankOf({ memberships }: Tracked): number {
-  return Math.min(
-    2,
-    ...[...memberships.values()].map(({ available, mayServe }) => (available > 0 ? 2 : Number(mayServe))),
-  );
+  const all = [...memberships.values()];
+  if (all.every(({ available }) => available > 0)) return 2;
+  return all.every(({ available, mayServe }) => available > 0 || mayServe) ? 1 : 0;
 }
 
 /** Whether all services of a member are down, and no check says that it serves its role. No minimum delays its fix. */

@@ -27,7 +27,8 @@ export async function cancel(link: AgentLink, request: RunRequest, selected: Sel
   const isStopped = known.every(([, { Cancelled, Run, Status }]) =>
     isStop ? Run !== undefined : Cancelled && Status !== "unknown",
   );
-  return { ...report, ok: isStopped && known.length >= (known[0]?.[1].Targets ?? 1) };
+  const targetCount = known[0]?.[1].Targets ?? 1;
+  return { ...report, ok: isStopped && known.length >= targetCount };
 }
 
 export async function list(link: AgentLink, { nodes }: Selected): Promise<RunList> {
@@ -100,7 +101,7 @@ function reportOf(
   const isRunning = facts.some(({ Held }) => Held) || results.some(({ phase }) => phase !== undefined);
   const problem = [ofCaller, isComplete ? "" : lack].filter(Boolean).join(" ");
   const ok = !isRunning && problem === noProblem && results.every(({ status }) => status === "ok");
-  const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
+  const finalState = ofCaller === noProblem ? stateOf(ok, results, isComplete) : "failed";
   const { Deploy, Name: name = "" } = facts[0] ?? {};
   const former = new Map(known.flatMap(([node, { Run }]) => (Run?.Former ? [[node, { Version: Run.Former }]] : [])));
   const deploy = Deploy && describeDeploy(Deploy, former);
@@ -112,7 +113,7 @@ function reportOf(
     problem,
     results,
     name,
-    state,
+    state: isRunning ? "running" : finalState,
     ...(deploy && { deploy: former.size > 0 ? deploy : { service: deploy.service, version: deploy.version } }),
     ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
@@ -127,8 +128,7 @@ function isWaiting(record: RunRecord): boolean {
 export async function expectVersion(link: AgentLink, what: string, needed: number): Promise<void> {
   const { Version } = await askMember(link, runRequest("result", "version"));
   if (Version >= needed) return;
-  throw new SerfError(
-    "NOT_SUPPORTED",
-    `the local agent is serf-ts ${Version < runVersions.holds ? "0.3.0" : "0.4.0"}, and cannot ${what}. Upgrade it, or connect to another`,
-  );
+  const release = Version < runVersions.holds ? "0.3.0" : "0.4.0";
+  const message = `the local agent is serf-ts ${release}, and cannot ${what}. Upgrade it, or connect to another`;
+  throw new SerfError("NOT_SUPPORTED", message);
 }

@@ -99,7 +99,8 @@ export class RunConsumers {
         waitsFor: (notes, isOverdue) => {
           const news = notes.filter((note) => !waitedFor.has(describeNote(note)));
           const isLong = performance.now() - beganMs >= quietMs;
-          if (news.length === 0 || signal.aborted || !(isLong || (isOverdue && minimumMs >= quietMs))) return;
+          const outlastsLongMinimum = isOverdue && minimumMs >= quietMs;
+          if (news.length === 0 || signal.aborted || !(isLong || outlastsLongMinimum)) return;
           for (const note of news) waitedFor.set(describeNote(note), note);
           notify({ kind: "waiting", reason: describeNotes(news) });
         },
@@ -135,9 +136,8 @@ export class RunConsumers {
       const risk = unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that";
       const open = last.oldConnections > 0 ? plural(last.oldConnections, "connection") : "connections";
       const ofWorker = `The script can cut ${open} of such a worker to ${nodes.join(", ")}. ${longer}`;
-      this.warnOnce(
-        `the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${last.doubtful.length > 0 ? ofWorker : risk}`,
-      );
+      const consequence = last.doubtful.length > 0 ? ofWorker : risk;
+      this.warnOnce(`the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${consequence}`);
     }
     if (last.ignored.length > 0) this.warnOnce(describeNotes(last.ignored));
   }

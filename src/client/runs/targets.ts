@@ -59,23 +59,8 @@ export async function select(
   { nodes = [], service, tags = {} }: RunTargets,
   kind?: "run" | "deploy",
 ): Promise<Selected> {
-  const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
-    (await link.call("members-filtered", { Name, Status: "", Tags })).Members;
-  const everyone = await match("");
-  const all = everyone.filter(isPresent);
-  const byName = new Map(all.map((member) => [member.Name, [member]]));
-  // A repeated run can name thousands of members, and the agent would compare each name with each member.
-  const matchName = (name: string) => (isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(asWhole(name)));
-  const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [everyone];
-  // A mistyped name among several must not pass as a complete run.
-  const absent = nodes.filter((_, index) => !named[index]?.some(isPresent));
-  let members = absent.length > 0 ? [] : named.flat();
-  for (const [tag, expressions] of Object.entries(tags)) {
-    for (const expression of [expressions].flat()) {
-      const tagged = namesOf(await match("", { [tag]: asWhole(expression) }));
-      members = members.filter(({ Name }) => tagged.has(Name));
-    }
-  }
+  const everyone = await match(link, "");
+  const { absent, members } = await matchSelection(link, everyone, nodes, tags);
   const spelled = new Set(nodes.flatMap(namesIn));
   const has = service === undefined ? () => true : await serviceTest(link, everyone, service);
   const isTarget = (member: MemberRecord): boolean => {
@@ -89,15 +74,12 @@ export async function select(
   const others = service === undefined ? [] : members.filter(({ Name }) => !chosen.has(Name));
   const gone = namesOf(others.filter((one) => has(one) === true));
   const doubted = namesOf(others.filter((one) => isInDoubt(has(one))));
-  const listed = [...spelled];
-  // A dot in a name matches any character.
-  const isMember = (name: string) =>
-    byName.has(name) || (name.includes(".") && all.some(({ Name }) => fits(Name, name)));
-  const missing = absent.length > 0 ? absent : listed.filter((name) => !isMember(name));
+  const present = namesOf(everyone.filter(isPresent));
+  const missing = absent.length > 0 ? absent : [...spelled].filter((name) => !isAmong(name, present));
   const what = missing.length > 0 ? ` the name ${missing.map((name) => JSON.stringify(name)).join(" or ")}` : "";
-  const leftOut = chosen.size === 0 ? [] : listed.filter((name) => byName.has(name) && !chosen.has(name));
-  const isAlone =
-    chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false || isInDoubt(has(one)));
+  const leftOut = chosen.size === 0 ? [] : [...spelled].filter((name) => present.has(name) && !chosen.has(name));
+  const mayLackService = (one: MemberRecord) => has(one) === false || isInDoubt(has(one));
+  const isAlone = chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || mayLackService(one));
   return {
     nodes: sortNaturally([...chosen]),
     failed: namesOf(targets.filter(({ Status }) => Status === "failed")),
@@ -110,6 +92,34 @@ export async function select(
     isAlone,
     isOnlyOwner: isAlone && has(targets[0]!) === true,
   };
+}
+
+/** Resolves to the members that match the names and the tags. `absent` has the names that match no possible target. */
+async function matchSelection(
+  link: AgentLink,
+  everyone: readonly MemberRecord[],
+  nodes: readonly string[],
+  tags: NonNullable<RunTargets["tags"]>,
+) {
+  const byName = new Map(everyone.filter(isPresent).map((member) => [member.Name, [member]]));
+  // A repeated run can name thousands of members, and the agent would compare each name with each member.
+  const matchName = (name: string) =>
+    isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(link, asWhole(name));
+  const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [everyone];
+  // A mistyped name among several must not pass as a complete run.
+  const absent = nodes.filter((_, index) => !named[index]?.some(isPresent));
+  let members = absent.length > 0 ? [] : named.flat();
+  for (const [tag, expressions] of Object.entries(tags)) {
+    for (const expression of [expressions].flat()) {
+      const tagged = namesOf(await match(link, "", { [tag]: asWhole(expression) }));
+      members = members.filter(({ Name }) => tagged.has(Name));
+    }
+  }
+  return { absent, members };
+}
+
+async function match(link: AgentLink, Name: string, Tags = {}): Promise<MemberRecord[]> {
+  return (await link.call("members-filtered", { Name, Status: "", Tags })).Members;
 }
 
 function describeUnreached(why: string, names: ReadonlySet<string>): string[] {
@@ -167,6 +177,11 @@ function unescaped(expression: string): string {
 function namesIn(expression: string): string[] {
   const choices = expression.replace(/^\(([^()]*)\)$/, "$1").split("|");
   return choices.every((choice) => /^(\\?\.|[\w-])+$/.test(choice)) ? choices.map(unescaped) : [];
+}
+
+/** A dot in `name` matches any character. */
+function isAmong(name: string, names: ReadonlySet<string>): boolean {
+  return names.has(name) || (name.includes(".") && [...names].some((other) => fits(other, name)));
 }
 
 function fits(name: string, dotted: string): boolean {

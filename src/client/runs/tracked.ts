@@ -65,7 +65,8 @@ const down: PoolMembership = { available: 0, mayServe: false };
 export function observe(before: Tracked | undefined, member: ServiceProvider, plan: Plan, isOk = false): Tracked {
   const { whenChosen, hasLostPool, isDown: wasDown = false, isDeployed: wasDeployed = false } = before ?? {};
   const isAlive = member.status === "alive";
-  const isDown = hasFailedCheck(member) || (wasDown && member.tags[healthTag] !== "up" && !whenChosen);
+  const staysDown = wasDown && member.tags[healthTag] !== "up" && !whenChosen;
+  const isDown = hasFailedCheck(member) || staysDown;
   const isDrained = isAlive && isInDrain(member, whenChosen);
   const isDeployed = wasDeployed || (isOk && isAlive && !isDrained);
   // Without a drain, its own script may move it to other pools.

@@ -1,0 +1,42 @@
+/** What the caller has asked for, and the request to the targets that follows from it. */
+
+import type { DrainPlan } from "../../rpc/drain-plan.ts";
+import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
+import type { FoundTargets } from "./targets.ts";
+import type { RunOptions } from "./types.ts";
+
+export interface RunSpec {
+  readonly name: string;
+  readonly payload: Uint8Array;
+  readonly options: RunOptions & { readonly user: string };
+  readonly targets: FoundTargets;
+  readonly drain: DrainPlan;
+  readonly deploy?: RunRequest["Deploy"];
+  readonly cutover?: RunRequest["Cutover"];
+}
+
+export function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunRequest {
+  const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
+  // Not a secret, and loading node:crypto would slow the start of every command.
+  const id = Math.floor(Math.random() * 2 ** 48)
+    .toString(16)
+    .padStart(12, "0");
+  return runRequest("run", id, {
+    ...(deploy && { Deploy: deploy }),
+    ...(cutover && { Cutover: cutover }),
+    DrainMs: Math.ceil(drainMs),
+    HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
+    Name: name,
+    RestartTimeoutMs: waitRestart ? Math.ceil(silenceMsOf(options)) : 0,
+    Signs: options.sign !== undefined,
+    Targets: targets.nodes.length,
+    TimeoutMs: Math.ceil(timeoutMs),
+    User: options.user,
+    ...(deploy && waitHealthy && { Visits: true }),
+  });
+}
+
+/** Returns the longest time that a target may be silent after its script has started. */
+export function silenceMsOf({ restartTimeoutMs, waitRestart }: RunOptions): number {
+  return restartTimeoutMs ?? (waitRestart ? 600_000 : 60_000);
+}

@@ -20,7 +20,7 @@ import { OverloadDetector } from "./probe/overload-detector.ts";
 import { RejectionLog } from "./rejection-log.ts";
 import { seedPortOf } from "./sync/join-lookup.ts";
 
-/** The limit on subjects of `limitedLog`, which other nodes choose. They need 100 KB. */
+/** `limitedLog` tracks at most this many subjects (about 100 KB), because other nodes can cause any number of them. */
 const limitedLogSubjectsMax = 1_024;
 
 /** What every module of a memberlist is given: the host, the options, and the modules that do not depend on others. */
@@ -28,7 +28,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly options: MemberlistOptions;
   readonly delegates: Delegates;
   readonly keyring: Keyring | undefined;
-  /** For mistakes of other nodes: one line a minute for each subject. */
+  /** Logs the errors that other nodes cause, at most one line a minute for each subject. */
   readonly limitedLog: RateLimitedLog;
   readonly rejections: RejectionLog;
   readonly table: MemberTable;
@@ -43,11 +43,11 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly crashBackoff: CrashBackoff;
   readonly channels: Channels;
   readonly packets: PacketSender;
-  /** For join addresses without a port. */
+  /** The port that is used if a join address has none. */
   readonly defaultPort: number;
   /**
-   * The port that a peer gives for a node, or the default port if there are nodes of protocol 1, which do not know
-   * ports.
+   * Returns the port to use for a member, from the port that a message gives for it. If that is 0, or this node uses
+   * protocol 1, which has no ports, the result is this node's bound port.
    */
   knownPort(given: number): number;
   /** The address at which other nodes reach this one. */

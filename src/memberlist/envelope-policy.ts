@@ -10,8 +10,8 @@ import type { MemberlistOptions } from "./options.ts";
 const noKeys: readonly Uint8Array[] = [];
 
 /**
- * The label, keys and compression of packets and streams. It is asked for each of them, because keys change while the
- * node runs.
+ * Provides the label, keys and compression settings for packets and streams. Callers get them anew for each packet or
+ * stream, because keys change while the node runs.
  */
 export class EnvelopePolicy {
   private readonly options: MemberlistOptions;
@@ -35,8 +35,8 @@ export class EnvelopePolicy {
   }
 
   /**
-   * Without `verifyOutgoing`, a node sends plain text but still reads encrypted packets. Running clusters introduce a
-   * key in this order.
+   * The settings for outgoing messages. Without `verifyOutgoing`, a node sends plain text but still reads encrypted
+   * packets. That is the first step when encryption is turned on in a running cluster.
    */
   sealing(): Sealing {
     const { encryptionVersion, label, options, random } = this;

@@ -2,7 +2,7 @@ import { bytesEqual, copyBytes } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 
-/** Why a key cannot be used. */
+/** The error message of `Keyring.use` for a key that is not installed. */
 export const keyIsUnknown = "requested key is not in the keyring";
 
 /** Throws INVALID_KEY unless `key` has the size of an AES key. */
@@ -15,10 +15,11 @@ export function validateKey(key: Uint8Array): void {
  * cluster changes its key without a break: install the new one everywhere, then use it everywhere, then remove the old
  * one.
  *
- * The error texts are those of HashiCorp's memberlist, because members of both kinds answer an operator.
+ * The error texts are those of HashiCorp's memberlist, because an operator sees the errors of serf-ts and HashiCorp
+ * Serf members side by side.
  */
 export class Keyring {
-  /** It is replaced and never changed, because a stream may still be using it. */
+  /** The keys, primary first. A change replaces the whole array, because a stream may still be using the old one. */
   private current: readonly Uint8Array[] = [];
 
   /** `keys` has at least one; the first is the primary. Duplicates are dropped. Throws INVALID_KEY. */

@@ -64,9 +64,9 @@ export class Memberlist implements TransportReceiver {
   readonly options: MemberlistOptions;
   /** Undefined if the node runs without encryption. */
   readonly keyring: Keyring | undefined;
-  /** For Serf: settles which node has a name, and moves this node to another address. */
+  /** Resolves conflicts between nodes with the same name. Serf also uses it to change this node's address. */
   readonly names: NameClaims;
-  /** Sealed, ordered, two-way streams to single members. */
+  /** Ordered, two-way message streams to single members. They are encrypted if the node has a key. */
   readonly channels: Channels;
   /** @internal */
   readonly paths: PathTests;
@@ -132,7 +132,7 @@ export class Memberlist implements TransportReceiver {
     });
   }
 
-  /** Announces this node to itself, and begins to listen, probe, gossip and exchange state. Called once. */
+  /** Adds this node to its own member list, and begins to listen, probe, gossip and exchange state. Call it once. */
   start(): void {
     assert(this.state === "new", "a memberlist starts once");
     this.state = "running";
@@ -188,7 +188,7 @@ export class Memberlist implements TransportReceiver {
     this.dissemination.use(how);
   }
 
-  /** Drops the pending updates about members, if all nodes are known to have them. */
+  /** Drops the pending updates about members. Call it only if all nodes are known to have them. */
   forgetNews(): void {
     this.deps.broadcasts.clear();
   }
@@ -218,7 +218,7 @@ export class Memberlist implements TransportReceiver {
     this.crashes.isEnabled = enabled;
   }
 
-  /** Defined from `start` on. */
+  /** This node as a member. It is available only after `start`. */
   get localMember(): Member {
     return this.membership.self;
   }
@@ -253,7 +253,7 @@ export class Memberlist implements TransportReceiver {
     return this.membership.livingCount;
   }
 
-  /** The length of `allMembers`. The protocol's times and counts grow with it. */
+  /** The length of `allMembers`. Suspicion timeouts, retransmissions and the push/pull interval grow with it. */
   get estimatedSize(): number {
     return this.membership.size;
   }
@@ -263,7 +263,7 @@ export class Memberlist implements TransportReceiver {
     return this.deps.awareness.score;
   }
 
-  /** Whether the next broadcast of this node also leaves directly. Otherwise it only waits in its queue. */
+  /** Whether this node's next broadcast is sent straight to the members, besides being queued for gossip. */
   get sendsDirectly(): boolean {
     return this.dissemination.sendsDirectly;
   }
@@ -273,7 +273,7 @@ export class Memberlist implements TransportReceiver {
     return this.deps.packets.broadcastBytesMax;
   }
 
-  /** Sends a message of the layer above in one packet. It may be lost, and is if it is too long. */
+  /** Sends a message of the layer above in one packet. The packet may be lost. A message that is too long is lost. */
   sendBestEffort(to: Member | Endpoint, message: Uint8Array): void {
     this.expectRunning();
     const encoded = encodeMessage({ kind: "user", payload: message });

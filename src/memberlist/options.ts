@@ -20,7 +20,7 @@ import { validateKey } from "./keyring.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** The largest message that a stream may bring fits at least. */
+/** The lowest allowed `unfinishedStreamBytesMax`: enough for one stream message of the maximum size, 20 MiB. */
 const wholeStreamBytes = 21 * 1024 * 1024;
 
 /** The options of a memberlist. Defaults are those of the profile "lan". */
@@ -226,7 +226,7 @@ export const memberlistOptions = {
 /** The options of `memberlistOptions`, complete and checked. Times in milliseconds. */
 export type MemberlistOptions = ResolvedOptions<typeof memberlistOptions>;
 
-/** Where a cluster runs, as the options that differ from those of a local network. */
+/** Presets for the kind of network that a cluster runs in. Each lists the options that differ from those of "lan". */
 export const memberlistProfiles = {
   lan: {},
   wan: {

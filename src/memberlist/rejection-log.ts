@@ -22,7 +22,7 @@ export class RejectionLog {
     this.record(from, problem, isPlain ? "rejected an unencrypted connection" : `failed to receive: ${problem.detail}`);
   }
 
-  /** The inbox was full for messages of this kind. */
+  /** Counts and logs a message that was dropped because the inbox was full. */
   recordOverflow(from: Endpoint, kind: string): void {
     this.metrics.increment("memberlist.inbox.dropped");
     const text = `handler queue full, dropping message (${kind}) from=${formatEndpoint(from)}`;

@@ -7,7 +7,7 @@ import {
   suspicionTimeoutMs,
 } from "./scaling.ts";
 
-// The values for 1 to 10,000 nodes were computed with Go's library, as the reference computes them.
+// The values for 1 to 10,000 nodes were computed with Go's library, in the same way as HashiCorp Serf computes them.
 
 describe("the suspicion timeout", () => {
   test.each([

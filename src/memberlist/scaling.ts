@@ -4,7 +4,7 @@
  * that died or left.
  */
 
-/** Above this many nodes, push/pulls become rarer. */
+/** Above this many nodes, the interval between push/pulls (full state exchanges) grows. */
 const pushPullScaleThreshold = 32;
 
 /**

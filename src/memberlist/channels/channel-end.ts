@@ -7,7 +7,7 @@ import type { MemberlistOptions } from "../options.ts";
 import type { RejectionLog } from "../rejection-log.ts";
 import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "./channel.ts";
 
-/** A sender waits while the peer's handler has not taken this many bytes. */
+/** The flow-control window. A sender waits once this many bytes are sent but not yet consumed by the peer's handler. */
 const windowBytes = 512 * 1024;
 /** Each frame takes this much more of the window than its body, so that empty messages are limited too. */
 const frameCostBytes = 128;
@@ -21,14 +21,14 @@ export interface ChannelEndDeps extends Pick<Host, "metrics" | "timers"> {
   readonly rejections: RejectionLog;
 }
 
-/** The answer to an opener that gets no channel. */
+/** The answer that a node sends when it declines to accept a channel. */
 export interface Refusal {
   readonly refusal: "no-service" | "busy" | "abort";
   readonly reason: string;
 }
 
 export interface ChannelOwner {
-  /** Only for the acceptor: decides on the opener's first frame. */
+  /** Defined only at the accepting end. Accepts or refuses the service that the opener's first frame names. */
   admit?(service: string): ChannelHandler | Refusal;
   /** The connection is closed. Called once. */
   released(): void;
@@ -36,7 +36,8 @@ export interface ChannelOwner {
 
 /**
  * One end of a channel, from its first frame on. Back-pressure works by credit, as in SSH, and the connection is always
- * read. So a paused end still notices aborts and silence, and no frame waits in a socket until its key is removed.
+ * read. So a paused end still notices aborts and silence. And each frame is decrypted on arrival, before a key rotation
+ * can remove its key.
  */
 export class ChannelEnd implements Channel, StreamHandler {
   readonly peer: ChannelPeer;
@@ -59,7 +60,10 @@ export class ChannelEnd implements Channel, StreamHandler {
   private inbox: Frame[] = [];
   /** The beginning of a message that is longer than a frame. */
   private parts: Uint8Array[] = [];
-  /** The part of the peer's window that was received and not credited yet, and how much of it the handler has taken. */
+  /**
+   * `receivedBytes` have arrived, and the peer has no credit for them yet. `takenBytes` are the part of them that the
+   * handler has consumed, which the next outgoing frame credits.
+   */
   private receivedBytes = 0;
   private takenBytes = 0;
   private isPaused = false;
@@ -77,12 +81,12 @@ export class ChannelEnd implements Channel, StreamHandler {
     return this.stream?.remote.address;
   }
 
-  /** From now on this end closes `stream` when it is over. */
+  /** Takes ownership of `stream`: this end closes it when the channel is over. */
   own(stream: Stream): void {
     this.stream = stream;
   }
 
-  /** Begins to use frames. The opener names its `service`. */
+  /** Switches from the handshake to frames. The opening end passes `service`, which is sent as the first frame. */
   begin(codec: FrameCodec, service?: string): void {
     this.codec = codec;
     if (service !== undefined) this.write("open", utf8Encode(service));
@@ -213,7 +217,8 @@ export class ChannelEnd implements Channel, StreamHandler {
     while (this.state === "open" && !this.isPaused && this.inbox.length > 0) this.take(this.inbox.shift()!);
     if (this.state !== "open") return;
     const hasTakenAll = this.hasPeerEnded && this.inbox.length === 0;
-    // The credit for the end shows the peer that everything was taken.
+    // Send credit after a quarter of the window. After the peer's "end" frame, send it at once: it shows the peer that
+    // the handler has consumed everything.
     if (this.takenBytes > (hasTakenAll ? 0 : windowBytes / 4)) this.write("credit");
     if (hasTakenAll && this.hasEnded && this.sentBytes === 0) {
       this.linger();
@@ -259,7 +264,10 @@ export class ChannelEnd implements Channel, StreamHandler {
     else this.stream!.write(concatBytes(...parts));
   }
 
-  /** Silence is counted in heartbeats, so that a pause of this process does not look like one of the peer. */
+  /**
+   * Sends a heartbeat, or fails the channel if the peer has been silent for too long. Silence is counted in heartbeats,
+   * not by the clock, so that a pause of this process is not blamed on the peer.
+   */
   private beat(): void {
     if (++this.silentHeartbeats > silentHeartbeatsMax) {
       this.fail(`the member was silent for ${(silentHeartbeatsMax * heartbeatMs) / 1_000}s`);

@@ -2,7 +2,7 @@
 
 import type { Endpoint } from "../../base/address.ts";
 
-/** The other end of a channel. A `Member` fits. */
+/** The other end of a channel. You can pass a `Member` as a `ChannelPeer`. */
 export interface ChannelPeer extends Endpoint {
   readonly name: string;
 }
@@ -14,15 +14,15 @@ export interface Channel {
   /** @internal The address at the other end of the connection. Behind NAT, it is not the advertised one. */
   readonly remoteAddress?: string | undefined;
   /**
-   * Sends one message. Messages wait until the channel is open and the peer has room. Returns false if this one waits:
-   * the channel then owns its bytes. Send the next after `drained`.
+   * Sends one message. Messages are queued until the channel is open and the peer can take more data. Returns false if
+   * this message was queued: do not change its bytes then, and send the next one after `drained`.
    */
   send(message: Uint8Array): boolean;
-  /** The bytes of the messages that wait. */
+  /** The total size of the messages that are queued and not sent yet. */
   readonly pendingBytes: number;
   /** Ends this direction after all messages. The other direction stays open. */
   end(): void;
-  /** Stops `received` and `ended` until `resume`. The peer soon has to wait. */
+  /** Holds back the handler's `received` and `ended` calls until `resume`. Back-pressure soon stops the peer. */
   pause(): void;
   /** Ends a pause. */
   resume(): void;
@@ -38,11 +38,11 @@ export interface ChannelHandler {
   readonly messageBytesMax?: number;
   /** Only for the opener: the service has accepted the channel. No message was sent before. */
   opened?(): void;
-  /** `message` belongs to the handler. */
+  /** A message has arrived. The handler may keep its bytes. */
   received(message: Uint8Array): void;
   /** The peer has ended its direction, and all its messages were received. */
   ended?(): void;
-  /** No message waits any more. */
+  /** All queued messages have been sent, so the handler can call `send` again. */
   drained?(): void;
   /**
    * The last call. Without `failure`, both sides have ended, and each handler has received all messages. Before a
@@ -66,16 +66,16 @@ export interface ChannelFailure {
    * - `lost`: the connection broke or fell silent, the member failed, or this node shut down.
    */
   readonly kind: "unreachable" | "unsupported" | "no-service" | "busy" | "refused" | "aborted" | "lost";
-  /** For people. The peer may have written it, so escape it for terminals. */
+  /** A human-readable description. The peer may have written it, so escape it for terminals. */
   readonly detail: string;
 }
 
 /** Accepts the channels that members open under one name. */
 export interface ChannelService {
-  /** The limit for its channels at the same time. Further openers get "busy". */
+  /** The most channels that this service has open at the same time. Further openers get "busy". */
   readonly channelsMax: number;
-  /** @internal The opener need not know the name of this node. */
+  /** @internal If true, the service also accepts channels from openers that do not give this node's name. */
   readonly acceptsUnnamed?: boolean;
-  /** Returns the handler, or the reason for a refusal. It can already use `channel`. */
+  /** Returns the handler for a new channel, or the reason to refuse it. This method can already use `channel`. */
   accept(channel: Channel): ChannelHandler | string;
 }

@@ -30,7 +30,7 @@ export class Channels {
   private readonly deps: ChannelsDeps;
   private readonly services = new Map<string, ChannelService>();
   private readonly ends = new Set<ChannelEnd>();
-  /** The ends that a service has accepted, with its name. */
+  /** The accepted channels, each with the name of the service that accepted it. */
   private readonly accepted = new Map<ChannelEnd, string>();
   private isStopped = false;
 
@@ -49,7 +49,7 @@ export class Channels {
     return end;
   }
 
-  /** Offers a service until the returned function is called. Its channels stay open then. Throws INVALID_OPTION. */
+  /** Offers a service until the returned function is called. Open channels outlive that call. Throws INVALID_OPTION. */
   serve(name: string, service: ChannelService): () => void {
     if (this.services.has(name)) throw new SerfError("INVALID_OPTION", `"${name}" is already served`);
     this.services.set(name, service);
@@ -68,7 +68,8 @@ export class Channels {
 
   /**
    * If the ping asks for a channel, returns the payload of its ack and the handler for the rest of the stream. The ping
-   * may be a replay. So the caller's limits apply until `settled`: a service has accepted, or the stream is closed.
+   * may be a replay, so the caller must keep its stream limits in force until `settled` is called. That happens when a
+   * service has accepted the channel, or the stream is closed.
    * @internal
    */
   answer(stream: Stream, ping: Ping, settled: () => void): { payload: Uint8Array; handler: StreamHandler } | undefined {
@@ -136,7 +137,7 @@ export class Channels {
   }
 }
 
-/** A stream to another end in the same node, which may be unable to reach its own advertised address. */
+/** An in-memory stream for a channel from this node to itself. A node may be unable to reach its advertised address. */
 function loopbackTo(other: ChannelEnd, remote: Endpoint, timers: Timers): Stream {
   const end = () => void timers.after(0, () => other.ended());
   const write = (bytes: Uint8Array) => void timers.after(0, () => other.received(bytes));

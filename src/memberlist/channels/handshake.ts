@@ -13,8 +13,9 @@ export interface HandshakeDeps extends ChannelEndDeps, Pick<Host, "random" | "tr
 }
 
 /**
- * Connects an opener, and exchanges the random values in a ping and its ack. Members without channels answer it as an
- * ordinary ping. All later bytes go to the channel's end.
+ * Opens the connection of an outgoing channel. A ping and its ack carry each side's random salt, from which the
+ * channel's keys are derived. Members without channels answer it as an ordinary ping. All later bytes go to the
+ * `ChannelEnd`.
  */
 export class Handshake implements StreamHandler {
   private readonly deps: HandshakeDeps;
@@ -22,7 +23,7 @@ export class Handshake implements StreamHandler {
   private readonly service: string;
   private readonly salt: Uint8Array;
   private readonly stream: Stream;
-  /** Undefined after the ack. */
+  /** Reads the answer to the handshake's ping. Undefined once that has arrived. */
   private reader: StreamReader | undefined;
 
   constructor(deps: HandshakeDeps, end: ChannelEnd, service: string) {

@@ -5,15 +5,16 @@ import type { MemberlistOptions } from "../options.ts";
 import { suspicionTimeoutMs } from "../scaling.ts";
 
 /**
- * Members that the crash detector leaves alone for some time (`fastFailureTruceMs`):
+ * The members that the crash detector skips for `fastFailureTruceMs`:
  *
- * - those that it suspected and that live;
+ * - those that it suspected and that turned out to be alive;
  * - those that were declared dead and came back so soon that the declaration looks wrong;
  * - those whose name another node claims.
  *
- * Ordinary probes alone decide if the host is down, if there are only two members, and for ten minutes about a member
- * that was suspected wrongly. A crashed member that is back within a few seconds looks the same. So its next crash
- * takes as long to detect as in HashiCorp Serf. `fast_failure_truce` sets these ten minutes.
+ * Only the ordinary probes can mark these members as failed. The same holds if a member's host is down, or if there are
+ * only two members. A crashed member that is back within a few seconds looks like one that was suspected wrongly. So
+ * its next crash takes as long to detect as in HashiCorp Serf. `fast_failure_truce` sets the time, by default ten
+ * minutes.
  */
 export class CrashBackoff extends RecentKeys {
   private readonly options: MemberlistOptions;
@@ -27,7 +28,10 @@ export class CrashBackoff extends RecentKeys {
     this.metrics = metrics;
   }
 
-  /** A member is about to be alive again, and `deadMs` ago it was declared dead. */
+  /**
+   * Called when a member comes back `deadMs` after it was declared dead. If that is sooner than a suspicion would have
+   * ended, the declaration counts as false, and the member is skipped.
+   */
   recordReturn(name: string, deadMs: number): void {
     const { options, table } = this;
     if (deadMs >= suspicionTimeoutMs(options.suspicionMult, table.length, options.probeIntervalMs)) return;

@@ -10,12 +10,12 @@ import { WatchedPeer } from "./watched-peer.ts";
  * The limit for crash probes at the same time. If more members crash at once, the ordinary timers detect the others.
  */
 const probesMax = 64;
-/** Besides this node and the member, there must be another one that can confirm the crash. */
+/** Crash detection needs three live members: this node, the crashed member, and a third that confirms the crash. */
 const livingMin = 3;
 
 /**
- * The fast path to a failed member. If a process is gone while its host lives, the host refuses connections within a
- * millisecond. Slow, stopped and overloaded processes do not look like that.
+ * Detects crashed members faster than the ordinary probes. If a process has exited and its host is up, the host refuses
+ * connections within a millisecond. Slow, stopped and overloaded processes cause no refusals.
  *
  * Each node watches its neighbours on a ring: see `WatchedPeer`. If one of them refuses a connection, or a member that
  * did not answer an ordinary probe does, a `CrashProbe` finds out whether it has crashed. The ordinary probes do not
@@ -35,7 +35,7 @@ export class CrashDetector {
     this.enabled = deps.options.fastFailure;
   }
 
-  /** Switches the fast path on or off while the node runs. */
+  /** Switches crash detection on or off while the node runs. */
   set isEnabled(enabled: boolean) {
     this.enabled = enabled;
     if (!enabled) this.stop();
@@ -72,13 +72,13 @@ export class CrashDetector {
     }
   }
 
-  /** A packet came from there, so the member at that address has not crashed. */
+  /** Ends the crash probes of the member at `from`. A packet came from that address, so the member has not crashed. */
   heardFrom(from: Endpoint): void {
     if (this.probes.size === 0) return;
     for (const probe of [...this.probes.values()]) if (probe.isAbout(from)) probe.heard();
   }
 
-  /** The host of that member refused a connection. */
+  /** Called when the member's host refused a connection. Starts a `CrashProbe` if crash detection applies to it. */
   recordRefused(name: string): void {
     const { crashBackoff, membership, options } = this.deps;
     if (!this.enabled || !options.streamPings || membership.hasLeft) return;

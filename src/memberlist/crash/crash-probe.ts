@@ -11,18 +11,25 @@ import type { StreamConversation } from "../sync/stream-client.ts";
 import { type CrashEvidence, type CrashRules, decideCrash } from "./crash-verdict.ts";
 import { checkHost } from "./host-check.ts";
 
-/** How often within the dwell time the member is pinged. One packet that gets through is enough to clear it. */
+/** The number of pings to the member within `fastFailureDwellMs`. One answer is enough to show that it is alive. */
 const stepsPerDwell = 4;
-/** A probe without a verdict by then is left to the ordinary probes: relays and accusers have had several chances. */
+/**
+ * After this many steps without a verdict, the crash probe ends, and the ordinary probes decide. By then, other members
+ * have had several chances to confirm the crash.
+ */
 const stepsMax = 5 * stepsPerDwell;
-/** The part of the dwell time that a member has at least to refute, so that it can do so twice if a packet is lost. */
+/**
+ * A suspected member gets at least this fraction of `fastFailureDwellMs` to refute. That is enough for a second attempt
+ * if a packet is lost.
+ */
 const noticeShare = 0.4;
 /** One relay more than needed makes up for a lost packet. */
 const spareRelays = 1;
 
 /**
- * Finds out whether a member has crashed whose host refused a connection. During the dwell time it pings the member and
- * asks others whether they reach it. Then it asks the host again. `decideCrash` judges the evidence.
+ * Finds out whether a member has crashed, after its host refused a connection. For the dwell time
+ * (`fastFailureDwellMs`), it pings the member and asks other members whether they reach it. Then it tries to connect
+ * again. `decideCrash` judges the evidence.
  */
 export class CrashProbe {
   private readonly deps: MemberDeps;
@@ -37,7 +44,7 @@ export class CrashProbe {
   private timer: Timer | undefined;
   private hostCheck: StreamConversation | undefined;
 
-  /** Begins with the refusal that the caller met. `ended` is called once, but not after `stop`. */
+  /** The caller's refused connection is the first piece of evidence. `ended` is called once, but not after `stop`. */
   constructor(deps: MemberDeps, target: Member, confirmations: number, ended: () => void) {
     const dwellMs = deps.options.fastFailureDwellMs;
     this.deps = deps;
@@ -61,7 +68,7 @@ export class CrashProbe {
     return isSameEndpoint(this.target, place);
   }
 
-  /** Something came from the member itself. */
+  /** Records a sign of life from the member, which ends this probe. */
   heard(): void {
     this.learn({ kind: "life" });
   }
@@ -92,7 +99,7 @@ export class CrashProbe {
     if (this.steps >= stepsPerDwell) this.askHost();
   }
 
-  /** Other nodes that suspect the member. */
+  /** Counts each other node that suspects the member as a confirmation of the crash. */
   private hearAccusers(): void {
     const { membership, options } = this.deps;
     for (const { name: by } of membership.suspicions.find(this.target.name)?.accusers ?? [])
@@ -148,7 +155,8 @@ export class CrashProbe {
     if (verdict.kind === "suspect") this.suspect();
     else if (verdict.kind === "crashed") this.declare(verdict.confirmations);
     else if (verdict.kind === "cleared") {
-      // It was nearly declared failed. Either the refusals did not mean a crash, or it was started again just in time.
+      // A suspected member is alive, and was nearly declared failed, so crash detection skips it for a while.
+      // Either the refusals did not mean a crash, or the member was restarted just in time.
       if (verdict.by === "life" && this.isSuspected) this.deps.crashBackoff.record(this.target.name);
       this.end();
     }

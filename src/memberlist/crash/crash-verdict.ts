@@ -7,11 +7,11 @@ export type CrashEvidence =
    * process.
    */
   | { readonly kind: "refused"; readonly atMs: number }
-  /** Another member does not reach it either: it sent a nack, or suspects the member. */
+  /** The member `by` cannot reach the target either: it sent a nack, or suspects the target. */
   | { readonly kind: "confirmed"; readonly by: string }
   /** This node has announced its suspicion, so that the member can refute. */
   | { readonly kind: "suspected"; readonly atMs: number }
-  /** An ack, an answer over a stream, any packet from it, or a newer alive message. */
+  /** The member showed a sign of life: an ack, an answer over a stream, any packet, or a newer alive message. */
   | { readonly kind: "life" }
   /** A connection was neither refused nor answered: the process may be slow, stopped or out of reach. */
   | { readonly kind: "doubt" };
@@ -27,10 +27,10 @@ export interface CrashRules {
 
 export type CrashVerdict =
   | { readonly kind: "open" }
-  /** Others do not reach it either: announce a suspicion. */
+  /** Other members cannot reach the target either. The caller must announce a suspicion. */
   | { readonly kind: "suspect" }
   | { readonly kind: "crashed"; readonly confirmations: number }
-  /** Leave the member to the ordinary probes. */
+  /** The member is alive, or a crash is not certain. The ordinary probes decide about it. */
   | { readonly kind: "cleared"; readonly by: "life" | "doubt" };
 
 /**

@@ -5,9 +5,9 @@ import type { Member } from "../members/member.ts";
 import type { Accuser } from "../probe/suspicion.ts";
 import { checkHost } from "./host-check.ts";
 
-/** The limit on members in each map. The oldest are forgotten. */
+/** The log keeps the refusals and the failures of at most this many members. It drops the oldest entries. */
 const membersMax = 256;
-/** An older refusal belongs to another incident. */
+/** A refused connection that is older than this does not count as the cause of a member's failure. */
 const refusalAgeMsMax = 60_000;
 const causes = { refused: "refused", unclear: "no-answer", answered: "unknown" } as const;
 
@@ -41,7 +41,7 @@ export class FailureLog {
     setNewest(this.refusals, member.name, refusal, membersMax);
   }
 
-  /** `suspectedBy` has monotonic times. */
+  /** Records a member's failure. The times in `suspectedBy` are monotonic, and are stored as wall-clock times. */
   recordDead(member: Member, declaredBy: string, suspectedBy: readonly Accuser[] = []): void {
     const { clock } = this.deps;
     const atMs = clock.wallMs();
@@ -55,8 +55,8 @@ export class FailureLog {
   }
 
   /**
-   * Calls `done` with the member's last failure, if one is known. Gossip carries no cause. So unless this node has met a
-   * refusal, the first call connects to the member, which takes up to one ping timeout.
+   * Calls `done` with the member's last failure, if one is known. Gossip carries no cause. So unless the member's host
+   * has refused a connection of this node, the first call connects to the member. That takes up to one ping timeout.
    */
   explain(name: string, done: (failure: MemberFailure | undefined) => void): void {
     const death = this.deaths.get(name);

@@ -15,7 +15,7 @@ describe("streams held open by watchers", () => {
     const second = stream();
     expect(held.admit("watcher-0", second)).toBe(true);
     expect(first.drop).toHaveBeenCalledOnce();
-    // It is gone already, and takes nobody's place with it.
+    // The first stream was already replaced, so forgetting it must not free the place of the second.
     held.forget("watcher-0", first);
     expect(held.admit("another", stream())).toBe(false);
     held.forget("watcher-0", second);

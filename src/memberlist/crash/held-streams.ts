@@ -12,7 +12,7 @@ interface Droppable {
 export class HeldStreams {
   private readonly byWatcher = new Map<string, Droppable>();
 
-  /** Replaces an older stream of the same watcher. False above the limit. */
+  /** Keeps the stream, and closes an older one of the same watcher. Returns false if there are too many watchers. */
   admit(watcher: string, stream: Droppable): boolean {
     const before = this.byWatcher.get(watcher);
     if (before === undefined && this.byWatcher.size >= heldStreamsMax) return false;

@@ -22,7 +22,8 @@ export function ringNeighbours(table: MemberTable, nodeName: string, count: numb
 }
 
 /**
- * FNV-1a and the last step of MurmurHash3. Without the latter, names that differ in their last digit are neighbours.
+ * Hashes a name to its position on the ring, with FNV-1a and then the final mixing step of MurmurHash3. Without that
+ * step, names that differ only in their last digit would be neighbours.
  */
 export function placeOnRing(name: string): number {
   let hash = 0x811c_9dc5;

@@ -6,18 +6,24 @@ import type { Member } from "../members/member.ts";
 import { encodePing, streamSequence } from "../probe/pings.ts";
 import { isRefused, StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
 
-/** The payload of an ack over a stream that stays open: see `Ping.hold`. */
+/** The ack payload by which a node confirms that it keeps the ping's stream open: see `Ping.hold`. */
 export const heldPayload: Uint8Array = Uint8Array.of(1);
 
-/** A process that dies closes one socket after the other. After this time it does not listen any more. */
+/**
+ * The wait before reconnecting after the stream has ended. A dying process closes its sockets one by one, and after
+ * this time its listening socket is closed too.
+ */
 const endToRetryMs = 20;
-/** Spreads the new connections of the member's watchers. */
+/** Up to this much random time is added to `endToRetryMs`, so that a member's watchers do not reconnect together. */
 const endToRetrySpreadMs = 60;
-/** A member or a proxy that ends stream after stream is not asked at once again more often than this. */
+/** At most one quick reconnect happens in this time, in case a member or a proxy closes every stream. */
 const endToEndMinMs = 10_000;
-/** HashiCorp's agents do not keep streams. Asking them again only matters after an upgrade, and costs a connection. */
+/**
+ * The wait before reconnecting to a member that did not keep the stream open, such as a HashiCorp Serf agent. It is
+ * long, because each attempt costs a connection, and only an upgrade of that agent changes the result.
+ */
 const retryMs = 300_000;
-/** A member that did not answer in time may only be slow for a while. The wait doubles up to `retryMs`. */
+/** The first wait before reconnecting after a timeout, as the member may only be slow. It doubles up to `retryMs`. */
 const retryAfterTimeoutMs = 30_000;
 const pingIntervalMinMs = 50;
 

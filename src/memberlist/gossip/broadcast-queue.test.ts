@@ -181,7 +181,7 @@ describe("the broadcast queue", () => {
   });
 });
 
-/** The queue's rules, told the slow way. */
+/** A simple, slow model of the queue's rules, to compare the real queue with. */
 class SortedList {
   entries: { id: number; bytes: number; key: number | null; transmits: number }[] = [];
   private readonly lengthMax: number;

@@ -11,10 +11,10 @@ export interface Broadcast {
   readonly message: Uint8Array;
   /** A newer broadcast with the same key replaces this one, because only the newest message about a member matters. */
   readonly key?: string;
-  /** "here" if it is not given. */
+  /** Where the broadcast began. The default is "here", which means at this node. */
   readonly origin?: BroadcastOrigin;
   /**
-   * True if a message of the layer above is about a member, as all of memberlist's own are.
+   * Marks a message of the layer above as an update about a member. Under load, gossip may delay such updates.
    * @internal
    */
   readonly isAboutMember?: boolean;
@@ -26,7 +26,7 @@ export interface Broadcast {
 
 /** The options of a `BroadcastQueue`. */
 export interface BroadcastQueueOptions {
-  /** The number of transmissions grows with it: see `retransmitLimit`. */
+  /** Returns the size of the cluster. The transmissions of each broadcast grow with it: see `retransmitLimit`. */
   nodeCount(): number;
   readonly retransmitMult: number;
   /** Above this length, the broadcasts that were sent most often are dropped. */
@@ -35,7 +35,7 @@ export interface BroadcastQueueOptions {
 
 /**
  * Called with each broadcast that is queued. Returns how often the listener sends it without taking it from the queue.
- * These transmissions count, but at least one is left to the queue.
+ * These transmissions count towards the broadcast's limit, but the queue still hands it out at least once.
  */
 export type QueuedListener = (broadcast: Broadcast) => number;
 
@@ -51,14 +51,14 @@ interface Entry {
  * The pending broadcasts. As in HashiCorp's memberlist, each is sent a limited number of times. Those sent least often
  * come first, then the longest that still fits the packet, then the newest.
  *
- * There is one sorted array for each number of transmissions. To find an entry is a binary search, and to move the tail
- * of an array of some thousands is faster than a tree.
+ * There is one sorted array for each number of transmissions, and a binary search finds an entry. With a few thousand
+ * entries, inserting into an array is faster than using a tree.
  */
 export class BroadcastQueue {
   private readonly options: BroadcastQueueOptions;
   /**
-   * By the number of transmissions. Each is sorted by length and then id, so that the best choice is the rightmost
-   * entry that fits.
+   * `tiers[n]` holds the entries that were sent n times. Each tier is sorted by length and then id, so that the best
+   * choice is the rightmost entry that fits.
    */
   private readonly tiers: Entry[][] = [];
   private readonly byKey = new Map<string, Entry>();
@@ -116,7 +116,7 @@ export class BroadcastQueue {
         const index = countUpTo(tier, bytesLeft, Number.POSITIVE_INFINITY) - 1;
         if (index < 0) break;
         const entry = tier[index]!;
-        // It is nearly always the last one, and `pop` allocates nothing.
+        // The entry is nearly always the last of its tier, and unlike `splice`, `pop` allocates nothing.
         if (index === tier.length - 1) tier.pop();
         else tier.splice(index, 1);
         taken.push(entry);
@@ -125,7 +125,7 @@ export class BroadcastQueue {
       }
     }
     this.count -= taken.length;
-    // Not earlier, or the loop would find them again in the next tier.
+    // Put the taken entries back only after the loop, which would otherwise take them again from the next tier.
     finishAll(this.returnTaken(taken, limit));
     return messages;
   }
@@ -135,7 +135,7 @@ export class BroadcastQueue {
     finishAll(this.removeWorst(lengthMax));
   }
 
-  /** Drops and finishes all broadcasts. */
+  /** Drops all broadcasts, and calls their `finished` callbacks. */
   clear(): void {
     const entries = this.tiers.flat();
     this.tiers.length = 0;
@@ -144,7 +144,7 @@ export class BroadcastQueue {
     finishAll(entries);
   }
 
-  /** At least 1, even before any node is known. */
+  /** How often each broadcast is sent. It is at least 1, even before any node is known. */
   private get limit(): number {
     return Math.max(1, retransmitLimit(this.options.retransmitMult, this.options.nodeCount()));
   }
@@ -208,7 +208,7 @@ function countUpTo(tier: readonly Entry[], bytes: number, id: number): number {
   return low;
 }
 
-/** Called only when the queue is consistent, because `finished` may queue broadcasts. */
+/** Call this only when the queue is in a consistent state, because `finished` may queue broadcasts. */
 function finishAll(entries: readonly Entry[]): void {
   for (const { broadcast } of entries) broadcast.finished?.();
 }

@@ -5,7 +5,7 @@ import type { UserDataDelegate } from "../delegates.ts";
 import { Memberlist } from "../memberlist.ts";
 
 /**
- * Two members of a cluster, the first of which counts its timers and its rounds of gossip, with nothing left to tell.
+ * Creates a cluster of two members with no pending broadcasts. The first counts its timers and its rounds of gossip.
  */
 function createPair(layer: Partial<UserDataDelegate>) {
   const network = new SimulatedNetwork({ seed: 1 });
@@ -55,7 +55,8 @@ describe("the gossip timer", () => {
     const { network, counted } = createPair({ whenQueued: () => undefined });
     network.run(10_000);
     expect(counted.rounds).toBe(0);
-    // A probe a second: the next turn, the ping's timeout, the whole probe's. Rounds of gossip alone would be fifty.
+    // Each of the 10 probes sets three timers: the next tick, the ping timeout and the probe timeout.
+    // A running gossip timer would add fifty more.
     expect(counted.timers).toBeLessThan(40);
   });
 

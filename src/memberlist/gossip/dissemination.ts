@@ -12,12 +12,12 @@ import { getsUserMessages } from "./packet-sender.ts";
 
 /** The most members that get a broadcast directly. Full packets to all of them take 30 ms on a link of 100 Mbit/s. */
 const directMax = 256;
-/** The limit on broadcasts that wait to be sent directly. Further ones spread by copies alone. */
+/** The limit on broadcasts that wait to be sent directly. Further ones spread only by gossip. */
 const waitingMax = 4_096;
 /**
- * The rounds of copies: when they leave, and which share of a broadcast's transmissions has then been made. The first
- * round repairs most losses, the later ones those of a short interruption. The last quarter is left to the gossip
- * timer, for interruptions of up to a second.
+ * The schedule for sending copies of a new broadcast to random members. `share` is the fraction of its transmissions
+ * that is used up after the round at `afterMs`. The first round repairs most packet losses, and the later ones repair a
+ * short interruption. The last quarter is left to the gossip timer, for interruptions of up to a second.
  */
 const rounds = [
   { afterMs: 0, share: 0.4 },
@@ -30,10 +30,13 @@ const rounds = [
 const churnUpdates = 8;
 const churnPauseMs = 2_000;
 
-/** In an overload, the gossip timer keeps its rate only for this many ticks after a broadcast that could not wait. */
+/** In an overload, the gossip timer skips most ticks, except for this many after an urgent broadcast: see `canWait`. */
 const hastyTicks = 3;
 
-/** When this number of members has had a turn, all get one again. In a larger cluster, random choices rarely repeat. */
+/**
+ * `choose` avoids the members that recently got a packet, and starts afresh once it remembers this many. In a larger
+ * cluster, random choices rarely repeat anyway.
+ */
 const turnMax = 64;
 /** The limit on gossip rounds at a shutdown. */
 const lastRoundsMax = 256;
@@ -49,7 +52,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * few random members get a packet every gossip interval, as in HashiCorp's memberlist. The timer runs only while
  * something is pending.
  *
- * Updates about members multiply when a cluster is short of processor time, so they can lose that haste: see `canWait`.
+ * Updates about members multiply when a cluster is short of processor time. They are then left to the gossip timer,
+ * even with "eager": see `canWait`.
  *
  * Gossip alone can miss a node under heavy packet loss. Such a node must wait for a push/pull.
  */
@@ -61,22 +65,22 @@ export class Dissemination {
   private kind: DisseminationKind = "none";
   /** This node's own broadcasts that wait to be sent directly, in order. */
   private begun: Uint8Array[] = [];
-  /** A message of the layer above began here, and leaves only from its queue. */
+  /** Whether this node has queued a user message of its own that is not sent directly. `stop` must still gossip it. */
   private hasQueuedOwn = false;
   private directTimer: Timer | undefined;
   private roundTimer: Timer | undefined;
-  /** The names of the members that have had their turn to get a copy. */
+  /** The names of the members that `choose` has recently picked, and avoids for now. */
   private readonly reached = new Set<string>();
-  /** The ticks of the gossip timer since the last broadcast that could not wait. */
+  /** The ticks of the gossip timer since the last urgent broadcast: see `canWait`. */
   private quietTicks = 0;
-  /** The updates about members that other nodes have sent since the last pause. */
+  /** Counts the updates about members from other nodes, to detect churn. A pause of `churnPauseMs` resets the count. */
   private readonly updates = { count: 0, lastMs: Number.NEGATIVE_INFINITY };
 
   constructor(deps: Deps) {
     const { broadcasts, clock, delegates, options, random, timers } = deps;
     const { eagerPacketsPerSecond, eagerPushesPerSecond } = options;
     this.deps = deps;
-    // A tenth of a second's packets fits the buffers of sockets.
+    // A burst is limited to a tenth of the packets per second, so that it fits the socket buffers.
     this.directRate = new TokenBucket(clock, eagerPacketsPerSecond, Math.max(1, eagerPacketsPerSecond / 10));
     this.copyRate = new TokenBucket(clock, eagerPushesPerSecond, eagerPushesPerSecond);
     this.gossipTimer = new Ticker({
@@ -93,7 +97,7 @@ export class Dissemination {
     this.use(this.deps.options.dissemination);
   }
 
-  /** Sends the broadcasts that began here and have not left. No other member could repair their loss. */
+  /** Sends this node's own unsent broadcasts, then stops. No other member has them, so they would be lost. */
   stop(): void {
     const { gossipNodes } = this.deps.options;
     while (this.begun.length > 0) this.sendBegunPacket();
@@ -106,12 +110,12 @@ export class Dissemination {
     return this.kind === "eager";
   }
 
-  /** Whether the next broadcast of this node also leaves directly. Otherwise it only waits in its queue. */
+  /** Whether this node's next broadcast is sent straight to the members, besides being queued for gossip. */
   get sendsDirectly(): boolean {
     return this.isEager && this.begun.length < waitingMax;
   }
 
-  /** Can be called at any time. Pending broadcasts stay in their queues. */
+  /** Switches the kind of dissemination, at any time. Pending broadcasts stay in their queues. */
   use(kind: DisseminationKind): void {
     this.kind = kind;
     this.begun = [];
@@ -121,7 +125,7 @@ export class Dissemination {
     else this.gossipTimer.start();
   }
 
-  /** Returns the number of transmissions besides those from the queue: see `QueuedListener`. */
+  /** Schedules a newly queued broadcast. Returns 1 if it will also be sent directly, else 0: see `QueuedListener`. */
   private queued(broadcast: Broadcast, isUser: boolean): number {
     const { message, origin = "here" } = broadcast;
     if (this.kind === "none") return 0;
@@ -129,7 +133,7 @@ export class Dissemination {
     this.hasQueuedOwn ||= isUser && origin === "here" && !this.sendsDirectly;
     if (this.kind === "timer" || origin === "everywhere" || this.canWait(broadcast, isUser)) return 0;
     this.quietTicks = 0;
-    // After the current call, so that all broadcasts of one call share packets.
+    // Send on a timer of 0 ms, so that broadcasts that are queued together share packets.
     this.directTimer ??= this.deps.timers.after(0, () => this.sendBegun());
     if (origin === "elsewhere" || !this.sendsDirectly) return 0;
     this.begun.push(isUser ? encodeMessage({ kind: "user", payload: message }) : message);
@@ -137,9 +141,13 @@ export class Dissemination {
   }
 
   /**
-   * Whether a broadcast is left to the gossip timer, which has a fixed rate and lets updates share packets. A node that
-   * sees slowness leaves its own suspicions to it, since they are probably wrong. Updates of other nodes about members
-   * wait then too, and during churn if their origin has reached all members, except for deaths.
+   * Whether a broadcast is left to the gossip timer, which has a fixed rate and lets updates share packets. All other
+   * broadcasts are urgent. These wait:
+   *
+   * - While `overload.factor` is above 1: this node's own suspicions, since they are probably wrong, and all updates
+   *   about members from other nodes.
+   * - During churn: updates about members from other nodes, except for deaths. This applies only if the cluster is so
+   *   small that their origin has sent them directly to all members.
    */
   private canWait({ message, origin = "here", isAboutMember }: Broadcast, isUser: boolean): boolean {
     const { clock, overload, table } = this.deps;
@@ -216,15 +224,15 @@ export class Dissemination {
   private sendToSome(count: number): boolean {
     const { packets, table } = this.deps;
     const members = this.choose(count);
-    // What a failed member does not get may be pending for others.
+    // A failed member gets no user messages. So if nothing was sent to it, some may still be pending for live members.
     const hasLiving = table.countIn("alive") + table.countIn("suspect") > 1;
     const send = (member: Member) => packets.sendBroadcasts(member) || (hasLiving && !getsUserMessages(member.state));
     return members.length > 0 && members.every(send);
   }
 
   /**
-   * Members take turns, so that the copies of one broadcast reach different members. Only where one turn ends and the next
-   * begins can a member get two copies, and another one none.
+   * Chooses random members that were not chosen recently, so that the copies of one broadcast reach different members.
+   * Only when `reached` is cleared can one member get two copies, and another none.
    */
   private choose(count: number): readonly Member[] {
     const { peers } = this.deps;

@@ -7,8 +7,8 @@ export type InboxMessage = Alive | Suspect | Dead | User;
 
 export interface InboxOptions {
   /**
-   * The limit on waiting alive messages, and on the others about members. For the layer above it is `userShare` times
-   * higher.
+   * The length limit of the queue of alive messages, and of the queue of suspect and dead messages. The queue of user
+   * messages can be `userShare` times as long.
    */
   readonly lengthMax: number;
   readonly timers: Timers;
@@ -25,11 +25,14 @@ interface Entry {
 /** The most messages handled in one go, which takes about a millisecond. Then the event loop has its turn. */
 const drainMax = 256;
 /**
- * The share of these that messages of the layer above get, even if more messages about members arrive than can be
- * handled.
+ * This many of the `drainMax` messages are reserved for user messages, so that a flood of messages about members cannot
+ * starve them.
  */
 const usersMin = 64;
-/** In a burst, a packet has a dozen or two user events, but only a few messages about members. */
+/**
+ * The queue of user messages can be this many times as long as the others. In a burst, a packet holds one or two dozen
+ * user events, but only a few messages about members.
+ */
 const userShare = 8;
 
 /**
@@ -67,7 +70,6 @@ export class Inbox {
     this.schedule();
   }
 
-  /** Removes everything that waits. */
   clear(): void {
     for (const queue of [this.alive, this.others, this.users]) queue.length = 0;
   }

@@ -39,7 +39,7 @@ export class PacketReceiver {
     else this.deps.rejections.recordPacket(from, problem);
   }
 
-  /** Pings and acks measure time, so they are handled at once. All other messages wait in the inbox. */
+  /** Pings and acks are handled at once, because probes time them. All other messages wait in the inbox. */
   private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
     if (isUdp) this.deps.arrivals.recordUdp(from, message.kind);
     switch (message.kind) {
@@ -68,7 +68,7 @@ export class PacketReceiver {
     }
   }
 
-  /** A message leaves the inbox. */
+  /** Handles a message that has waited in the inbox. */
   private handle(from: Endpoint, message: InboxMessage): void {
     const { membership } = this.deps;
     switch (message.kind) {

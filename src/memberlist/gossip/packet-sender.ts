@@ -37,7 +37,7 @@ export function getsUserMessages(state: NodeState): boolean {
 
 /** Seals messages into packets, and fills the free space with pending broadcasts. */
 export class PacketSender {
-  /** The streams that replace UDP, by the address and port of the member. `TcpFallback` keeps them. */
+  /** The streams that replace UDP, by the address and port of the member. `TcpFallback` adds and removes them. */
   readonly streams = new Map<string, Channel>();
   private readonly deps: PacketSenderDeps;
 
@@ -59,8 +59,8 @@ export class PacketSender {
   }
 
   /**
-   * As `send`, for gossip and messages of the layer above. If the receiver has a stream, they go by UDP too. The stream
-   * may have broken in silence, and UDP may work again before a test shows that.
+   * Like `send`, for gossip and messages of the layer above. If the receiver has a TCP fallback stream, they go by both
+   * TCP and UDP. The stream may have broken unnoticed, and UDP may work again before a test shows that.
    */
   sendNews(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
     for (const packet of this.seal(name, messages, versions)) this.transmit(to, name, packet, true);
@@ -74,7 +74,7 @@ export class PacketSender {
     }
     const checksum = versions !== undefined && understandsChecksum(versions);
     const packets: Uint8Array[] = [];
-    // A compound counts its parts in one byte.
+    // A compound message stores its number of parts in one byte, so a longer list needs several packets.
     for (let start = 0; start < messages.length; start += compoundPartsMax) {
       const part = messages.slice(start, start + compoundPartsMax);
       packets.push(sealPacket(part, envelopes.sealing(), checksum));
@@ -136,7 +136,7 @@ export class PacketSender {
     }
   }
 
-  /** A full stream drops packets, as a full socket does, so that a slow member costs no memory. */
+  /** Sends by stream or UDP. A backed-up stream drops the packet, as UDP would, so a slow member costs no memory. */
   private transmit(to: Endpoint, name: string, packet: Uint8Array, isNews: boolean): void {
     const stream = this.streamTo(to, name);
     if (stream === undefined || isNews) this.transmitByUdp(to, packet);
@@ -151,7 +151,8 @@ export class PacketSender {
   }
 
   /**
-   * Half of the space is for the layer above. Otherwise a user event would wait for the updates of a thousand joins.
+   * Takes the broadcasts for one packet. Half of the space is reserved for user messages. Otherwise a user event could
+   * wait behind the updates of a thousand joins.
    */
   private takeBroadcasts(bytesMax: number, withUserMessages: boolean): Uint8Array[] {
     const { broadcasts } = this.deps;

@@ -67,7 +67,7 @@ export class Directory {
     }
     const name = known ?? this.addName(content.name);
     const { address, port, meta, versions } = content;
-    // The string that is already in memory, not the copy of this message.
+    // Reuse the name string of an existing descriptor, so that each name is in memory only once.
     const held = known === undefined ? content.name : this.entry(known.descriptorIds[0]!).descriptor.name;
     const descriptor = Object.freeze({ name: held, address, port, meta, versions, ...addressFormOf(content) });
     const id = this.freeDescriptorIds.pop() ?? this.entries.length;
@@ -76,7 +76,7 @@ export class Directory {
     return id;
   }
 
-  /** Removes a reference. */
+  /** Removes a reference that `acquire` added. The descriptor is freed with its last reference. */
   release(id: number): void {
     const entry = this.entry(id);
     entry.references -= 1;

@@ -1,12 +1,12 @@
 import type { Host } from "../../base/host.ts";
 
-/** From this penalty on, a member is held out. The second death within a half-life reaches it. */
+/** From this penalty on, a member stays marked as failed ("held out"). Two failures within a half-life reach it. */
 const holdOutAt = 1.5;
-/** Below this penalty, it is let in again. */
+/** Once its penalty has decayed below this, a member that was held out can be marked as alive again. */
 const letInBelow = 0.75;
 /** Limits the time for which a member is held out to about two and a half half-lives. */
 const penaltyMax = 4;
-/** Smaller penalties are forgotten. */
+/** When the map of penalties is full, members whose penalty has decayed below this are removed from it. */
 const forgetBelow = 0.1;
 /** The limit for remembered members. Further ones are not held out. */
 const rememberedMax = 4_096;
@@ -33,7 +33,7 @@ export class FlapDamping {
     this.host = host;
   }
 
-  /** A member died, and did not leave. */
+  /** Adds a penalty for a member that failed. A graceful leave does not count. */
   died(name: string): void {
     if (this.halfLifeMs === 0) return;
     const record = this.records.get(name) ?? this.remember(name);
@@ -47,7 +47,7 @@ export class FlapDamping {
     this.host.logger.log("WARN", line);
   }
 
-  /** Whether a dead member stays dead. */
+  /** Whether the member has failed so often that it must stay marked as failed, even if it claims to be alive. */
   holdsOut(name: string): boolean {
     const record = this.records.get(name);
     if (record === undefined || !record.heldOut) return false;

@@ -13,8 +13,8 @@ export function createMembership(deps: Deps, conflict: (holder: Member, claimant
 }
 
 /**
- * Membership with the options `flapDampingMs` and `confirmDeaths`. Both are off by default, and make a node believe
- * less than HashiCorp's.
+ * Membership with the options `flapDampingMs` and `confirmDeaths`. Both are off by default. They make a node distrust
+ * some alive and dead messages that HashiCorp's memberlist would accept.
  */
 class GuardedMembership extends Membership {
   private readonly damping: FlapDamping;
@@ -34,7 +34,7 @@ class GuardedMembership extends Membership {
 
   override receiveDead(dead: Dead, finished?: () => void, origin?: BroadcastOrigin): void {
     const before = this.find(dead.node)?.state;
-    // This node did not know of a suspicion, and the member may still refute one.
+    // Treat the failure report about a member that is not suspected here as a suspicion, so that the member can refute.
     if (this.confirmDeaths && dead.from !== dead.node && before === "alive") {
       this.receiveSuspect({ ...dead, kind: "suspect" });
       return;

@@ -18,11 +18,11 @@ export class MemberTable {
   private incarnations = new Uint32Array(rowsAtFirst);
   private states = new Uint8Array(rowsAtFirst);
   private stateChanges = new Float64Array(rowsAtFirst);
-  /** By name id: the member's row + 1, or 0. */
+  /** Maps a name id of the directory to the member's row + 1. 0 means that the member is not in this table. */
   private rowsByNameId = new Uint32Array(rowsAtFirst);
   private rowCount = 0;
   private changes = 0;
-  /** By state code. */
+  /** The number of members in each state, indexed by `stateCodes`. */
   private readonly counts: [number, number, number, number] = [0, 0, 0, 0];
 
   constructor(directory: Directory, lengthMax: number) {
@@ -35,7 +35,7 @@ export class MemberTable {
     return this.rowCount;
   }
 
-  /** Grows with each change. */
+  /** A counter that grows with each change of the table. Callers compare it to find out whether anything changed. */
   get changeCount(): number {
     return this.changes;
   }
@@ -91,7 +91,7 @@ export class MemberTable {
     return this.stateChanges[row]!;
   }
 
-  /** The member as it is now. */
+  /** Returns a snapshot of the member in this row. */
   view(row: number): Member {
     const { name, address, port, meta, versions, isAddressLong } = this.descriptorOf(row);
     const member = {

@@ -30,7 +30,7 @@ import {
   originOf,
 } from "./transitions.ts";
 
-/** For modules that change members through `Membership`. */
+/** The dependencies of the modules that change members through `Membership`. */
 export interface MemberDeps extends Deps {
   readonly membership: Membership;
 }
@@ -121,18 +121,19 @@ export class Membership {
     this.judgeAlive(createOwnAlive(this.deps, incarnation, self ?? this.deps.advertised()), "bootstrap", finished);
   }
 
-  /** Adopts the form in which a member lists the address of this node. */
+  /** Adopts the encoding (4 or 16 bytes) in which another member lists this node's IPv4 address: see `AddressForm`. */
   takeAddressForm(listed: NodeStateRecord): void {
     const { isAddressLong, ...self } = this.self;
-    // After a leave, HashiCorp's memberlist adopts the first address that it hears, and this node has sent its own.
+    // Keep the current form if this node is listed as left. HashiCorp's memberlist then adopts the first form that it
+    // hears, and this node has already sent its own.
     if (listed.state === "left" || listed.address !== self.address || listed.isAddressLong === isAddressLong) return;
     const { table } = this.deps;
     table.setDescriptor(table.find(self.name), { ...self, ...addressFormOf(listed) });
-    // This node has refuted already, in the other form. So the merge will not make it refute.
+    // Announce the new form. If this node has already refuted in the old form, the merge will not make it refute again.
     if (self.incarnation > listed.incarnation && !this.left) this.outbid(0);
   }
 
-  /** Changes the address of this node here. `OwnName` announces it. */
+  /** Changes this node's address locally. `OwnName.move` announces the change to the members. */
   moveSelf(to: Endpoint): void {
     const { advertise, delegates, options, table } = this.deps;
     const row = table.find(options.nodeName);
@@ -182,7 +183,7 @@ export class Membership {
         logger.log("WARN", `memberlist: Refuting a suspect message (from: ${suspect.from})`);
         return;
       case "confirm":
-        // Passed on, so that it also confirms the suspicions of other nodes.
+        // Gossip a new confirmation, so that other nodes can count it too.
         if (this.suspicions.confirm(suspect.node, suspect.from)) this.broadcast(suspect);
         return;
       case "suspect":
@@ -202,7 +203,7 @@ export class Membership {
         return;
       case "refute":
         this.refute(verdict.accused);
-        // Its own leave comes back to a node after each ordinary restart.
+        // A node hears its own old leave after each ordinary restart, so that case is not a warning.
         logger.log(
           dead.from === dead.node ? "INFO" : "WARN",
           `memberlist: Refuting a dead message (from: ${dead.from})`,
@@ -234,7 +235,7 @@ export class Membership {
     if (message.kind === "alive") this.receiveAlive(message, isIntroduction ? "introduced" : "heard");
     else if (message.kind === "dead") this.receiveDead(message);
     else this.receiveSuspect(message);
-    // Unlike a leave in gossip, this one can be from long ago.
+    // A leave in a push/pull can be old, unlike one in gossip. The member may have restarted, so let it refute.
     if (record.state === "left") this.oldClaims.notify(this.deps.table.find(record.name));
     return true;
   }
@@ -283,7 +284,7 @@ export class Membership {
     }
     const row = table.insert(claimedMember(alive), alive.incarnation, "alive", clock.monotonicMs());
     peers.add(row);
-    // The node that answered this one's join knows all these members, and so do they.
+    // Do not gossip the members that this node learns of in its first join. The cluster already knows them.
     if (source !== "introduced") this.broadcast(alive, finished);
     metrics.increment("memberlist.msg.alive");
     delegates.members?.memberJoined(table.view(row));

@@ -14,7 +14,7 @@ const waiting = "INFO The name self is in use at 10.0.0.2:7946. Waiting for that
 function createNode(options: Partial<MemberlistOptions> = {}) {
   const parts = createMemberParts(options);
   const name = parts.names.own;
-  /** A push/pull lists this node's name, by default at another address. */
+  /** Simulates a push/pull that lists this node's name, by default at another address. */
   const list = (changes: Partial<Member> = {}, source = {}) =>
     name.receiveListing(memberAt("self", changes), { ...ofCluster, ...source });
   return { ...parts, name, list };

@@ -4,15 +4,16 @@ import type { MemberDeps } from "./membership.ts";
 import { OwnName, type OwnNameDeps } from "./own-name.ts";
 import { PresenceChecks } from "./presence-checks.ts";
 
-/** Gossip repeats a claim for some seconds. The address is not asked again in this time. */
+/** The address of a name's holder is checked at most once in this time, since gossip repeats a claim for seconds. */
 const againAfterMs = 5_000;
 
 /**
- * A node claims the name of another member. In most cases the member has restarted at another address. HashiCorp's
- * memberlist ignores the newcomer until the member has failed and is forgotten.
+ * Handles a node that claims the name of another member. In most cases the member has restarted at another address.
+ * HashiCorp's memberlist ignores the newcomer until the member has failed and is forgotten.
  *
- * Here the name of a failed member is free if the member is not found at its address once more. If it was only behind a
- * partition, the two nodes have a conflict later. A deviation: see docs/reference/DIFFERENCES.md; off with `nameTakeover: false`.
+ * serf-ts pings a failed member once more, and frees its name if it is not found at its address. If the member was only
+ * behind a partition, the two nodes have a conflict later. `nameTakeover: false` turns this deviation off: see
+ * docs/reference/DIFFERENCES.md.
  */
 export class NameClaims {
   /** Handles the claims to this node's own name. */
@@ -26,7 +27,7 @@ export class NameClaims {
     this.presence = new PresenceChecks(deps, againAfterMs);
   }
 
-  /** `holder` has the name here, and `claimant` uses it at another address. */
+  /** `holder` has the name in this node's member list, and `claimant` uses it at another address. */
   receiveConflict(holder: Member, claimant: Member): void {
     const { delegates, options } = this.deps;
     if (holder.name === options.nodeName) {
@@ -35,7 +36,7 @@ export class NameClaims {
     }
     mark("two other nodes claim one name");
     delegates.conflict?.nameConflict(holder, claimant);
-    // An older claim would lose against the report that the holder died.
+    // The claimant needs a higher incarnation, or the gossip about the holder's death would mark it as failed.
     const isSuccessor = holder.state === "dead" && claimant.incarnation > holder.incarnation;
     if (!isSuccessor || !options.nameTakeover || !options.streamPings) return;
     this.presence.check(holder, (presence) => {

@@ -6,16 +6,17 @@ import type { Deps } from "../deps.ts";
 import { RecentKeys } from "./recent-keys.ts";
 import { isOutdated } from "./transitions.ts";
 
-/** A member gets one notice in this time. */
+/** `notify` sends a member its own leave message at most once in this time. */
 const pauseMs = 1_000;
 
 /**
- * Finds the messages and records about members that this node's list has overtaken.
+ * Filters out gossip messages and push/pull records that are older than this node's member list.
  *
- * One of them needs an answer. A restarted node counts its incarnation anew, and outbids its leave when a member shows it
- * that. But it can join a node that has restarted too, and does not know of the leave. The other members then ignore it,
- * and spread the old leave. Gossip does not go to members that have left, so with HashiCorp's memberlist, it stays out
- * until its next push/pull with one of them. Here they send it the leave.
+ * An outdated alive message about a member that has left needs an answer. A restarted node counts its incarnation anew,
+ * and raises it above that of its old leave only once it hears of that leave. It does not hear of it if it joins
+ * through a node that has restarted too. The other members then ignore the node, and spread the old leave. Gossip does
+ * not go to members that have left, so with HashiCorp's memberlist, the node stays out until its next push/pull with
+ * one of the others. In serf-ts, they send it the leave, so that it can refute at once.
  */
 export class OldClaims {
   private readonly deps: Deps;
@@ -26,7 +27,7 @@ export class OldClaims {
     this.notified = new RecentKeys(deps.clock, pauseMs);
   }
 
-  /** Whether the claim changes nothing. Gossip brings each message about ten times, so copies allocate nothing. */
+  /** Whether the claim is outdated. The check allocates nothing, as gossip brings each message about ten times. */
   dismiss(name: string, state: NodeState, claim: Endpoint & { readonly incarnation: number }): boolean {
     const { options, table } = this.deps;
     const row = table.find(name);
@@ -46,7 +47,7 @@ export class OldClaims {
     return isOld;
   }
 
-  /** If the member in this row has left, sends it its own leave. If it runs again, it refutes that. */
+  /** If the member in this row has left, sends it its own leave message. A member that has restarted refutes it. */
   notify(row: number): void {
     const { options, packets, table } = this.deps;
     if (row < 0 || table.stateOf(row) !== "left") return;

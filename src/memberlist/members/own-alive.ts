@@ -8,7 +8,10 @@ import type { Deps } from "../deps.ts";
 /** The length limit of a node's meta in HashiCorp's memberlist. */
 export const metaBytesMax = 512;
 
-/** Returns an announcement of this node, with its current meta and address. The address has the form of `known`. */
+/**
+ * Returns an alive message about this node, with its current meta and address. An IPv4 address is encoded in 4 or 16
+ * bytes, as in `known`: see `AddressForm`.
+ */
 export function createOwnAlive(deps: Deps, incarnation: number, known: Endpoint & AddressForm): Alive {
   const { delegates, options } = deps;
   const meta = delegates.userData?.nodeMeta(metaBytesMax) ?? emptyBytes;

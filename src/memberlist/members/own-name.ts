@@ -8,12 +8,15 @@ import type { MemberDeps } from "./membership.ts";
 import { PresenceChecks } from "./presence-checks.ts";
 import { isGone } from "./transitions.ts";
 
-/** Longer than a busy member usually needs to read its packets. Later push/pulls correct the list of others. */
+/**
+ * The wait before `takeOver` announces this node a second time. It is longer than a busy member usually needs to read
+ * its packets. Members that need longer are corrected by later push/pulls.
+ */
 const announceAgainMs = 1_000;
 /** The time between two push/pulls of a node that waits for its name, in a cluster of up to 32 members. */
 const lookEveryMs = 1_000;
 const formerSelvesMax = 8;
-/** A node that joins within this time after its start is younger than the node that answers. */
+/** If this node joins within this time after its start, it assumes that it is younger than the node that answers. */
 const startingMs = 5_000;
 
 export interface OwnNameDeps extends MemberDeps {
@@ -23,7 +26,7 @@ export interface OwnNameDeps extends MemberDeps {
 
 /** Where the entry for this node's name in a push/pull comes from. */
 export interface ListingSource {
-  /** The node of that entry has sent it. */
+  /** The entry is taken to describe the sender itself, because it is the first in the push/pull. */
   readonly isOwnClaim: boolean;
   /** The sender lists no other member. */
   readonly isLone: boolean;
@@ -32,21 +35,21 @@ export interface ListingSource {
 }
 
 /**
- * Gets this node its name if the members list that name at another address: after a restart elsewhere, during an
- * overlapping reload, or after `move`.
+ * Claims this node's name if the members list that name at another address, for its "predecessor". That happens after a
+ * restart elsewhere, during an overlapping reload, or after `move`.
  *
  * Members send nothing to a node that they do not list, so it asks them by push/pull until one lists it. Each push/pull
  * also repeats its claim. The members accept that once the predecessor has left or failed (`NameClaims`). If the
- * predecessor is certainly gone, this node does not wait for them, and announces that it left.
+ * predecessor has certainly exited, this node does not wait, and announces the predecessor's leave itself.
  */
 export class OwnName {
   /** The state of this node in the latest push/pull. Undefined if that did not list it at its address. */
   listedState: Member["state"] | undefined;
   private readonly deps: OwnNameDeps;
   private readonly presence: PresenceChecks;
-  /** This node before each of its last moves. */
+  /** This node's member entries from before its latest address changes: see `move`. */
   private formerSelves: readonly Member[] = [];
-  /** What the members list in place of this node. */
+  /** The entry that the members list under this node's name, at another address. */
   private predecessor: Member | undefined;
   /** When this node met its first member, or moved. */
   private arrivedMs = Number.NEGATIVE_INFINITY;
@@ -75,12 +78,12 @@ export class OwnName {
     return clock.monotonicMs() < (isBeforeJoin ? this.startedMs + options.nameWaitMs : this.waitsUntilMs);
   }
 
-  /** Takes the entry for this node's name from a push/pull, before the merge. */
+  /** Handles the entry that a push/pull lists under this node's name. Called before the push/pull is merged. */
   receiveListing(listed: Member | undefined, { isAnswer, isLone, isOwnClaim }: ListingSource): void {
     const { clock, membership, options } = this.deps;
     this.listedState = listed && isSameEndpoint(listed, membership.self) ? listed.state : undefined;
     if (!options.nameTakeover || membership.hasLeft || this.isStopped) return;
-    // Gossip for a former process at this address can bring members before the first push/pull.
+    // Until its first push/pull, a node counts as alone, even if gossip for an earlier process here has added members.
     const isAlone = membership.size === 1 || !this.hasExchanged;
     this.hasExchanged = true;
     if (isAlone && this.predecessor === undefined) this.arrivedMs = clock.monotonicMs();
@@ -89,22 +92,26 @@ export class OwnName {
       this.endWait();
       return;
     }
-    // No member can vote between two lone nodes. The one that was there first keeps the name.
+    // If two lone nodes have the same name, no other member can vote, and the older node keeps the name.
+    // `isNewcomer` means that this node has arrived later than the listed one, and so must wait for the name.
     const mayYield = !isLone || (isAnswer && clock.monotonicMs() - this.startedMs <= startingMs);
     const isNewcomer =
       mayYield && clock.monotonicMs() - this.arrivedMs <= options.nameWaitMs && (isAlone || !isOwnClaim);
     if (isNewcomer || this.predecessor !== undefined || this.isFormerSelf(listed)) this.waitFor(listed);
-    // The merge finds a conflict only with an entry that is alive.
+    // Check a suspect entry here, because the merge reports a name conflict only for an entry that is alive.
     if (listed.state === "suspect") this.examine(listed, () => undefined);
   }
 
-  /** A node at another address is said to be alive with this node's name. */
+  /** Handles an alive message that gives this node's name with another address. */
   receiveConflict(other: Member): void {
     if (this.deps.options.nameTakeover) this.examine(other, () => this.report(other));
     else this.report(other);
   }
 
-  /** Gives up the claim if a living node has the name. True if so: a leave of this node would then remove that one. */
+  /**
+   * Gives up the claim if another live node has the name, and returns true then. In that case this node must not
+   * announce a leave, which would remove the other node.
+   */
   withdraw(): boolean {
     if (this.predecessor === undefined || isGone(this.predecessor.state)) return false;
     mark("a node that waits for its name leaves");
@@ -121,12 +128,12 @@ export class OwnName {
     const former = membership.self;
     this.formerSelves = [...this.formerSelves, former].slice(-formerSelvesMax);
     membership.moveSelf(to);
-    // Acks and refutations went to the lost address, so the suspects get their time again.
+    // Restart all suspicions, because the suspects' acks and refutations went to this node's old address.
     for (const { name } of membership.listed((state) => state === "suspect")) {
       membership.suspicions.end(name);
       membership.suspicions.begin(name, options.nodeName);
     }
-    // If another node has the name, the members have never listed this one.
+    // If another node has the name, the members have never listed this node, so there is no move to announce.
     const isUnlisted = this.holder !== undefined && !this.isFormerSelf(this.holder);
     if (membership.size === 1 || isUnlisted) return;
     this.arrivedMs = clock.monotonicMs();
@@ -150,19 +157,22 @@ export class OwnName {
     }
     this.predecessor = listed;
     this.waitsUntilMs = this.arrivedMs + options.nameWaitMs;
-    // Otherwise a late message about the predecessor's end would apply to this node.
+    // Use a higher incarnation than the predecessor, or a late message about its leave or failure would hit this node.
     if (listed.incarnation >= membership.self.incarnation) membership.outbid(listed.incarnation);
     this.lookLater();
   }
 
-  /** Other members than the one that was asked may have refused the earlier claims. */
+  /** Stops waiting for the name, and announces this node again, because some members may have refused it earlier. */
   private endWait(): void {
     if (this.predecessor === undefined) return;
     this.predecessor = undefined;
     this.deps.membership.introduceSelf();
   }
 
-  /** After the time to wait, the looks become rarer. HashiCorp's agents need about 40 s to forget a failed member. */
+  /**
+   * Schedules the next check of whether the members list this node. After `nameWaitMs`, the checks become rarer but go
+   * on, because HashiCorp Serf agents need about 40 s to forget a failed member.
+   */
   private lookLater(): void {
     const { clock, membership, timers } = this.deps;
     const overdueMs = clock.monotonicMs() - this.waitsUntilMs;
@@ -185,7 +195,7 @@ export class OwnName {
       });
   }
 
-  /** Takes the name if `other` is certainly gone. An address that is out of reach proves nothing. */
+  /** Takes the name if `other` has certainly exited, and calls `mayLive` if not. An unreachable host proves nothing. */
   private examine(other: Member, mayLive: () => void): void {
     if (this.isFormerSelf(other)) {
       this.takeOver(other);

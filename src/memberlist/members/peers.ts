@@ -57,7 +57,7 @@ export class Peers {
     return count;
   }
 
-  /** The next living member of a second round, which leaves out the programs. */
+  /** The next live agent to probe. Agents have a second probe order, which skips programs (`Delegates.isProgram`). */
   nextAgent(): Member | undefined {
     const { table } = this;
     const isTarget = (row: number) => row >= 0 && this.isProbed(row) && !this.isProgram(table.descriptorOf(row));

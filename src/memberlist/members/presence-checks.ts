@@ -9,7 +9,7 @@ import { RecentKeys } from "./recent-keys.ts";
 const checksMax = 16;
 
 /**
- * What a member's address does with a ping by packet and by stream:
+ * The result of pinging a member's address by both UDP and TCP:
  *
  * - "answers": the member is there.
  * - "hangs": a process accepts the stream and does not answer. It may be the member, stopped or slow.
@@ -22,7 +22,7 @@ export type Presence = "answers" | "hangs" | "refuses" | "absent";
 export class PresenceChecks {
   private readonly deps: Deps;
   private readonly asked: RecentKeys;
-  /** Ends each check that is under way. */
+  /** For each check that is under way, a function that cancels it. */
   private readonly checks = new Set<() => void>();
 
   /** An address is asked at most once in `againAfterMs`. */

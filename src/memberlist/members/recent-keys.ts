@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/host.ts";
 import { setNewest } from "../../base/limits/oldest.ts";
 
-/** The oldest key is dropped above this number. It needs 100 KB. */
+/** Above this number of keys, which take about 100 KB, the oldest key is dropped. */
 const keysMax = 1_024;
 
 /** Strings that were noted within the last `forMs` milliseconds. */

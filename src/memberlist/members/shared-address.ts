@@ -26,7 +26,10 @@ export function checkListedAddresses(deps: Deps, nodes: readonly NodeStateRecord
   if (other !== undefined) warn(deps, `${other} advertises this node's own address`, own);
 }
 
-/** Checks a member before an update. If it refutes a suspicion or its death, it is alive at its old address. */
+/**
+ * Warns if a member that refutes a suspicion or its death shares its address with this node or another live member.
+ * The refutation proves that it is alive at that address. Call this before the member's row is updated.
+ */
 export function checkReturningAddress(deps: Deps, row: number, alive: Alive): void {
   const { table } = deps;
   if (table.stateOf(row) === "alive" || !isSameEndpoint(alive, table.descriptorOf(row))) return;
@@ -34,7 +37,7 @@ export function checkReturningAddress(deps: Deps, row: number, alive: Alive): vo
     warn(deps, `${alive.node} advertises this node's own address`, alive);
     return;
   }
-  // After a restart with another name, the new name is listed later.
+  // Search only newer rows. An older row with this address may just be the member's own name before a restart.
   for (let other = row + 1; other < table.length; other += 1) {
     if (!table.isLiving(other) || !isSameEndpoint(alive, table.descriptorOf(other))) continue;
     warn(deps, `${alive.node} and ${table.descriptorOf(other).name} advertise the same address`, alive);

@@ -16,7 +16,7 @@ const versions = { ...serfVersions, delegateCurrent: 4 };
 const states: readonly NodeState[] = ["alive", "suspect", "dead", "left"];
 const meta = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
-/** "web" as this node, "me", knows it: alive under incarnation 5 at 10.0.0.2:7946, unless said otherwise. */
+/** The entry of the local node "me" for the member "web". By default it is alive, incarnation 5, at 10.0.0.2:7946. */
 function known(changes: Partial<LocalNode> = {}): LocalNode {
   const place = { address: "10.0.0.2", port: 7946 };
   return { ...place, meta: meta("a"), versions, state: "alive", incarnation: 5, stateChangedMs: 1_000, ...changes };

@@ -33,11 +33,11 @@ export interface LocalNode {
   readonly versions: VersionVector;
   readonly state: NodeState;
   readonly incarnation: number;
-  /** Monotonic. */
+  /** The monotonic time of the member's last change of state. */
   readonly stateChangedMs: number;
 }
 
-/** Further conditions of a verdict. */
+/** The facts about this node that a verdict depends on. */
 export interface Circumstances {
   /** This node's own name. */
   readonly localName: string;
@@ -61,11 +61,11 @@ export interface AliveCircumstances extends Circumstances {
   /** After this time, a dead member's name is free for a node at another address; 0: never. */
   readonly reclaimMs: number;
   isAddressAllowed(address: string): boolean;
-  /** Lets the layer above ignore the message: it returns the reason. */
+  /** The layer above's filter for alive messages. It returns a reason to ignore the message, or undefined. */
   readonly veto: ((alive: Alive) => string | undefined) | undefined;
 }
 
-/** Nothing changes. */
+/** The verdict for a message that changes nothing. */
 export interface Ignored {
   readonly kind: "ignore";
   readonly reason: IgnoreReason;
@@ -74,20 +74,21 @@ export interface Ignored {
 }
 
 export type IgnoreReason =
-  /** It is not newer than what is known. */
+  /** The message is not newer than what this node knows. */
   | "old"
   /** The member is unknown, and only an alive message introduces one. */
   | "unknown"
   /** The member is dead already. */
   | "gone"
-  /** It says that this node is alive, which is leaving. */
+  /** The message says that this node is alive, but this node is leaving. */
   | "leaving"
   | "bad-versions"
   | "vetoed"
   | "not-allowed";
 
 /**
- * The message is wrong about this node, which refutes with an incarnation above `accused`: see `incarnationToRefute`.
+ * The verdict for a message that is wrong about this node. The node must announce itself with an incarnation above
+ * `accused`: see `incarnationToRefute`.
  */
 export interface Refute {
   readonly kind: "refute";
@@ -99,7 +100,7 @@ export type AliveVerdict =
   | Refute
   /** Add an unknown member. */
   | { readonly kind: "new" }
-  /** Update the member. `change` is for the layer above. */
+  /** Update the member. `change` is the event to report to the layer above. */
   | { readonly kind: "update"; readonly change: "joined" | "updated" | "nothing" }
   /** As "update" with "joined". The name moves to another address, because its former owner is gone. */
   | { readonly kind: "reclaim" }
@@ -130,7 +131,7 @@ export function decideAlive(
   circumstances: AliveCircumstances,
 ): AliveVerdict {
   const aboutUs = alive.node === circumstances.localName;
-  // An old message would make this node a member again.
+  // A leaving node ignores alive messages about itself, because an old one would make it a member again.
   if (aboutUs && circumstances.leaving) return leaving;
   const objection = findObjection(alive, circumstances);
   if (objection !== undefined) return objection;
@@ -179,7 +180,7 @@ export function decideDead(
 
 /** The incarnation for a refutation: above the node's own and the one in the accusation. */
 export function incarnationToRefute(current: number, accused: number): number {
-  // HashiCorp's memberlist starts again at 0 after the largest one. To repeat it does less harm.
+  // Stay at the largest incarnation. That does less harm than wrapping to 0, as HashiCorp's memberlist does.
   return Math.min(incarnationMax, Math.max(current, accused) + 1);
 }
 
@@ -256,7 +257,10 @@ function decideNew(alive: Alive, circumstances: AliveCircumstances): AliveVerdic
   return alive.incarnation === 0 ? old : { kind: "new" };
 }
 
-/** Does not look at the incarnation first, because a conflict matters even if the message is old. */
+/**
+ * Judges an alive message that gives a known member another address. It does not compare incarnations, because a
+ * conflict matters even if the message is old.
+ */
 function decideMoved(local: LocalNode, alive: Alive, circumstances: AliveCircumstances): AliveVerdict {
   if (!circumstances.isAddressAllowed(alive.address)) {
     const problem = `${alive.address} is not allowed`;
@@ -266,7 +270,7 @@ function decideMoved(local: LocalNode, alive: Alive, circumstances: AliveCircums
   const { nowMs, reclaimMs, source } = circumstances;
   const isDeadForLong = reclaimMs > 0 && nowMs - local.stateChangedMs > reclaimMs;
   const abandoned = local.state === "dead" && (isDeadForLong || source === "successor");
-  // The incarnation may be lower, because the newcomer does not know its predecessor's.
+  // A node may reclaim a name even with a lower incarnation, because it does not know that of its predecessor.
   return local.state === "left" || abandoned ? { kind: "reclaim" } : { kind: "conflict" };
 }
 

@@ -1,12 +1,12 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 
 /**
- * Counts the traffic that members begin towards this node: messages by UDP, and pings for its name over their own
- * streams. Answers on the streams of this node do not count, because they also pass NAT.
+ * Counts the incoming traffic that shows that members can reach this node: UDP messages, and TCP pings that name it.
+ * Answers on streams that this node opened do not count, because they arrive even behind NAT.
  */
 export class Arrivals {
   count = 0;
-  /** The acks among them. Members send an ack to the address in the ping, which is the advertised one. */
+  /** The number of UDP acks in `count`. Members send an ack to the address in the ping, which is the advertised one. */
   ackCount = 0;
   private readonly advertised: () => Endpoint;
 
@@ -15,7 +15,7 @@ export class Arrivals {
   }
 
   recordUdp(from: Endpoint, kind: string): void {
-    // If another member advertises the same address, this node gets its own packets for that one.
+    // Ignore this node's own packets. It receives them if it sends to a member that advertises the same address.
     if (isSameEndpoint(from, this.advertised())) return;
     this.count += 1;
     if (kind === "ack") this.ackCount += 1;

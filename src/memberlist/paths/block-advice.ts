@@ -7,8 +7,9 @@ import { isSlow } from "../sync/stream-client.ts";
 import type { PathTests } from "./path-tests.ts";
 
 /**
- * Warns of a member whose packets go over a stream, and names the remedy. The stream shows only that its acceptor can be
- * reached. If the opener cannot, its address is the likely cause, and not a closed UDP port.
+ * Logs a warning with a remedy when a member's packets go over TCP in place of UDP. The TCP stream proves only that the
+ * node that accepted it is reachable. If the node that opened it is not reachable, the likely cause is its advertised
+ * address, and not a closed UDP port.
  */
 export class BlockAdvice {
   private readonly deps: Deps & { readonly paths: PathTests };
@@ -18,7 +19,7 @@ export class BlockAdvice {
     this.deps = deps;
   }
 
-  /** The member has opened the stream. */
+  /** Warns about a stream that the member opened. A TCP ping back to the member decides which advice is logged. */
   warnAsAcceptor(peer: ChannelPeer): void {
     const { options, packets, paths } = this.deps;
     paths.testTcp(peer, options.streamTimeoutMs, (outcome) => {
@@ -28,14 +29,14 @@ export class BlockAdvice {
     });
   }
 
-  /** This node has opened the stream. It waits for traffic from any member. */
+  /** Warns about a stream that this node opened. If no member reaches this node in time, it blames its own address. */
   warnAsOpener(peer: ChannelPeer): void {
     const { advertised, arrivals, clock, options, timers } = this.deps;
     const { count } = arrivals;
     const untilMs = clock.monotonicMs() + options.streamTimeoutMs + 10 * options.probeIntervalMs;
     const place = advertised();
     const look = () => {
-      // A node that has moved to a better address has had no problem with UDP.
+      // Do not warn if this node has changed its advertised address since. The old address was the problem, not UDP.
       if (!isSameEndpoint(place, advertised())) return;
       if (arrivals.count > count) this.warnOfUdp(peer);
       else if (clock.monotonicMs() >= untilMs) this.warnOfAddress("This node", place);
@@ -60,7 +61,7 @@ export class BlockAdvice {
   }
 }
 
-/** The next step for a node that others cannot connect to. */
+/** The advice to the operator of a node that others cannot connect to. */
 export const addressAdvice = "Set its -advertise to an address that members can reach, or check its firewall";
 
 export function describeFallback({ name }: ChannelPeer): string {

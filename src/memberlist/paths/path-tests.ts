@@ -7,28 +7,28 @@ import type { Deps } from "../deps.ts";
 import { encodePing, streamSequence } from "../probe/pings.ts";
 import { StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
 
-/** If 30 % of all packets are lost, one test in 50,000 gets no ack. */
+/** Enough pings to tell a firewall from packet loss: at 30 % loss, only one test in 50,000 gets no ack. */
 const pingsPerTest = 16;
 const pingsPerTimeout = 10;
-/** A payload of this length has a longer header than an empty one. */
+/** The extra bytes that the length prefix of the padding takes, compared with that of an empty payload. */
 const paddingHeaderBytes = 2;
 
-/** An empty name fits any node. */
+/** The node to test. With an empty name, any node at the address answers. */
 type TestedMember = Endpoint & { readonly name: string };
 
 export interface UdpTest {
-  /** The number of pings, unless one is answered. The default tells a firewall from packet loss. */
+  /** The most pings to send. The first ack ends the test. The default is enough to tell a firewall from packet loss. */
   readonly pings?: number;
   /** How long to wait after the last ping. The default is the probe timeout. */
   readonly waitMs?: number;
   /** Stretches the waits between the pings and the default wait after the last one. */
   readonly slowdown?: number;
-  /** Fills the packets as a node with this `packetBytesMax` would. */
+  /** Pads each ping to the size of a full packet of a node whose `packetBytesMax` is this value. */
   readonly packetBytes?: number;
 }
 
 /**
- * Tests whether one protocol reaches one node. Unlike probes, tests take no other way, and never cause a suspicion.
+ * Tests whether a node is reachable by UDP, or by TCP. Unlike probes, tests try no fallback and cause no suspicion.
  * HashiCorp's agents answer them too. `done` is called once, never synchronously, and not after `stop`.
  */
 export class PathTests {
@@ -57,7 +57,7 @@ export class PathTests {
       running.cancel();
       done(isAnswered);
     };
-    // Only the last ping ends the test, so that a pause of this process does not shorten it.
+    // Only the timeout of the last ping fails the test. So all pings are sent, even if this process is paused.
     const send = (left: number) => {
       const expired = () => left === 0 && finish(false);
       const sequence = acks.expect(left * stepMs + waitMs, { ack: () => finish(true), expired });
@@ -73,7 +73,7 @@ export class PathTests {
     this.ask(target, encodePing(this.deps, streamSequence, target.name), limitMs, done);
   }
 
-  /** Sends one message over a stream. This node does nothing with the answer. */
+  /** Sends one message over a stream. The answer only goes to `done`, and does not change this node's state. */
   ask({ address, port }: Endpoint, message: Uint8Array, limitMs: number, done: (outcome: StreamOutcome) => void): void {
     if (this.isStopped) return;
     const running = this.track(() => conversation.abandon());
@@ -90,8 +90,8 @@ export class PathTests {
   }
 
   /**
-   * Calls `listener` for each ping that arrives by UDP. If another node's test fails, this shows in which direction.
-   * Returns a function that removes the listener.
+   * Calls `listener` for each ping that arrives by UDP. If another node's test fails, this shows which direction is
+   * blocked. Returns a function that removes the listener.
    */
   onUdpPing(listener: (sourceNode: string) => void): () => void {
     this.listeners.add(listener);
@@ -117,7 +117,10 @@ export class PathTests {
     return test;
   }
 
-  /** Every node ignores an ack that it does not expect. Random bytes keep their size under compression. */
+  /**
+   * Fills the ping's packet up to `packetBytes` with a dummy ack, which every node ignores as unexpected. Its payload
+   * is random, so that compression cannot shrink it.
+   */
   private pad(ping: Uint8Array, packetBytes: number): readonly Uint8Array[] {
     const { envelopes, options, random } = this.deps;
     const encodeAck = (payload: Uint8Array) => encodeMessage({ kind: "ack", sequence: streamSequence, payload });

@@ -9,27 +9,27 @@ export const packetService = "packets";
 
 /** The interval of the pings that find out whether UDP works again, in probe timeouts. */
 const retestTimeouts = 10;
-/** The wait after TCP did not reach the member either. */
+/** The wait before the next attempt to open a stream, if TCP did not reach the member either. */
 const unreachableRestMs = 10_000;
-/** A member that declined the stream accepts one only after an upgrade, or when it has room again. */
+/** The wait after a member declined the stream. It accepts one only after an upgrade, or once it is below its limit. */
 const declinedRestMs = 120_000;
 
 /** The part of `TcpFallback` that a `PeerFallback` uses. */
 export interface PeerFallbackOwner {
   /** Whether the member has opened a stream to this node, which serves both directions. */
   hasIncoming(): boolean;
-  /** Takes a stream from the budget of the node. False if it is used up. */
+  /** Counts a new stream against this node's rate limit. Returns false if the limit is reached. */
   mayOpen(): boolean;
   opened(channel: Channel): void;
   received(packet: Uint8Array): void;
   closed(): void;
-  /** UDP works, or the member is gone. This is the last call. */
+  /** The fallback is over, because UDP works or the member has failed, left or moved. This is the last call. */
   ended(): void;
 }
 
 /**
- * The way to one member that missed a ping. It tests UDP, and ends with the first ack, however late. If none comes,
- * it keeps a stream open, and still pings by UDP from time to time.
+ * The TCP fallback for one member that missed a ping. It tests UDP, and ends with the first ack, however late. If no
+ * ack comes, it keeps a stream to the member open, and still pings by UDP from time to time.
  */
 export class PeerFallback {
   /** Defined while the stream is open. */
@@ -66,7 +66,7 @@ export class PeerFallback {
     this.owner.closed();
   }
 
-  /** UDP works, or the member is gone. */
+  /** Ends the fallback, because UDP works or the member has failed, left or moved. */
   end(): void {
     this.stop();
     this.owner.ended();
@@ -97,7 +97,8 @@ export class PeerFallback {
       this.testUdp({ pings: 1, waitMs: retestTimeouts * options.probeTimeoutMs });
       return;
     }
-    // A member that was only paused or cut off answers this ping before it accepts the stream.
+    // Ping once more while connecting. A member that was only paused or cut off answers before it accepts the stream,
+    // which ends the fallback.
     this.testUdp({ pings: 1 });
     this.dialled ??= channels.open(this.peer, packetService, {
       opened: () => {

@@ -20,8 +20,8 @@ import { PeerFallback, packetService } from "./peer-fallback.ts";
  */
 const testsPerStream = 4;
 /**
- * The budget of a node for tests and new streams. Each costs the square of `OverloadDetector.factor`. So a node that sees slowness
- * begins two at once, and then one every 4 seconds.
+ * The rate limit for UDP tests and new streams, in tokens. Each test or stream costs `OverloadDetector.factor` squared.
+ * So at a factor of 8, a node begins two at once, and then one every 4 seconds.
  */
 const budget = { perSecond: 16, atOnce: 128 } as const;
 const warningIntervalMs = 60_000;
@@ -39,7 +39,7 @@ export class TcpFallback {
   private readonly deps: TcpFallbackDeps;
   private readonly receive: (from: Endpoint, packet: Uint8Array) => void;
   private readonly streamsMax: number;
-  /** Both are keyed by the member's address and port. */
+  /** `fallbacks` and `incoming` are keyed by the member's address and port. */
   private readonly fallbacks = new Map<string, PeerFallback>();
   private readonly incoming = new Map<string, Channel>();
   private readonly budget: TokenBucket;
@@ -52,7 +52,7 @@ export class TcpFallback {
     this.receive = (from, packet) => receive(from, packet, deps.clock.monotonicMs());
     this.budget = new TokenBucket(deps.clock, budget.perSecond, budget.atOnce);
     const { fallbackStreamsMax, streamPings } = deps.options;
-    // With few open files, room must remain for calls, probes and joins.
+    // Use at most a third of the incoming streams. With a low open-file limit, calls, probes and joins need the rest.
     const share = Math.floor((deps.transport.acceptedStreamsMax ?? Number.POSITIVE_INFINITY) / 3);
     this.streamsMax = streamPings ? Math.min(fallbackStreamsMax, share) : 0;
     if (this.streamsMax > 0)
@@ -67,15 +67,16 @@ export class TcpFallback {
   /** The direct ping of a probe got no ack. `isAlive` is true if the member answered in another way. */
   recordMissedAck(member: Member, isAlive: boolean): void {
     const key = formatEndpoint(member);
-    // After an outage, TCP can wait for minutes until it sends again. A new stream works at once.
+    // Close the member's streams. After an outage, TCP can wait minutes to retransmit. A new stream works at once.
     this.closeIncoming(key);
     this.fallbacks.get(key)?.reconnect();
     if (isAlive) this.test(member);
   }
 
   /**
-   * An ack by UDP proves both directions, however late it is: pings over a stream are answered over the stream. Other
-   * packets prove only one direction, and so does the ack that pads a test.
+   * Ends the member's fallback. An ack by UDP, however late, proves that UDP works in both directions, because pings
+   * over a stream are answered over the stream. Other packets prove only one direction. So does the dummy ack with
+   * which `PathTests` pads a ping, and which has the number `streamSequence`.
    */
   recordUdpAck(from: Endpoint, ack: Ack): void {
     if (this.fallbacks.size > 0 && ack.sequence !== streamSequence) this.fallbacks.get(formatEndpoint(from))?.end();
@@ -150,13 +151,16 @@ export class TcpFallback {
     channel.stayIdle();
     this.greet(channel);
     this.route(key);
-    // If both have opened a stream, that of the lower name stays.
+    // If both nodes have opened a stream to each other, the node with the higher name closes its own.
     if (this.incoming.has(key) && options.nodeName > channel.peer.name) this.fallbacks.get(key)?.reconnect();
     for (const other of peers.forGossip(testsPerStream, (name) => this.isUntested(membership.find(name))))
       this.test(other);
   }
 
-  /** Without UDP, the member may never have heard of this node, or of a suspicion that it must refute. */
+  /**
+   * Sends this node's alive message over a new stream, and a suspicion if the member is suspect or dead here. Without
+   * UDP, the member may never have heard of this node, or of a suspicion that it must refute.
+   */
   private greet(channel: Channel): void {
     const { envelopes, membership } = this.deps;
     if (membership.hasLeft) return;
@@ -170,7 +174,7 @@ export class TcpFallback {
     channel.send(sealPacket(messages, envelopes.sealing(), false));
   }
 
-  /** An incoming stream comes first, because it is the newer one. */
+  /** Chooses the stream for a member's packets, or none. An incoming stream is preferred, because it is the newer. */
   private route(key: string): void {
     const { logger, metrics, packets } = this.deps;
     const before = packets.streams.get(key);
@@ -188,7 +192,10 @@ export class TcpFallback {
     metrics.gauge("memberlist.fallback.streams", packets.streams.size);
   }
 
-  /** One firewall causes many streams. Only the first gets a warning, and a push/pull for the gossip that was lost. */
+  /**
+   * Logs a new stream. One firewall causes many streams, so only the first in a minute causes a warning, and a
+   * push/pull that makes up for lost gossip.
+   */
   private report(peer: ChannelPeer, isIncoming: boolean): void {
     const { clock, logger, pushPull } = this.deps;
     if (clock.monotonicMs() - this.warnedAtMs < warningIntervalMs) {

@@ -8,10 +8,10 @@ const overdueMax = 64;
 
 /** Callbacks for the answers to a ping. */
 export interface AckWaiter {
-  /** Called at most once. It removes the waiter. */
+  /** The ack has arrived. After this call, the waiter gets no further calls. */
   ack(payload: Uint8Array, atMs: number, from: Endpoint): void;
   nack?(): void;
-  /** No ack came in time. It removes the waiter. */
+  /** No ack came in time. After this call, the waiter gets no further calls. */
   expired(): void;
 }
 
@@ -33,7 +33,7 @@ export class AckWaiters {
     return this.waiting.size;
   }
 
-  /** Returns a new sequence number for a ping. */
+  /** Registers `waiter` for the answers to a new ping, and returns the sequence number to send in that ping. */
   expect(timeoutMs: number, waiter: AckWaiter): number {
     this.lastSequence = (this.lastSequence + 1) >>> 0;
     const sequence = this.lastSequence;

@@ -28,7 +28,7 @@ export class Awareness {
     this.metrics.gauge("memberlist.health.score", score);
   }
 
-  /** Extends a time by this node's bad health, up to `multiplierMax` times. */
+  /** Lengthens a timeout according to the health score: unchanged if healthy, and at most `multiplierMax` times. */
   scale(timeMs: number): number {
     return timeMs * (this.current + 1);
   }

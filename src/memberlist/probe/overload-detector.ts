@@ -2,18 +2,19 @@ import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { Clock, Host } from "../../base/host.ts";
 import type { Awareness } from "./awareness.ts";
 
-/** After a late ack, a node is as careful as with the worst default health score. */
+/** The `factor` after a late ack, and the `slowdown` in an overload. It equals the worst default health multiplier. */
 const lateFactor = 8;
-/** A late ack counts for this many probe intervals. */
+/** A late ack raises `factor` for this many probe intervals. */
 const lateForProbes = 10;
-/** Late acks of two members show an overload for this many times as long. */
+/** After late acks from two different members, `isOverload` is true for this many times `lateForProbes` intervals. */
 const overloadMult = 6;
-/** The gossip of fewer members cannot keep an overload going, so they lose no speed for it. */
+/** Smaller clusters never count as overloaded. Their gossip cannot keep an overload going, so they need no slowdown. */
 const crowdMin = 32;
 
 /**
- * How much slowness this node sees: its own bad health, and acks that come late. Slow members look like a firewall or
- * like failures, and each reaction to that makes them slower still. So optional work shrinks with `factor`.
+ * Detects that this node or the cluster is slow, from the health score and from late acks. Slow members look as if they
+ * had failed or were behind a firewall, and each reaction to that adds load. So other modules do less optional work as
+ * `factor` grows.
  */
 export class OverloadDetector {
   private readonly awareness: Awareness;
@@ -21,7 +22,7 @@ export class OverloadDetector {
   private readonly members: { readonly length: number };
   private readonly lateForMs: number;
   private lastLate = { from: "", atMs: Number.NEGATIVE_INFINITY };
-  /** The last late ack of another member than that one. */
+  /** The time of the last late ack from a member other than `lastLate.from`. */
   private otherLateMs = Number.NEGATIVE_INFINITY;
   private wasOverload = false;
 
@@ -40,19 +41,22 @@ export class OverloadDetector {
     );
   }
 
-  /** Several members answer late. Lost packets and failures do not look like that, and one slow member proves little. */
+  /**
+   * True if at least two members have recently answered late, in a large cluster. Packet loss and failures cause
+   * missing acks, not late ones, and one slow member proves little.
+   */
   get isOverload(): boolean {
     return (
       this.members.length >= crowdMin && this.clock.monotonicMs() - this.otherLateMs < overloadMult * this.lateForMs
     );
   }
 
-  /** Stretches probes and gossip in an overload. Their packets would otherwise keep it going. */
+  /** The multiplier for probe and gossip times. At their normal rate, these packets would prolong an overload. */
   get slowdown(): number {
     return this.isOverload ? lateFactor : 1;
   }
 
-  /** Tells the operator if an overload has begun or ended since the last call. */
+  /** Logs a line and updates the gauge if an overload has begun or ended since the last call. */
   report({ logger, metrics }: Pick<Host, "logger" | "metrics">): void {
     if (this.isOverload === this.wasOverload) return;
     this.wasOverload = !this.wasOverload;

@@ -7,7 +7,7 @@ import type { PathTests } from "../paths/path-tests.ts";
 import { reportPing } from "../sync/seed-pinger.ts";
 import { encodePing } from "./pings.ts";
 
-/** The limit for pings that this node relays at the same time: strangers could fill its memory with small requests. */
+/** The limit for pings that this node relays at the same time. Without it, small requests could fill its memory. */
 const relaysMax = 1024;
 
 interface PingResponderDeps extends Deps {
@@ -33,15 +33,16 @@ export class PingResponder {
     const ack = encodeMessage({ kind: "ack", sequence: ping.sequence, payload });
     const asker = answerTo(from, ping);
     if (isUdp) this.deps.paths.recordUdpPing(ping.sourceNode);
-    // An ack over a stream would make the asker believe that UDP works.
+    // Answer a UDP ping by UDP, even if the asker has a TCP fallback stream. The asker takes the ack as proof that UDP
+    // works.
     if (isUdp && packets.streamTo(asker, ping.sourceNode) !== undefined) packets.sendDatagram(asker, [ack]);
     else packets.sendFilled(asker, ping.sourceNode, ack);
     reportPing(this.deps, ping);
   }
 
   /**
-   * Pings the target for another node. That one gets an ack without a payload, or a nack after the ping timeout if it
-   * understands nacks.
+   * Pings the target on behalf of another node. The asking node gets an ack without a payload if the target answers.
+   * Otherwise it gets a nack after the ping timeout, if it asked for one.
    */
   receiveIndirectPing(from: Endpoint, request: IndirectPing): void {
     const { acks, metrics, options, packets } = this.deps;
@@ -66,7 +67,7 @@ export class PingResponder {
   }
 }
 
-/** The sender gives the address at which it is reached. Behind NAT, packets come from another one. */
+/** Returns where to send the answer. The address in the request wins, because NAT changes the packet's source. */
 function answerTo(from: Endpoint, request: Ping | IndirectPing): Endpoint {
   const { sourceAddress: address, sourcePort: port } = request;
   return address !== "" && port > 0 ? { address, port } : from;

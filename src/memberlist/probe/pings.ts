@@ -1,10 +1,10 @@
-/** Encodes the pings of this node. They name the address at which other nodes reach it, for the answer. */
+/** Encodes the pings of this node. Each contains this node's advertised address, to which the ack is sent. */
 
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
 
-/** The answer to a ping over a stream comes over the same stream, and needs no number of its own. */
+/** The fixed sequence number for pings over a stream. The ack comes over the same stream, so it needs no matching. */
 export const streamSequence = 0;
 
 /** With `hold`, the receiver keeps the stream of the ping open. */

@@ -11,8 +11,8 @@ const idsAtFirst = 16;
 export class ProbeOrder {
   private readonly random: Random;
   /**
-   * The first `count` are in use. A typed array needs half the memory, which matters in simulations of thousands of
-   * nodes.
+   * The member ids in probe order. Only the first `count` are in use. A typed array needs half the memory of a plain
+   * one, which matters in simulations of thousands of nodes.
    */
   private ids = new Uint32Array(idsAtFirst);
   private count = 0;
@@ -27,8 +27,8 @@ export class ProbeOrder {
   }
 
   /**
-   * Puts a new member at a random place. At the end of the list, members that joined together would be probed one after
-   * the other.
+   * Puts a new member at a random place. If new members were appended, those that joined together would be probed one
+   * after the other.
    */
   insert(id: number): void {
     this.append(id);

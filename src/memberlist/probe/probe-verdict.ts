@@ -4,7 +4,7 @@ import { unreachable } from "../../base/errors.ts";
 export type Evidence =
   /** The member answered a packet, directly or through a relay. */
   | { readonly kind: "ack"; readonly atMs: number }
-  /** A relay works, and did not reach the member either. */
+  /** A relay (a member that was asked to ping the target) reported that it got no ack either. */
   | { readonly kind: "nack" }
   /** The member answered over a stream, where packets failed. */
   | { readonly kind: "stream-ack" }

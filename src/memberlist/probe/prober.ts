@@ -14,7 +14,10 @@ import { isRefused, StreamConversation, type StreamOutcome } from "../sync/strea
 import { encodeIndirectPing, encodePing } from "./pings.ts";
 import { decideProbe, type Evidence, type ProbeVerdict } from "./probe-verdict.ts";
 
-/** A probe asks for a few nacks. A stranger that guesses the sequence number could send any number of them. */
+/**
+ * Limits the nacks that one probe stores. It expects only a few, but an attacker who guesses the sequence number could
+ * send any number.
+ */
 const evidenceMax = 64;
 
 export interface ProberDeps extends MemberDeps {
@@ -35,7 +38,7 @@ interface Probe {
   nacksExpected: number;
   /** The member itself has answered the direct ping, maybe late. */
   isPingAnswered: boolean;
-  /** Runs while only the direct ping is under way. */
+  /** The timeout of the direct ping. Undefined once the probe has moved on to relays and the TCP ping. */
   pingTimer: Timer | undefined;
   fallback: StreamConversation | undefined;
 }
@@ -45,8 +48,9 @@ interface Probe {
  * ping timeout, it asks a few other members to ping that one, and sends a ping over a stream. `decideProbe` judges the
  * evidence.
  *
- * One probe of the round runs at a time. An unhealthy node's probe may take longer than an interval, and is followed by
- * the next one at once. Further probes run beside it only in a cluster with programs, and do not change the health.
+ * One regular probe runs at a time. An unhealthy node's probe may take longer than an interval, and is followed by the
+ * next one at once. If an agent probes a program (see `Delegates.isProgram`), it also probes another agent. Such extra
+ * probes do not change the health score.
  *
  * Bad health only extends the limit of the whole probe, for the relays and the stream. A longer ping timeout would not
  * bring a lost packet back. In an overload, acks are late and not lost, so both times grow.
@@ -54,9 +58,9 @@ interface Probe {
 export class Prober {
   private readonly deps: ProberDeps;
   private readonly ticker: Ticker;
-  /** By the name of the target. */
+  /** The probes that are under way, by the name of the target. */
   private readonly running = new Map<string, Probe>();
-  /** The probe of the round. */
+  /** The regular probe that is under way. Extra probes of agents are only in `running`. */
   private current: Probe | undefined;
   private turnMissed = false;
 
@@ -100,7 +104,7 @@ export class Prober {
     if (target === undefined) return;
     this.current = this.probe(target);
     if (!this.isAgentProbingProgram(target)) return;
-    // Agents probe each other as often as without programs.
+    // This turn went to a program. Probe an agent too, so that programs do not make probes between agents rarer.
     const agent = peers.nextAgent();
     if (agent !== undefined) this.probe(agent);
   }
@@ -208,7 +212,7 @@ export class Prober {
       if (problem === undefined) this.learn(probe, { kind: "stream-ack" });
       else this.logFallbackFailure(problem);
     } else if (outcome.kind === "failed") {
-      // It is normal that a failed node does not open the stream.
+      // A failure to connect is not logged, because it is normal for a failed node.
       if (outcome.opened) this.logFallbackFailure(outcome.reason);
       if (isRefused(outcome)) this.deps.crashes.recordRefused(probe.target.name);
     }
@@ -227,7 +231,8 @@ export class Prober {
 
   private conclude(probe: Probe, verdict: Exclude<ProbeVerdict, { kind: "open" }>): void {
     const { awareness, clock, logger, metrics, options, packets, tcpFallback } = this.deps;
-    // A probe says nothing about a stream that was opened after its ping.
+    // Report an unanswered direct ping to the TCP fallback, unless the member got a new stream after the ping was sent.
+    // The missing ack says nothing about that stream.
     const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
     if (probe.pingTimer === undefined && !probe.isPingAnswered && stream === probe.stream)
       tcpFallback.recordMissedAck(probe.target, verdict.kind === "alive");
@@ -247,8 +252,9 @@ export class Prober {
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
     if (!isOfRound) return;
-    // After the suspicion, which spreads as the health before this probe allows. Any failed member worsens it.
-    // The programs of a dead machine do not: they fail by the dozen, together with the relays.
+    // Change the health score only after the suspicion is queued. The probe of any failed member can worsen the score,
+    // and a bad score would delay the suspicion's gossip. A program whose machine may be off does not worsen it:
+    // the programs of a dead machine fail by the dozen, and may be the relays too.
     const mayBeOff = verdict.kind === "suspect" && !stillOpen;
     if (!(mayBeOff && this.isAgentProbingProgram(probe.target))) awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {

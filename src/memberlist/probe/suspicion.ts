@@ -10,7 +10,10 @@ export interface SuspicionOptions {
   readonly wanted: number;
   readonly minMs: number;
   readonly maxMs: number;
-  /** While true, confirmations do not shorten the time: all nodes suspect a member that waits for a processor. */
+  /**
+   * While this is true, confirmations do not shorten the suspicion. In an overload they prove little, because all nodes
+   * suspect a member that is only short of CPU time.
+   */
   isOverload?(): boolean;
   /** The member did not refute in time. */
   expired(confirmations: number): void;
@@ -51,7 +54,8 @@ export class Suspicion {
   }
 
   /**
-   * Another node suspects the member, too. True if that is new and shortens the time, so that it should be passed on.
+   * Records that node `from` suspects the member, too. Returns true if this confirmation is new and shortens the
+   * suspicion. The caller should then gossip it.
    */
   confirm(from: string): boolean {
     const { clock, wanted, minMs, maxMs } = this.options;
@@ -64,7 +68,7 @@ export class Suspicion {
     return true;
   }
 
-  /** The member refuted, or another node declared it dead. */
+  /** Stops the timer, because the member refuted the suspicion or another node declared it dead. */
   cancel(): void {
     this.running = false;
     this.timer.cancel();

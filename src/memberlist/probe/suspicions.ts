@@ -8,7 +8,7 @@ export interface SuspectedMember {
   readonly name: string;
   /** When this node began to suspect it. */
   readonly sinceMs: number;
-  /** The nodes that suspect it, and when this node heard of that, in this order. */
+  /** The nodes that suspect the member, each with the time when this node heard of it. The earliest comes first. */
   readonly accusers: readonly Accuser[];
 }
 
@@ -47,7 +47,7 @@ export class Suspicions {
     const { clock, options, peers, table, timers } = this.deps;
     assert(name !== options.nodeName, "a node refutes a suspicion of itself");
     const nodeCount = table.length;
-    // Programs may have failed with the agent, so its suspicion must not depend on them.
+    // If the suspect is an agent, count only agents as possible confirmers. Its programs may have failed with it.
     const isProgram = peers.isProgram(table.descriptorOf(table.find(name)));
     const witnessCount = isProgram ? nodeCount : peers.countAgents(options.suspicionMult);
     const wanted = confirmationsWanted(options.suspicionMult, witnessCount);

@@ -1,7 +1,7 @@
 /**
  * Decides whether the answer on a stream begins with the label. HashiCorp's memberlist refuses it there, and older
- * versions of serf-ts demand it. Their requests look the same. But each answers in the form that it expects, so a node
- * with a label pings the opener first.
+ * versions of serf-ts demand it. Their requests look the same, but each writes its own answers in the form that it
+ * expects. So a node with a label first pings the node that opened the stream, and copies the form of its answer.
  */
 
 import { encodeMessage } from "../../wire/codecs.ts";
@@ -10,7 +10,10 @@ import type { Deps } from "../deps.ts";
 import { streamSequence } from "../probe/pings.ts";
 import { StreamConversation } from "./stream-client.ts";
 
-/** Calls `done` now, or when the returned conversation is over. In doubt it uses the label, which all serf-ts accept. */
+/**
+ * Calls `done` now, or when the returned conversation is over. If the opener's kind is unclear, the answer gets the
+ * label, which all versions of serf-ts accept.
+ */
 export function decideAnswerLabel(
   deps: Deps,
   request: Ping | StateExchange,
@@ -29,14 +32,17 @@ export function decideAnswerLabel(
     compose: () =>
       encodeMessage({ kind: "ping", sequence: 1, node: "", sourceAddress: "", sourcePort: 0, sourceNode: "" }),
     answered: true,
-    // The sender of a ping has only the rest of its probe interval.
+    // Wait only half as long if the request is a ping, because its sender gives up at the end of its probe interval.
     limitMs: options.probeTimeoutMs / (request.kind === "ping" ? 2 : 1),
     done: ({ kind }) => done(kind !== "reply" || conversation.isAnswerLabelled),
   });
   return conversation;
 }
 
-/** serf-ts lists itself first. HashiCorp's memberlist may list another member, which then stands for it. */
+/**
+ * Returns the address of the node that opened the stream, if the request shows it. In a push/pull, serf-ts lists itself
+ * first. HashiCorp's memberlist may list another member first, which is then pinged in the opener's place.
+ */
 function openerOf(request: Ping | StateExchange) {
   if (request.kind === "push-pull") return request.nodes[0]?.state === "alive" ? request.nodes[0] : undefined;
   return request.sourcePort === 0 ? undefined : { address: request.sourceAddress, port: request.sourcePort };

@@ -1,14 +1,14 @@
 import { canonicalIp } from "../../base/address.ts";
 
 export interface JoinAddress {
-  /** Empty if none was given. */
+  /** The `name` of a join address `name/host`. Empty if the address has none. */
   readonly nodeName: string;
   /** An IP literal without brackets, or a host name; never empty. */
   readonly host: string;
   readonly port: number;
 }
 
-/** Stands for the members that the SRV records of a name list, with their ports. */
+/** A join address of the form `srv:NAME`. The DNS SRV records of that name give the hosts and ports to join. */
 export interface JoinService {
   readonly service: string;
 }
@@ -27,7 +27,7 @@ export function isSeedCommand(seed: string): boolean {
 /**
  * Reads `srv:_service._protocol.name`, or `[name/]host[:port]`: "10.0.0.1", "web-1/10.0.0.1:7946",
  * "seeds.example:7000", "[fe80::1]:7946", "fe80::1". An IPv6 address with a port needs brackets; without them every
- * colon belongs to the address. As memberlist reads it.
+ * colon belongs to the address. HashiCorp's memberlist reads hosts and ports the same way.
  */
 export function parseJoinAddress(
   text: string,
@@ -35,12 +35,12 @@ export function parseJoinAddress(
 ): JoinAddress | JoinService | { readonly problem: string } {
   // A node name can contain slashes, a host cannot.
   const slash = text.lastIndexOf("/");
-  // Where memberlist would take "srv" for a host and the rest for its port, and refuse it.
+  // This prefix clashes with no valid address: HashiCorp's memberlist would read "srv" as a host with an invalid port.
   if (slash < 0 && text.startsWith(servicePrefix)) return readService(text.slice(servicePrefix.length - 1));
   if (slash === 0) return { problem: "empty node name provided" };
   const nodeName = slash < 0 ? "" : text.slice(0, slash);
   const { host, port } = splitPort(text.slice(slash + 1));
-  // Members can have any name, and their addresses are literals.
+  // Skip these checks for an IP address: in a member's `name/IP`, the name may contain "exec=" or "provider=".
   if (canonicalIp(host) === undefined) {
     if (isSeedCommand(text)) return { problem: commandRefusal };
     if (/(^|\s)provider=/.test(text)) return { problem: providerAdvice };

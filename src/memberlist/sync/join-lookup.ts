@@ -4,7 +4,7 @@ import { parseJoinAddress } from "./join-address.ts";
 
 /** The endpoints of a join address. */
 export interface JoinTargets {
-  /** Empty if none was given. */
+  /** The `name` of a join address `name/host`. Empty if the address has none. */
   readonly nodeName: string;
   readonly endpoints: readonly Endpoint[];
 }
@@ -12,7 +12,7 @@ export interface JoinTargets {
 interface Lookup {
   readonly defaultPort: number;
   readonly resolver: Resolver;
-  /** How old the output of a seed's command may be. By default, the command runs again. */
+  /** For an `exec=COMMAND` address: the maximum age of cached output to reuse. By default, the command runs again. */
   readonly outputAgeMsMax?: number;
 }
 

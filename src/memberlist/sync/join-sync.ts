@@ -3,11 +3,11 @@ import type { Deps } from "../deps.ts";
 import type { Dissemination } from "../gossip/dissemination.ts";
 import type { PushPull } from "./push-pull.ts";
 
-/** The mean of the first wait. By then, gossip has spread the first joins. */
+/** The average wait before the first check for new members. By then, gossip has spread the first joins. */
 const firstWaitMs = 1_000;
 /**
- * Each wait is twice as long as the one before. After the fifth, half a minute has passed, and the regular push/pulls
- * take over.
+ * The number of checks for new members. The wait doubles before each check. After the fifth, half a minute has passed,
+ * and the regular push/pulls take over.
  */
 const looksMax = 5;
 
@@ -17,7 +17,7 @@ export interface JoinSyncDeps extends Deps {
 }
 
 /**
- * Push/pulls soon after a start or a join, as long as gossip brings new members.
+ * Runs extra push/pulls soon after a start or a join, as long as gossip brings new members.
  *
  * If many nodes start together, each of them knows few others at first, so that some joins do not reach all nodes.
  * Without these exchanges, a node could lack members until the next regular push/pull, minutes later. HashiCorp's
@@ -33,7 +33,7 @@ export class JoinSync {
     this.deps = deps;
   }
 
-  /** This node has started, or has joined. */
+  /** Starts the series of checks anew. Called when this node has started or joined. */
   begin(): void {
     if (this.deps.options.pushPullIntervalMs === 0) return;
     this.stop();
@@ -54,7 +54,7 @@ export class JoinSync {
 
   private wait(): void {
     const { random, timers } = this.deps;
-    // At random, because all nodes may have started at the same moment.
+    // The delay is randomized, because all nodes may have started at the same moment.
     const delayMs = firstWaitMs * 2 ** this.looks * (0.5 + random.fraction());
     this.timer = timers.after(delayMs, () => this.look());
   }

@@ -9,16 +9,16 @@ import type { PushPull } from "./push-pull.ts";
 import { SeedPinger } from "./seed-pinger.ts";
 import type { AnswerMerge } from "./state-merger.ts";
 
-/** The next address is tried after this time, even if this one has not answered: its machine may be off. */
+/** If an address has not answered within this time, the next one is tried too, because the machine may be off. */
 const patienceMs = 500;
-/** A search tries twice as many addresses each time its patience ends, up to this number. */
+/** Each time `patienceMs` passes without an answer, a `Search` starts twice as many addresses, up to this number. */
 const widthMax = 8;
 
 /** An address that a join did not reach. */
 export interface JoinFailure {
-  /** As it was given. */
+  /** The address exactly as it was passed to `join`. */
   readonly address: string;
-  /** One line, in the words of HashiCorp's memberlist. */
+  /** Why the address was not reached: one line, worded as in HashiCorp's memberlist. */
   readonly reason: string;
 }
 
@@ -33,9 +33,12 @@ export interface JoinResult {
 
 /** Makes a join end with the first node that answers. An index is a place in the list of addresses. */
 export interface Search {
-  /** Whether a node with this name will do in place of the one that an address names. */
+  /** Whether to join a node with this name, although the join address (`name/host`) gives another name. */
   accepts(name: string): boolean;
-  /** If there is this method, it takes the place of `accepts`: it judges the node's state before that learns anything. */
+  /**
+   * If defined, this is used instead of `accepts`. It decides from the other node's state whether to join it, before
+   * that node learns anything about this one.
+   */
   approves?(index: number, state: StateExchange): boolean;
   trying(index: number): void;
   reached(index: number): void;
@@ -57,7 +60,7 @@ export class Joiner {
     this.seedPings = new SeedPinger(deps);
   }
 
-  /** Whether a join has led back to this node, also if it has not ended yet. */
+  /** Whether a join address has led back to this node itself. Joins that are still running count too. */
   get hasReachedSelf(): boolean {
     return this.deps.pushPull.hasJoinedSelf;
   }
@@ -107,7 +110,7 @@ class JoinAttempt {
   private readonly failures: (Step & JoinFailure)[] = [];
   private joined = 0;
   private reachedSelf = false;
-  /** The number of addresses that were begun when patience last ended. */
+  /** The number of addresses to start together when `patienceMs` runs out. It grows only in a `Search`. */
   private width = 1;
   private timer: Timer | undefined;
 
@@ -188,7 +191,10 @@ class JoinAttempt {
     else exchange();
   }
 
-  /** The name is checked to keep clusters apart. A join of a member cannot merge any. */
+  /**
+   * Whether this is a live member at that address. A join accepts such a node under any name: names are checked to keep
+   * clusters apart, and joining a known member cannot merge two clusters.
+   */
   private isMemberAt(name: string, endpoint: Endpoint): boolean {
     const { table } = this.deps;
     const row = table.find(name);

@@ -62,9 +62,9 @@ export class PushPull {
 
   /**
    * Finds out whether the node at `to` has this name, or one that `accepts` allows. A push/pull does not name its
-   * receiver, and the other side merges it in any case. A ping does, and only that node answers it. A node that closes
-   * the stream has another name, or a protocol below 3. It is asked for its list with an empty push/pull, from which it
-   * learns nothing. `done` is called as in `exchange`.
+   * receiver, so a wrong node would merge it. This method sends a ping, which only the named node answers. A node that
+   * closes the stream has another name, or a protocol below 3. It is asked for its list with an empty push/pull, from
+   * which it learns nothing. `done` is called as in `exchange`.
    */
   checkName(
     to: Endpoint,
@@ -130,7 +130,8 @@ export class PushPull {
         this.sentInJoins.delete(conversation);
         metrics.sample("memberlist.pushPullNode", clock.monotonicMs() - startedMs);
         if (outcome.kind !== "reply") done(failureText(outcome), false);
-        // Both signs are needed, because HashiCorp Serf lists members in any order.
+        // The join reached this node itself if its own join arrived here meanwhile, and the reply lists it first.
+        // The reply alone is not proof, because HashiCorp Serf lists members in any order.
         else if (this.ownJoins > ownJoins && this.beginsWithSelf(outcome.message)) done(undefined, true);
         else this.receiveReply(outcome.message, { join, mergeAnswer }, (problem) => done(problem, false));
       },
@@ -158,7 +159,7 @@ export class PushPull {
     const isOwn = exchange.join && this.beginsWithSelf(exchange);
     if (isOwn) this.ownJoins += 1;
     else checkListedAddresses(this.deps, exchange.nodes);
-    // This node must not take its own state for that of a cluster.
+    // Do not merge this node's own join if it comes back. The node would mistake its own state for a cluster's.
     const isEcho = isOwn && [...this.sentInJoins.values()].some((sent) => bytesEqual(sent, exchange.userState));
     if (isEcho) done(undefined);
     else this.merger.merge({ ...exchange, done });
@@ -194,7 +195,7 @@ export class PushPull {
     done: (problem: string | undefined) => void,
   ): void {
     if (reply.kind === "push-pull") {
-      // Otherwise the join would seem to have reached a cluster.
+      // Fail a join whose reply lists no live member. Otherwise the join would seem to have reached a cluster.
       if (join && !reply.nodes.some(({ state }) => !isGone(state)))
         done("it has left the cluster and knows no live member");
       else if (reply.nodes.length === 1 && this.beginsWithSelf(reply)) done(sameNameAndAddress);

@@ -2,10 +2,16 @@ import type { Timer } from "../../base/host.ts";
 import { sealStreamMessage } from "../../wire/stream-envelope.ts";
 import type { Deps } from "../deps.ts";
 
-/** The state of about 2,000 members. To compose it takes a few milliseconds, and to compress it as many. */
+/**
+ * A message of this size counts as large. It holds the state of about 2,000 members, and takes a few milliseconds to
+ * encode and a few more to compress.
+ */
 const largeBytes = 256 * 1024;
 
-/** Seals a message that was just composed. Before a large one, the node reads its packets. The timer cancels that. */
+/**
+ * Seals (compresses and encrypts) a stream message, and passes the bytes to `sealed`. A large message is sealed in a
+ * later turn of the event loop, so that the node can read packets first. The returned timer then cancels the sealing.
+ */
 export function sealInTurn(
   { envelopes, timers }: Deps,
   message: Uint8Array,

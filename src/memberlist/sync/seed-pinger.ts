@@ -6,7 +6,7 @@ import type { Member } from "../members/member.ts";
 import { encodePing } from "../probe/pings.ts";
 import type { StreamConversation } from "./stream-client.ts";
 
-/** No probe has this number, so the ack is ignored. */
+/** The sequence number of seed pings. No probe uses it, so their acks are ignored. */
 const unusedSequence = 0;
 
 /** Sends seed pings. These only give the receiver this node's address, in case it has restarted and knows none. */
@@ -18,12 +18,12 @@ export class SeedPinger {
     this.deps = deps;
   }
 
-  /** One packet, which only a node with the member's name accepts. */
+  /** Sends one ping packet, which only a node with the member's name accepts. */
   pingMember(member: Member): void {
     this.deps.packets.send(member, member.name, [encodePing(this.deps, unusedSequence, member.name)]);
   }
 
-  /** A ping over a stream, which passes load balancers, and firewalls that block UDP. Without a name, any node takes it. */
+  /** Pings over TCP, which passes load balancers and firewalls that block UDP. Without a name, any node answers. */
   pingAddress(to: Endpoint, name = ""): void {
     const stream = checkHost(this.deps, { ...to, name }, () => this.running.delete(stream));
     this.running.add(stream);

@@ -10,8 +10,8 @@ import type { OwnName } from "../members/own-name.ts";
 /** The cost of a record that may be new, compared with one that is known already. */
 const newRecordCost = 16;
 /**
- * Work for about ten milliseconds. Then packets and timers have their turn. A state of up to 512 new members is merged
- * at once.
+ * The merge cost allowed in one turn of the event loop, about ten milliseconds of work. Then packets and timers are
+ * handled. A state of up to 512 new members is merged in one turn.
  */
 const costPerTurn = 512 * newRecordCost;
 /** The limit on records in all waiting states, equal to the limit of one message. */
@@ -44,12 +44,15 @@ export class StateMerger {
   private waitingRecords = 0;
   /** The number of merged records of the first waiting state. */
   private merged = 0;
-  /** The layer above merges its part of the first waiting state. */
+  /** The unfinished merge, by the layer above, of the user data in the first waiting state. */
   private userMerge: Iterator<unknown> | undefined;
   private timer: Timer | undefined;
-  /** Before the first waiting state, this node knew no other member. */
+  /** Whether the state that is being merged is from a join, at an "eager" node that knew no other member before. */
   private isIntroduction = false;
-  /** Gossip for a former process at this address can bring members before the first push/pull. */
+  /**
+   * Whether this node has had a push/pull. The member count does not show that, because gossip meant for an earlier
+   * process at this address can add members first.
+   */
   private hasExchanged = false;
 
   constructor(deps: MergerDeps) {
@@ -58,7 +61,7 @@ export class StateMerger {
 
   /**
    * Merges the members, and then the part of the layer above. `done` is called once, with the reason if the whole state
-   * was refused. If the state is small and no other one waits, the call is synchronous. After `stop` there is none.
+   * was refused. If the state is small and no other one waits, the call is synchronous. `stop` cancels the call.
    */
   merge(state: RemoteState): void {
     if (this.waiting.length > 0 && this.waitingRecords + state.nodes.length > waitingRecordsMax) {
@@ -68,7 +71,7 @@ export class StateMerger {
     this.waiting.push(state);
     this.waitingRecords += state.nodes.length;
     if (this.waiting.length > 1) return;
-    // The same turn has read the end of this state, and composed the answer.
+    // Begin a large state in the next turn of the event loop. This turn has already decoded it and encoded the answer.
     if (state.nodes.length > costPerTurn) this.timer = this.deps.timers.after(0, () => this.begin(state));
     else this.begin(state);
   }
@@ -85,7 +88,8 @@ export class StateMerger {
       this.finish(state, problem);
       return;
     }
-    // Before the merge makes this node refute. Only a push/pull says at which address a suspect or failed member is.
+    // Look at the record with this node's name first, before the merge makes this node refute it. Only a push/pull
+    // gives the address of a suspect or failed member, which shows whether the record is about another node.
     const { membership, options } = this.deps;
     const own = state.nodes.find(({ name }) => name === options.nodeName);
     const source = {
@@ -95,7 +99,9 @@ export class StateMerger {
     };
     const isNew = membership.size === 1 || !this.hasExchanged;
     this.hasExchanged = true;
-    // The first listing can mislead, because 0.3.0 relays every address in 4 bytes. HashiCorp Serf then ignores updates.
+    // Adopt the form (4 or 16 bytes) in which the peer lists this node's address: at the first push/pull, and whenever
+    // the peer has missed an update. The first form can be wrong, because serf-ts 0.3.0 relays every address in 4
+    // bytes. HashiCorp Serf ignores updates in the wrong form.
     if (own !== undefined && (isNew || own.incarnation < membership.self.incarnation)) membership.takeAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);
@@ -111,13 +117,13 @@ export class StateMerger {
     // A delegate may have stopped this node.
     if (this.waiting[0] !== state) return;
     if (this.merged === nodes.length && this.proceedAbove(state)) {
-      // When this node announced itself, it knew no other member.
+      // Announce this node again, because it knew no member to send its first announcement to.
       if (this.isIntroduction) membership.introduceSelf();
       this.finish(state, undefined);
     } else if (this.waiting[0] === state) this.timer = this.deps.timers.after(0, () => this.proceed(state));
   }
 
-  /** True when the layer above has merged its part. */
+  /** Runs one step of the layer above's merge of the user data. Returns true when that merge is complete. */
   private proceedAbove({ userState, join, mergeAnswer }: RemoteState): boolean {
     const { userData } = this.deps.delegates;
     if (userState.length === 0 || userData === undefined) return true;
@@ -148,8 +154,8 @@ export class StateMerger {
   }
 
   /**
-   * If one member here or there does not understand the others, nothing is merged. Iterators would allocate for each
-   * member.
+   * Returns the problem if a local or remote member has a protocol version that others do not support. Nothing is
+   * merged then. The loops use indexes, because iterators would allocate for each member.
    */
   private findIncompatible(nodes: readonly NodeStateRecord[]): string | undefined {
     const { table } = this.deps;

@@ -6,7 +6,7 @@ import type { Deps } from "../deps.ts";
 import { sealInTurn } from "./seal-in-turn.ts";
 import { StreamReader } from "./stream-reader.ts";
 
-/** A member closes without an answer if the label is wrong, or if it is overloaded. */
+/** The error for a stream that is closed without an answer. A member does that on a wrong label, or in an overload. */
 export const refusedSilently =
   "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port";
 
@@ -41,11 +41,11 @@ export interface StreamRequest {
   readonly to: Endpoint;
   /** Called when the stream is open. Returns the message to send. */
   compose(): Uint8Array;
-  /** If false, the peer takes the message and closes. */
+  /** Whether an answer is expected. If false, the peer only reads the message and closes the stream. */
   readonly answered: boolean;
   /** Whether the stream stays open after this answer, until the peer ends it. Without this method it does not. */
   staysOpen?(reply: StreamMessage): boolean;
-  /** The time limit for connecting, and again for all the rest. */
+  /** The time limit for connecting. The same limit then applies anew to sending the message and getting the answer. */
   readonly limitMs: number;
   /** Called once, never synchronously. */
   done(outcome: StreamOutcome): void;
@@ -138,7 +138,7 @@ export class StreamConversation implements StreamHandler {
     this.finish({ kind: "reply", message });
   }
 
-  /** For the operator of a node that cannot join. */
+  /** Describes why an answer was rejected, with advice for the operator if the encryption settings do not match. */
   private explain({ reason, detail }: Rejected): string {
     const hasKeys = this.deps.envelopes.opening().keys.length > 0;
     if (reason === "undecryptable" && !hasKeys)

@@ -21,7 +21,6 @@ export class StreamReader {
     this.done = done;
   }
 
-  /** The number of received bytes. */
   get receivedBytes(): number {
     return this.received;
   }

@@ -27,7 +27,8 @@ export interface StreamServerDeps extends Deps {
 /**
  * Handles the streams that other nodes open, for a push/pull, a ping, or a message of the layer above. Each stream
  * brings one message and gets at most one answer. `streamsMax`, `unfinishedStreamBytesMax` and `streamTimeoutMs` limit
- * what strangers can cost. Only the streams of watchers and channels stay open: see `HeldStreams` and `Channels`.
+ * the resources that unknown peers can use. Only the streams of watchers and channels stay open: see `HeldStreams` and
+ * `Channels`.
  */
 export class StreamServer {
   readonly deps: StreamServerDeps;
@@ -91,7 +92,7 @@ class IncomingStream implements StreamHandler {
   /** The message was received or refused. */
   private answered = false;
   private isPushPull = false;
-  /** The node for which the stream stays open. */
+  /** The name of the node that keeps this stream open to notice a crash of this node: see `WatchedPeer`. */
   private watcher: string | undefined;
   /** Gets the rest of the stream after a ping that opens a channel. */
   private channel: StreamHandler | undefined;
@@ -114,7 +115,7 @@ class IncomingStream implements StreamHandler {
 
   received(bytes: Uint8Array): void {
     this.channel?.received(bytes);
-    // A watcher sends nothing after its ping.
+    // A watcher sends nothing after its ping, so further bytes are an error.
     if (this.watcher !== undefined) this.drop();
     if (this.answered) return;
     this.reader.push(bytes);
@@ -137,7 +138,7 @@ class IncomingStream implements StreamHandler {
     this.channel?.closed(failure);
   }
 
-  /** From now on, the limits of the server do not apply to this stream. */
+  /** Takes this stream out of the server's limits and timeout, because it has closed or has become a channel. */
   private release(): void {
     this.answered = true;
     this.reader.stop();

@@ -7,7 +7,7 @@ import { Coordinates } from "./coordinates.ts";
 import type { SerfOptions } from "./options.ts";
 import { decodePingPayload } from "./ping-payload.ts";
 
-/** Which implementation a member runs. Both answers are false until its first ack. */
+/** Which implementation a member runs. Both methods return false until the member's first ack. */
 export interface PeerKinds {
   /** Whether the member answers digests of user events: see `EventDigest`. */
   supportsPull(name: string): boolean;
@@ -17,13 +17,16 @@ export interface PeerKinds {
 
 const noPayload = new Uint8Array(0);
 
-/** Serf's part of the acks of probes. They show the kind of their sender, and carry its network coordinate. */
+/**
+ * Writes and reads Serf's payload in the acks of probes. The payload shows whether its sender is serf-ts or HashiCorp
+ * Serf, and carries the sender's network coordinate.
+ */
 export class Acks implements PingDelegate, PeerKinds {
-  /** Undefined if they are turned off. */
+  /** Undefined if `disableCoordinates` is set. */
   readonly coordinates: Coordinates | undefined;
   private readonly isMember: (name: string) => boolean;
   private readonly host: Host;
-  /** Whether a member gets the user events that it missed, by name, from its last ack. */
+  /** By member name: whether the member's last ack showed that it can pull missed user events, as serf-ts does. */
   private readonly pulls = new Map<string, boolean>();
   private readonly rejectionLog: RateLimitedLog;
 
@@ -60,8 +63,9 @@ export class Acks implements PingDelegate, PeerKinds {
     if (!this.isMember(name)) return;
     this.pulls.set(name, false);
     if (payload.length === 0) {
-      // The member has no coordinates. If this node has none either, they probably share a configuration, and
-      // HashiCorp agents ignore that option. Otherwise each node of such a cluster would push/pull with all others.
+      // An empty payload means that the member has coordinates turned off. If this node has too, they probably share a
+      // configuration. HashiCorp agents ignore that option, so the member does not count as one. If it did, each node
+      // of such a cluster would push/pull with all others.
       if (this.coordinates === undefined) this.pulls.delete(name);
       return;
     }

@@ -3,14 +3,17 @@ import { BroadcastQueue, type QueuedListener } from "../memberlist/gossip/broadc
 import { LargeMessages, type LargeMessagesDeps } from "./large-messages.ts";
 import type { SerfMember } from "./members/member.ts";
 
-/** The limit between two checks of the depth. The checks have limits of their own. */
+/** The hard limit on the length of the intent and query queues. The periodic `checkDepths` has its own limit. */
 const lengthMax = 16_384;
-/** Gossip cannot carry more events in time. Members that miss a dropped event get it by a push/pull. */
+/**
+ * The limit on queued user events, because gossip cannot send more in time. Members that miss a dropped event get it by
+ * a push/pull.
+ */
 const eventsMax = 1_024;
 
 export interface BroadcastsOptions extends LargeMessagesDeps {
   nodeCount(): number;
-  /** As in `Memberlist`. */
+  /** Whether this node's next broadcast is also sent directly to the members, and does not only wait in its queue. */
   sendsDirectly(): boolean;
   readonly retransmitMult: number;
   /** While true, user events stay in their queue: see `LoneEvents`. */
@@ -47,7 +50,7 @@ export class Broadcasts {
     for (const queue of this.inOrder) queue.whenQueued(listener);
   }
 
-  /** Whether one more event of this node will be sent: at once, or from the queue before it is dropped there. */
+  /** Whether one more event of this node can be sent: directly, or through the queue without overflowing it. */
   hasRoomForEvent(bytes: number): boolean {
     if (this.large.isLarge(bytes)) return this.large.hasRoom(bytes);
     return this.options.sendsDirectly() || this.events.length < eventsMax;
@@ -66,12 +69,13 @@ export class Broadcasts {
   /** Sends a message of this node to all members. */
   send(queue: BroadcastQueue, message: Uint8Array): void {
     if (this.large.isLarge(message.length)) this.large.send(message);
-    // Gossip can bring a member before the moment at which a new message goes to all of them.
+    // The origin "everywhere" keeps a withheld event from being sent directly to all members. Even before this node has
+    // joined, gossip can add a member to its list.
     else if (this.isWithheld(queue)) queue.queue({ message, origin: "everywhere" });
     else queue.queue({ message });
   }
 
-  /** Sends a large message again, to those of the members that have received all others. */
+  /** Sends a large message again, but only to those of `members` for which no other large message is pending. */
   sendLargeAgain(members: readonly SerfMember[], message: Uint8Array): void {
     const idle = members.filter((member) => this.large.backlogOf(member) === 0);
     this.large.send(message, idle);
@@ -83,7 +87,7 @@ export class Broadcasts {
       queue.queue({ message, origin: "elsewhere", isAboutMember: queue === this.intents });
   }
 
-  /** As `LargeMessages.drain`. */
+  /** Calls `done` when all large messages are delivered, or their receivers hang: see `LargeMessages.drain`. */
   drain(done: () => void): void {
     this.large.drain(done);
   }

@@ -13,7 +13,7 @@ export class Coordinates {
   private readonly vivaldi: Vivaldi;
   /** The newest coordinates of the other members, by name. */
   private readonly known = new Map<string, Coordinate>();
-  /** The payload of acks. It stays the same until the next measurement. */
+  /** The cached payload of this node's acks. It is valid until the next measurement. */
   private payload: Uint8Array | undefined;
 
   constructor(nodeName: string, host: Host) {

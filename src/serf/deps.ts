@@ -6,7 +6,7 @@ import type { SerfEvent } from "./events/events.ts";
 import type { SerfMembership } from "./members/serf-membership.ts";
 import type { SerfOptions } from "./options.ts";
 
-/** What the modules for user events and queries are given. */
+/** The dependencies of the modules for user events and queries. */
 export interface SerfDeps {
   readonly options: SerfOptions;
   readonly membership: SerfMembership;

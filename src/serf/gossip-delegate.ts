@@ -26,9 +26,14 @@ import {
 import { type ExchangedState, localState, mergeRemoteState, withLeaveOf } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
-/** Push/pulls bring the events beyond this number. */
+/**
+ * The limit on user events that are kept until the first push/pull. Further ones are dropped, and come by push/pull.
+ */
 const earlyEventsMax = 512;
-/** A node that has met no member sends less than this, so the states of large clusters are not decoded twice. */
+/**
+ * The state of a node that has met no member is smaller than this. Only such states are decoded for `withLeaveOf`, so
+ * that those of large clusters are not decoded twice.
+ */
 const loneStateBytesMax = 4_096;
 
 export interface GossipDelegateDeps extends SerfDeps, ExchangedState {
@@ -46,7 +51,10 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly rejectionLog: RateLimitedLog;
   private readonly startedMs: number;
   private readonly lateReturn: LateReturn;
-  /** Gossip repeats events also to a node that has restarted since. Its first push/pull shows which are old. */
+  /**
+   * User events that arrived before the first push/pull. Gossip may repeat old events to a restarted node, so they wait
+   * here until that push/pull shows which are old.
+   */
   private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number; readonly time: number }[] =
     [];
 
@@ -67,7 +75,7 @@ export class GossipDelegate implements UserDataDelegate {
     this.receiveBytes(bytes, undefined);
   }
 
-  /** `arrivedMs`: of a message that has waited. */
+  /** `arrivedMs` is set only for an event that has waited in `earlyEvents`. It is the time of its arrival. */
   private receiveBytes(bytes: Uint8Array, arrivedMs: number | undefined): void {
     const message = decodeSerfMessage(bytes);
     if (isRejected(message)) {
@@ -85,7 +93,7 @@ export class GossipDelegate implements UserDataDelegate {
       return;
     }
     const queue = this.receive(message, arrivedMs);
-    // The message is part of a whole packet, which would stay in memory.
+    // Queue a copy of the message. A view would keep its whole packet in memory.
     if (queue !== undefined) this.deps.broadcasts.passOn(queue, bytesToKeep(bytes));
   }
 
@@ -106,7 +114,10 @@ export class GossipDelegate implements UserDataDelegate {
     return encodePushPull(this.mayResendEvents(received) ? { ...state, events: [] } : state);
   }
 
-  /** True if the other side may list this node. It would then get the events twice: see `LoneEvents`. */
+  /**
+   * True if this node has sent events while alone, and the other side may already list it as a member. `LoneEvents`
+   * then sends those events again, so the push/pull must not carry them too.
+   */
   private mayResendEvents(received: Uint8Array | undefined): boolean {
     if (this.deps.lone.isEmpty) return false;
     if (this.deps.joining().wasPingedByName) return true;
@@ -126,7 +137,7 @@ export class GossipDelegate implements UserDataDelegate {
     return this.merge(state);
   }
 
-  /** `own`: the join of this node that the state answers. */
+  /** Merges the other side's state. `own` is set if that state is the answer to a join that this node began. */
   *merge(state: Uint8Array, own?: OwnJoin): Generator<void, void> {
     const slice = new WorkSlice();
     const remote = yield* readPushPull(state, slice);

@@ -9,7 +9,7 @@ export interface LamportSlot<T> {
   readonly items: readonly T[];
 }
 
-/** Items share a time if several nodes send at once. More than a thousand are an attack. */
+/** The limit on items with the same Lamport time, as when several nodes send at once. Only an attack exceeds it. */
 const itemsPerTimeMax = 1024;
 
 interface Slot<T> {

@@ -6,11 +6,14 @@ import type { SerfMember } from "./members/member.ts";
 const streamsMax = 64;
 /** A member that does not answer keeps its streams open until their timeout, so it gets only a few. */
 const streamsPerMemberMax = 4;
-/** New messages wait or are refused while even the fastest member is this far behind. */
+/** New messages wait or are refused while even the fastest member has a backlog of this many messages. */
 const messagesMax = 64;
-/** How far a slower member can fall behind. Then new messages wait, unless the member hangs: it loses the oldest. */
+/**
+ * The limit on messages that wait for one member. At the limit, new messages are held back. If the member hangs, its
+ * oldest message is dropped instead.
+ */
 const backlogMax = 1024;
-/** A member hangs if it has taken no message for this time. */
+/** A member counts as hanging if no message was delivered to it for this time. */
 const hangsAfterMs = 1000;
 
 export interface LargeMessagesDeps {
@@ -93,7 +96,10 @@ export class LargeMessages {
     this.proceed();
   }
 
-  /** Calls `done` when all messages are delivered, or all members that lack one hang. Synchronously if none waits. */
+  /**
+   * Calls `done` when all messages are delivered, or when all remaining receivers hang. If no message is pending, the
+   * call is synchronous.
+   */
   drain(done: () => void): void {
     this.draining.push(done);
     this.reviewDrain();

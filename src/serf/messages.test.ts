@@ -12,8 +12,8 @@ function hex(digits: string): Uint8Array {
   return bytes;
 }
 
-// Golden bytes: written by go-msgpack 0.5.5 (Debian's, as its serf uses it) from structs with the field names and types
-// of Serf's messages.go.
+// The expected bytes were written by go-msgpack 0.5.5, which Debian's package `serf` uses. The input was structs with
+// the field names and types of HashiCorp Serf's messages.go.
 const golden = {
   leave: "0083a54c54696d65cd012ca44e6f6465a66e6f64652d61a55072756e65c3",
   join: "0182a54c54696d65ce00011170a44e6f6465a66e6f64652d62",

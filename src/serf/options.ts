@@ -263,7 +263,7 @@ function callback<T extends (...args: never[]) => unknown>(): OptionType<T | und
   };
 }
 
-/** Options of another layer: checked there. */
+/** The type of an option that holds the options of another layer. That layer checks their values. */
 function nested<T extends object>(): OptionType<T> {
   return {
     name: "object",

@@ -9,7 +9,7 @@ import { f64, field, list, optionalField, struct, u8 } from "../wire/schema.ts";
 
 const pingVersion = 1;
 
-/** The node answers digests of user events: see `AntiEntropy`. */
+/** Set if the node answers a digest of user events with the events that the asker lacks: see `AntiEntropy`. */
 const supportsPullBit = 1;
 /** The node keeps streams open for members that watch it. Only serf-ts 0.1.0 reads this bit. */
 const keepsStreamsBit = 2;

@@ -2,5 +2,5 @@
 export const serfProtocolVersionMin = 2;
 export const serfProtocolVersionMax = 5;
 
-/** The version of memberlist's protocol that all of them send. */
+/** The version of memberlist's protocol that goes with every version of Serf's protocol. */
 export const memberlistProtocolVersion = 2;

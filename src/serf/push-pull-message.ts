@@ -1,4 +1,4 @@
-/** Serf's part of a push/pull. It lists every member, so it is read a slice at a time. */
+/** Serf's part of a push/pull. It lists every member, so it is decoded in steps that let other work run in between. */
 
 import { finish, WorkSlice } from "../base/limits/work-slice.ts";
 import { explainRejected, isRejected, type Rejected, rejected } from "../base/rejected.ts";
@@ -21,7 +21,10 @@ import type { LamportSlot } from "./lamport-buffer.ts";
 const messageType = 2;
 const unreadable = "Failed to decode remote state";
 
-/** Far more Lamport times than HashiCorp Serf remembers. serf-ts sends events in order, and then there is no limit. */
+/**
+ * The limit on Lamport times in a push/pull whose events are not sorted. HashiCorp Serf remembers far fewer. serf-ts
+ * sends its events sorted, so the limit does not apply to it.
+ */
 const unorderedTimesMax = 65_536;
 
 const recentEvent = struct({
@@ -49,7 +52,7 @@ const pushPull = struct({
   queryTime: field("QueryLTime", u64),
   /** Only serf-ts sends it. HashiCorp Serf skips it. See `EventDigest`. */
   eventSums: optionalField("EventSums", bytes),
-  /** The same. See `LateReturn`. */
+  /** Only serf-ts sends this field too, and HashiCorp Serf skips it. See `LateReturn`. */
   lateReturn: optionalField("Return", nullable(lateReturn)),
 });
 
@@ -67,9 +70,12 @@ export interface PushPullMessage {
   readonly eventTime: number;
   readonly events: readonly LamportSlot<RecentEvent>[];
   readonly queryTime: number;
-  /** A digest of the known user events. The answer brings those that differ. Empty in an answer. */
+  /** A digest of the sender's user events, so that the answer can bring the ones that differ. Empty in an answer. */
   readonly eventSums: Uint8Array;
-  /** These members entered the cluster with the sender, when its event clock showed this time. */
+  /**
+   * The notice of a restarted seed that has found its former cluster: see `LateReturn`. `names` are the newcomers that
+   * it had met before. `eventTime` is the Lamport time from which that cluster's events are new for them.
+   */
   readonly lateReturn?: Value<typeof lateReturn> | undefined;
 }
 
@@ -96,7 +102,7 @@ export function decodePushPull(received: Uint8Array): PushPullMessage | Rejected
   return finish(readPushPull(received, new WorkSlice()));
 }
 
-/** As `decodePushPull`, a slice at a time. */
+/** Like `decodePushPull`, but yields whenever the time slice is used up. */
 export function* readPushPull(received: Uint8Array, slice: WorkSlice): Generator<void, PushPullMessage | Rejected> {
   const opened = openPushPull(received);
   if (isRejected(opened)) return opened;

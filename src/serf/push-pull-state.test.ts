@@ -65,7 +65,7 @@ const regular = { isFirst: false, replay: false, listing: "none", own: undefined
 
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
 
-/** Returns of whom a leave was passed on. */
+/** Merges `remote` into `state`. Returns the names of the members whose leave was passed on. */
 function merge(remote: PushPullMessage, state: ExchangedState, replay = true): string[] {
   const passedOn: string[] = [];
   finish(
@@ -214,7 +214,7 @@ describe("merging a remote state", () => {
     merge(remoteState({ statusTimes: new Map([["self", 0]]) }), state);
     expect(refutations()).toEqual([]);
     merge(remoteState({ statusTimes: new Map([["self", 7]]) }), state);
-    // Later than what was told of it, so that everybody listens.
+    // The refutation's time is later than the received 7, so that all members accept it.
     expect(refutations()).toEqual([8]);
     expect(state.membership.statusTimes().get("self")).toBe(0);
   });

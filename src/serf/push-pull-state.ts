@@ -16,7 +16,7 @@ export interface ExchangedState {
   readonly queries: ReceivedQueries;
 }
 
-/** `askedDigest`: in an answer, the digest of the member that began the push/pull. */
+/** Returns this node's state. If it answers a push/pull, `askedDigest` is the event digest of the other side. */
 export function localState(
   { membership, events, queries }: ExchangedState,
   join = false,
@@ -36,8 +36,9 @@ export function localState(
 }
 
 /**
- * Adds the leave of a lone node to the answer to its join. A restarted seed does not list members that have left, but has
- * heard of them. The node then knows that this is its former cluster, and refutes its leave at once.
+ * If `asker` is alone and is known to have left earlier, adds that leave to `state`, the answer to its join. A
+ * restarted seed does not list members that have left, but knows their leave intents. The asker then recognizes its
+ * former cluster, and refutes its leave at once.
  */
 export function withLeaveOf(asker: PushPullMessage, state: PushPullMessage, members: SerfMembership): PushPullMessage {
   const [name = "", other] = asker.statusTimes.keys();
@@ -48,9 +49,9 @@ export function withLeaveOf(asker: PushPullMessage, state: PushPullMessage, memb
 }
 
 /**
- * Merges a slice at a time. The state is not passed on, because other members get it by their own push/pulls. The
- * exception is a leave of a member that is alive here: `passOn` gossips it, so that the member can refute it. In
- * HashiCorp Serf such a member stays "leaving".
+ * Merges the other side's state, and yields whenever the time slice is used up. The state is not gossiped, because
+ * other members get it by their own push/pulls. The exception is a leave of a member that this node lists as alive:
+ * `passOn` gossips it, so that the member can refute it. In HashiCorp Serf such a member stays "leaving".
  */
 export function* mergeRemoteState(
   remote: PushPullMessage,
@@ -59,7 +60,7 @@ export function* mergeRemoteState(
   passOn: (intent: LeaveIntent) => void,
   slice: WorkSlice,
 ): Generator<void, void> {
-  // No message has the time that the other side's clock shows now.
+  // Subtract 1, because a Lamport clock is one ahead of the newest message that it has seen.
   membership.clock.witness(remote.lamportTime - 1);
   queries.clock.witness(remote.queryTime - 1);
   yield* mergeStatuses(remote, membership, passOn, slice);
@@ -72,9 +73,9 @@ function* mergeStatuses(
   passOn: (intent: LeaveIntent) => void,
   slice: WorkSlice,
 ): Generator<void, void> {
-  // Leaves come first, before joins move the clock. A push/pull does not have the time of a leave, which is later than
-  // the status time. A known leave keeps its time. Otherwise two nodes raise it at every exchange, until it passes the
-  // member's next join.
+  // Leaves are merged first, before joins advance the clock. A push/pull does not carry the Lamport time of a leave, so
+  // the leave gets the member's status time plus 1. If this node already knows the leave, 1 is not added. Otherwise two
+  // nodes would raise the time at every exchange, until it passes the member's next join.
   const left = new Set<string>();
   for (const node of remote.leftMembers) {
     if (slice.isOver()) yield;

@@ -68,7 +68,7 @@ export class Serf {
   readonly reach: Reach;
   /** @internal */
   readonly tags: LocalTags;
-  /** @internal While it is set, this node sends no request for keys, and answers each with this reason. */
+  /** @internal While this is set, the node sends no key requests, and refuses those of others with this reason. */
   keysRefusal: string | undefined;
 
   private readonly host: Host;
@@ -206,7 +206,7 @@ export class Serf {
     this.memberlist.updateMeta(this.options.broadcastTimeoutMs, done);
   }
 
-  /** Calls `done`, perhaps synchronously, when `shutdown` would cut no stream that carries an event of this node. */
+  /** Calls `done`, perhaps synchronously, once `shutdown` would interrupt no stream that carries this node's events. */
   drain(done: () => void): void {
     this.broadcasts.drain(done);
   }
@@ -238,7 +238,7 @@ export class Serf {
     this.reportShutdown();
   }
 
-  /** Calls `listener` once, when the node shuts down. It also does so by itself, if another node takes its name. */
+  /** Calls `listener` once, when the node shuts down. A node also shuts itself down if it loses its name to another. */
   onShutdown(listener: () => void): void {
     this.reportShutdown = listener;
   }
@@ -262,7 +262,7 @@ export class Serf {
     return this.currentState;
   }
 
-  /** Defined from `start` on. */
+  /** This node's own entry in the member list. It exists only after `start`. */
   get localMember(): SerfMember {
     const member = this.membership.member(this.options.nodeName);
     assert(member !== undefined, "the local member is known once started");

@@ -47,12 +47,16 @@ export class Upkeep {
     this.moveTimer?.cancel();
   }
 
-  /** A node that had no address may have marked all members as failed. They look for it at its old address. */
+  /**
+   * Announces this node's new address, and then tries several times to reconnect. While the node had no address, it may
+   * have marked all members as failed, and they look for it only at its old address.
+   */
   move(to: Endpoint): void {
     const { joining, memberlist } = this.deps;
     const reconnect = (left: number): void => {
       if (left === reconnectsAfterMove) joining().retryNow();
-      // To a HashiCorp agent, the move can look like a leave with the next Lamport time. The second intent is later.
+      // A HashiCorp agent can take the move for a leave with the next Lamport time. So two join intents are sent: the
+      // second one is newer than that leave.
       else if (left >= reconnectsAfterMove - 2) this.deps.announce();
       this.handleReconnect();
       if (left > 1) this.moveTimer = this.host.timers.after(reconnectAfterMoveMs, () => reconnect(left - 1));
@@ -88,7 +92,7 @@ export class Upkeep {
     }
     const address = formatEndpoint(target);
     this.host.logger.log("INFO", `serf: attempting reconnect to ${target.name} ${address}`);
-    // A join of memberlist alone: missed user events are reported, and no join intent is sent.
+    // Joins through memberlist, not `Serf.join`, so missed user events are reported and no join intent is sent.
     memberlist().join([`${target.name}/${address}`], () => undefined);
   }
 

@@ -1,6 +1,9 @@
 import type { Timer, Timers } from "../../base/host.ts";
 
-/** A member gets more only while it holds less than this many times what is left. Alone, that is 15/16 of the limit. */
+/**
+ * A member gets another call only while its usage is below this factor times the free capacity. So a single member can
+ * use at most 15/16 of a limit.
+ */
 const shareFactor = 15;
 const reportMs = 1_000;
 
@@ -9,7 +12,7 @@ interface Amount {
   bytes: number;
 }
 
-/** Limits calls and their bytes. No member can take all, so a busy one starves no other. */
+/** Limits the number of calls and their bytes. No member can use up a limit, so a busy one cannot starve the others. */
 export class Allowance {
   private readonly max: Readonly<Amount>;
   private readonly timers: Timers;
@@ -26,7 +29,7 @@ export class Allowance {
     this.report = report;
   }
 
-  /** Returns the limit that a further call would pass. One call alone always fits. */
+  /** Returns the limit that one more call would exceed, if any. If no other call is open, a call of any size fits. */
   findExcess(member: string, bytes: number): keyof Amount | undefined {
     const own = this.byMember.get(member)?.calls ?? 0;
     const free = this.max.calls - this.total.calls;
@@ -39,7 +42,7 @@ export class Allowance {
     return this.total.bytes === 0 || (bytes <= free && own < shareFactor * free);
   }
 
-  /** Negative amounts give back. */
+  /** Adds to the member's usage. Negative amounts release capacity. */
   add(member: string, calls: number, bytes: number): void {
     const own = this.byMember.get(member) ?? { calls: 0, bytes: 0 };
     if (own.calls === 0) this.byMember.set(member, own);

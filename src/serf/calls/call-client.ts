@@ -7,23 +7,26 @@ import type { CallDeps } from "./deps.ts";
 import { type Failure, findPeer } from "./failures.ts";
 import { LineClient } from "./line-client.ts";
 
-/** For this time, calls to a member of 0.3.0 take its way at once. Then it may have been upgraded. */
+/**
+ * After a member turns out to run serf-ts 0.3.0, calls to it go straight to `LineClient` for this time. Then a link is
+ * tried again, because the member may have been upgraded.
+ */
 const fallBackMs = 5_000;
 
-/** For one member and one size of calls, while links stall. */
+/** The limit on links to one member, for small and for large calls each. Another link opens if the others stall. */
 const linksMax = 8;
 const bulkNamesMax = 1_024;
 
-/** The calls that a node makes: their limits, their metrics, and their way to each member. */
+/** Makes this node's calls to other members: enforces the limits, records metrics, and chooses a channel for each. */
 export class CallClient {
   private readonly deps: CallDeps;
   private readonly allowance: Allowance;
   private readonly lines: LineClient;
-  /** By member, oldest first. */
+  /** The open links to each member, by its name, oldest link first. */
   private readonly links = new Map<string, readonly CallLink[]>();
-  /** The calls that have had a large answer. */
+  /** The names of calls that have had a large answer. Later calls with these names use a link for large calls. */
   private readonly bulkNames = new Set<string>();
-  /** In the order of their times. */
+  /** By member name: until when calls to the member go to `LineClient`. The earliest deadline comes first. */
   private readonly fallBackUntilMs = new Map<string, number>();
 
   constructor(deps: CallDeps) {
@@ -47,8 +50,8 @@ export class CallClient {
   }
 
   /**
-   * Copies a request for which `refuse` has had no reason. `done` may be called synchronously. Returns a function that
-   * gives the call up, without `done`.
+   * Sends a copy of a request. Check it with `refuse` first. `done` may be called synchronously. Returns a function
+   * that cancels the call without calling `done`.
    */
   send(member: string, given: CallRequest, done: (outcome: Uint8Array | Failure) => void): () => void {
     const { clock, metrics, serf } = this.deps;
@@ -137,7 +140,7 @@ export class CallClient {
 
   private sendByLine(member: string, call: Call): void {
     const done = (outcome: Uint8Array | Failure): void => {
-      // A member that serves nothing yet, or restarts, is not known to be an old one.
+      // Try a link again next time. A member that serves no calls yet, or is restarting, may only look like 0.3.0.
       if ("code" in outcome && outcome.code !== "CALL_FAILED") this.fallBackUntilMs.delete(member);
       call.done(outcome);
     };

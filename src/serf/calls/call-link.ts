@@ -11,32 +11,38 @@ import { type Failure, failureOf, findPeer, noHandler } from "./failures.ts";
 import { RecordInbox, type RecordListener } from "./record-inbox.ts";
 import { RecordOutbox, type Ticket } from "./record-outbox.ts";
 
-/** A link closes after one such period without a call. */
+/** A link closes after a whole period of this length without a call. */
 const idleMs = 5_000;
-/** How long a link waits for a member that has no channel left. Its calls may hold those that others wait for. */
+/**
+ * How long a link retries a member that is at its limit of channels. The wait is limited, because the member's running
+ * calls may hold the channels that other calls wait for.
+ */
 const busyMsMax = 30_000;
-/** After this much silence with calls under way, a link asks for a sign of life. Handlers may only be slow. */
+/** A link with open calls sends a ping after this much silence. Silence alone may only mean slow handlers. */
 const pingMs = 300;
-/** Without one after this further time, new calls prefer another link. A firewall may have forgotten this one. */
+/** If the ping gets no reply in this time, new calls prefer another link. A firewall may have dropped this one. */
 const stalledMs = 900;
-/** On a slow network, more than this in a socket's buffer would delay the calls behind it. */
+/**
+ * Requests and answers above this size use separate links. On a slow network, they would delay the calls behind them in
+ * the socket's buffer.
+ */
 export const bulkBytes = 16 * 1024;
 const idMax = 2 ** 30;
-/** Of an answer that is no payload. */
+/** The size limit of an answer that carries an error or a refusal instead of a result. */
 const reasonBytesMax = 8 * 1024;
 
 /** A call on its way. */
 export interface Call {
-  /** Empty once it is sent. */
+  /** The encoded request. It is replaced with empty bytes once it is sent. */
   request: Uint8Array;
   readonly name: string;
   done(outcome: Uint8Array | Failure): void;
-  /** Set by whoever carries the call. It ends the call without `done`. */
+  /** Cancels the call without calling `done`. The link or `LineClient` that carries the call sets it. */
   giveUp: () => void;
 }
 
 export interface LinkOwner {
-  /** The member has no such service. None of the calls was sent. */
+  /** Called if the member does not accept links, as with serf-ts 0.3.0. None of the calls was sent. */
   fallBack(calls: readonly Call[]): void;
   recordLargeAnswer(name: string): void;
   closed(): void;
@@ -45,7 +51,7 @@ export interface LinkOwner {
 /** One channel to a member, with any number of calls. A call that a handler may have seen is never sent again. */
 export class CallLink implements RecordListener {
   readonly peer: ChannelPeer;
-  /** It carries large calls, so quick ones avoid it. */
+  /** True if the link carries large requests or answers. Small calls avoid such a link. */
   isBulk: boolean;
   isStalled = false;
   private readonly deps: CallDeps;
@@ -60,7 +66,7 @@ export class CallLink implements RecordListener {
   private silenceTimer: Timer | undefined;
   private hasHeard = false;
   private lastId = 0;
-  /** It takes no more calls, and closes after the last answer. */
+  /** True if the link takes no more calls. It closes after the last answer. */
   private isRetired = false;
 
   constructor(deps: CallDeps, peer: ChannelPeer, isBulk: boolean, owner: LinkOwner) {
@@ -88,7 +94,7 @@ export class CallLink implements RecordListener {
     if (this.silenceTimer === undefined) this.watchSilence(false);
   }
 
-  /** Ends all calls. Those that were not sent whole have not run. */
+  /** Fails all calls. A call whose request was not sent completely cannot have run, so its result is never unknown. */
   fail(failure: Failure): void {
     const unsent: Failure = failure.code === "CALL_RESULT_UNKNOWN" ? { ...failure, code: "CALL_NOT_SENT" } : failure;
     for (const { call, ticket } of this.close(failure.reason)) call.done(ticket.state === "sent" ? failure : unsent);
@@ -198,7 +204,7 @@ export class CallLink implements RecordListener {
     return entry.call;
   }
 
-  /** Returns the calls that had no answer. */
+  /** Closes the link. Returns the calls that have no answer yet. */
   private close(reason = ""): { readonly call: Call; readonly ticket: Ticket }[] {
     const open = [...this.calls.values()];
     this.calls.clear();

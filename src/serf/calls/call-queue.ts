@@ -1,11 +1,14 @@
 import type { Clock } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 
-/** How long a caller that has given up shows an overload. */
+/** How long the queue counts as overloaded after the caller of its oldest item has given up. */
 const overloadMs = 1_000;
-/** A caller that gives up sooner has changed its mind. */
+/** A caller that gives up sooner than this has cancelled its call, which is no sign of overload. */
 const patienceMsMin = 10;
-/** A call that has waited for this part of the callers' patience goes back to the end. They give up before its turn. */
+/**
+ * Under overload, an item moves to the back once it has waited this share of the time after which the last caller gave
+ * up. Its own caller would probably give up before the call is done.
+ */
 const hopefulShare = 0.6;
 
 /** The place of an item in a queue. */
@@ -18,8 +21,9 @@ export interface Place<T> {
 }
 
 /**
- * First in, first out. Under overload that order starts each call just before its caller gives up, so none succeeds. So
- * when the oldest is given up, the queue passes over those that are nearly as old.
+ * A first-in, first-out queue that adapts to overload. Under overload, strict order would start each call just before
+ * its caller gives up, so none would succeed. So when the caller of the oldest item gives up, the queue moves items
+ * that are nearly as old to the back.
  */
 export class CallQueue<T> {
   size = 0;
@@ -85,7 +89,7 @@ export class CallQueue<T> {
 
   private unlink(place: Place<T>): void {
     const { before, after } = place;
-    // A call that runs for long must not keep all later ones in memory.
+    // Clear the pointers. Otherwise a long-running call would keep all later items in memory through its place.
     place.before = undefined;
     place.after = undefined;
     if (before === undefined) this.first = after;

@@ -9,12 +9,15 @@ import { CallQueue, type Place } from "./call-queue.ts";
 import type { CallDeps } from "./deps.ts";
 import { StartPace } from "./start-pace.ts";
 
-/** After this many starts or this time, their answers leave, and the node reads its packets. */
+/**
+ * Handlers start in groups of at most this many calls or milliseconds. Between two groups, the node sends answers and
+ * reads its packets.
+ */
 const groupCallsMax = 16;
 const groupMsMax = 1;
 /** While a lane has more bytes of unsent answers, it starts no handler. */
 const unsentBytesMax = 1024 * 1024;
-/** The limit on calls is enough to bound the memory of such answers. */
+/** Answers up to this size skip the check of `servedBytesMax`. The limit on calls already bounds their memory. */
 const smallAnswerBytes = 1_024;
 const reasonLengthMax = 1_024;
 
@@ -25,9 +28,9 @@ export type Answer =
 /** The channel of a caller. */
 export interface Origin {
   readonly sourceNode: string;
-  /** By the name of the handler. */
+  /** This caller's lanes, by the name of the handler. */
   readonly lanes: Map<string, Lane>;
-  /** Sends the answer, and calls `Dispatcher.release` when it has left or never will. It owns the bytes. */
+  /** Sends the answer, and takes ownership of its bytes. Calls `Dispatcher.release` once it is sent or discarded. */
   answer(job: Job, answer: Answer): void;
 }
 
@@ -46,18 +49,21 @@ export interface Gate {
   readonly lanes: Set<Lane>;
 }
 
-/** A call that this node has admitted. It counts until its handler has returned and its answer has left. */
+/**
+ * A call that this node has admitted. It counts against the limits until its handler has returned and its answer is
+ * sent.
+ */
 export class Job {
   readonly origin: Origin;
   readonly id: number;
   state: "arriving" | "waiting" | "running" | "answering" | "over" = "arriving";
-  /** Of its request, and later of its answer. */
+  /** The size that counts against the limits: first that of the request, later that of the answer. */
   bytes: number;
   payload = emptyBytes;
   lane: Lane | undefined;
   place: Place<Job> | undefined;
   gate: Gate | undefined;
-  /** Why the answer can no longer arrive. */
+  /** Set if the caller has cancelled the call or its channel has closed. It holds the reason. */
   givenUp: string | undefined;
   onGivenUp: (() => void) | undefined;
 
@@ -68,14 +74,14 @@ export class Job {
   }
 }
 
-/** Never throws, and reads `payload` at once. It calls `Dispatcher.finish` once, at once or later. */
+/** Runs a call. It must not throw, must read `job.payload` synchronously, and must call `Dispatcher.finish` once. */
 export type JobHandler = (job: Job) => void;
 
 /**
  * Admits calls within the limits of this node, and starts their handlers in turns.
  *
- * Calls beyond a limit fail, and wait only if their handler sets `concurrency`. With a queue, nested calls can
- * deadlock, and a queued call tends to time out just as its turn comes.
+ * Calls beyond a limit fail instead of waiting, unless the limit is their handler's `concurrency`. With a queue, nested
+ * calls could deadlock, and a queued call tends to time out just as its turn comes.
  */
 export class Dispatcher {
   isDraining = false;
@@ -118,7 +124,7 @@ export class Dispatcher {
     return reason ?? new Job(origin, id, bytes);
   }
 
-  /** The whole request has arrived. */
+  /** Queues a job for its handler once the whole request has arrived. Refuses an invalid or oversized request. */
   submit(job: Job, body: Uint8Array): void {
     const { callBytesMax } = this.deps.serf.options;
     const request = decodeCallRequest(body);
@@ -136,7 +142,7 @@ export class Dispatcher {
     }
   }
 
-  /** The handler has returned. Its bytes are copied. */
+  /** Answers the caller after the handler has returned. The bytes of `result` are copied. */
   finish(job: Job, result: Uint8Array | HandlerError): void {
     assert(job.state === "running", "a handler returns once");
     this.deps.metrics.increment("serf.calls.served");
@@ -153,7 +159,10 @@ export class Dispatcher {
     this.offerTurn(job.lane!);
   }
 
-  /** The answer can no longer arrive. A running handler is told, and still counts. */
+  /**
+   * Abandons a job whose answer cannot reach the caller. A running handler is notified, and counts against the limits
+   * until it returns.
+   */
   giveUp(job: Job, reason: string): void {
     job.givenUp ??= reason;
     if (job.state === "running") job.onGivenUp?.();
@@ -172,7 +181,7 @@ export class Dispatcher {
     this.offerTurn(lane);
   }
 
-  /** Admits no more calls. It refuses those that wait at a gate, so that their callers can safely ask another member. */
+  /** Admits no more calls. Refuses calls that wait at a gate, so that their callers can safely ask another member. */
   drain(): void {
     this.isDraining = true;
     for (const lane of [...this.gates.values()].flatMap(({ lanes }) => [...lanes]))
@@ -222,7 +231,7 @@ export class Dispatcher {
       this.timer = this.deps.timers.after(0, () => this.startGroup());
   }
 
-  /** A timer calls it, so a handler can use any method of the node. */
+  /** Starts the next group of handlers. It runs from a timer, so a handler can safely call any method of the node. */
   private startGroup(): void {
     const { clock } = this.deps;
     const endMs = clock.monotonicMs() + groupMsMax;
@@ -236,7 +245,8 @@ export class Dispatcher {
       if (clock.monotonicMs() > endMs) break;
     }
     if (this.turns.size === 0) this.pace.recordIdle();
-    // Handlers that return in a microtask must not count as running, so the pace is asked only in the next turn.
+    // `pace.allowsStart` is not asked again until the next turn of the event loop, so that handlers that return in a
+    // microtask do not count as running.
     const goesOn = this.turns.size > 0 && this.deps.serf.state !== "shutdown" && !this.pace.isResting;
     this.timer = goesOn ? this.deps.timers.after(0, () => this.startGroup()) : undefined;
   }
@@ -250,7 +260,7 @@ export class Dispatcher {
       this.pace.recordStart();
       handler(job);
     }
-    // It would keep its whole batch in memory.
+    // The payload is a view of the received batch, and would keep all of that in memory.
     job.payload = emptyBytes;
   }
 
@@ -272,7 +282,7 @@ function isReady(lane: Lane): boolean {
   return lane.waiting.size > 0 && lane.unsentBytes <= unsentBytesMax;
 }
 
-/** If a call may start, returns the lane with the oldest one. */
+/** Returns the lane whose first call has waited longest, or undefined if the gate lets no call start now. */
 function nextAt({ free, lanes }: Gate): Lane | undefined {
   if (free === 0) return undefined;
   let next: Lane | undefined;

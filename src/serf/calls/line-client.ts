@@ -17,7 +17,7 @@ interface Call {
   done(outcome: Uint8Array | Failure): void;
 }
 
-/** A channel for calls. */
+/** A channel that carries one call at a time. */
 interface Line {
   readonly pool: LinePool;
   readonly channel: Channel;
@@ -32,17 +32,17 @@ class LinePool {
   readonly opening = new Set<Line>();
   idle: Line[] = [];
   readonly waiting = new Set<Call>();
-  /** One iterator for all turns: a new one would have to skip the deleted entries each time. */
+  /** `takeCall` reuses this iterator, because a new one would have to skip the set's deleted entries each time. */
   private readonly turns = this.waiting.values();
   readonly backoff = new Backoff(10, 500);
-  /** Set while no line is opened, because the last one was not accepted. */
+  /** Set after a line has failed to open. No further line is opened until it fires. */
   retryTimer: Timer | undefined;
 
   constructor(member: string) {
     this.member = member;
   }
 
-  /** A call must be waiting. */
+  /** Removes and returns the oldest waiting call. There must be one. */
   takeCall(): Call {
     const call = this.turns.next().value!;
     this.waiting.delete(call);
@@ -54,7 +54,10 @@ class LinePool {
   }
 }
 
-/** Calls members of 0.3.0, one call at a time on each channel. One that a handler may have seen is never sent again. */
+/**
+ * Calls members that run serf-ts 0.3.0, whose channels ("lines") carry one call at a time. A call that a handler may
+ * have seen is never sent again.
+ */
 export class LineClient {
   private readonly deps: CallDeps;
   private readonly pools = new Map<string, LinePool>();
@@ -66,7 +69,7 @@ export class LineClient {
     this.deps = deps;
   }
 
-  /** Returns a function that gives the call up, without `done`. */
+  /** Sends a call. Returns a function that cancels it without calling its `done`. */
   send(member: string, call: Call): () => void {
     const pool = this.pools.get(member) ?? new LinePool(member);
     this.pools.set(member, pool);
@@ -102,10 +105,12 @@ export class LineClient {
   }
 
   private grow(pool: LinePool, peer: ChannelPeer): void {
-    // The lines at most double, so that many callers do not flood a member with connections that it has to refuse.
+    // Open at most as many lines at once as are open already, so that a burst of calls does not flood a member with
+    // connections that it has to refuse.
     const openingMax = Math.min(pool.waiting.size, Math.max(1, pool.lines.size - pool.opening.size));
     while (pool.opening.size < openingMax && pool.lines.size < linesPerMemberMax) {
-      // The second half is for first lines, so that a few slow members do not hold up the calls to all others.
+      // Half of `linesMax` is reserved for members without a line, so that a few slow members do not hold up the calls
+      // to all others.
       if (pool.lines.size > 0 && this.lines.size >= linesMax / 2 && !this.evictIdle()) return;
       if (this.lines.size >= linesMax && !this.evictIdle()) {
         this.starved.add(pool);
@@ -136,7 +141,7 @@ export class LineClient {
       },
       received: (message) => this.receive(line, message),
       ended: () => {
-        // The member ends a channel only between calls, and ignores a request that crosses the end.
+        // Sending the call again is safe: the member ends a channel only between calls, and ignores later requests.
         if (line.call !== undefined) pool.waiting.add(line.call);
         this.close(line);
       },

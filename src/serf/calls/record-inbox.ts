@@ -1,7 +1,7 @@
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { type CallRecord, decodeRecords, type RecordKind } from "../../wire/call-records.ts";
 
-/** One for each lane of the sender. */
+/** The limit on partly received records. The sender has at most one for each of its lanes: see `RecordOutbox`. */
 const begunMax = 4;
 
 export interface RecordListener {
@@ -11,7 +11,7 @@ export interface RecordListener {
   received(kind: RecordKind, id: number, body: Uint8Array): void;
 }
 
-/** Puts the records of batches together. */
+/** Reads the records in received batches, and reassembles those that are split over several batches. */
 export class RecordInbox {
   private readonly listener: RecordListener;
   private readonly begun = new Map<number, { readonly kind: RecordKind; readonly body: Uint8Array; missing: number }>();
@@ -20,7 +20,7 @@ export class RecordInbox {
     this.listener = listener;
   }
 
-  /** Stop after a rejection. */
+  /** Passes the batch's complete records to the listener. If it returns a rejection, push no further batch. */
   push(batch: Uint8Array): Rejected | undefined {
     const records = decodeRecords(batch);
     if (isRejected(records)) return records;

@@ -5,10 +5,13 @@ import { frameBodyBytesMax } from "../../wire/channel-frames.ts";
 import { CallQueue, type Place } from "./call-queue.ts";
 import type { CallDeps } from "./deps.ts";
 
-/** The largest body of each lane but the last. The lanes take turns, so large bodies delay no smaller ones. */
+/**
+ * Records are sorted into queues ("lanes") by the size of their body. These are the limits of all lanes but the last,
+ * which takes the rest. The lanes take turns, so large bodies do not delay small ones.
+ */
 const laneBytesMax = [4 * 1024, 256 * 1024];
 
-/** For all batches that a channel sends at once. */
+/** The shared buffer in which batches are built. It is reused until a channel keeps it to send it later. */
 let scratch: Uint8Array | undefined;
 
 export interface Outgoing {
@@ -21,7 +24,7 @@ export interface Outgoing {
 
 /** A record on its way to the channel. */
 export interface Ticket {
-  /** Undefined once it is sent. A small body would keep the whole buffer that it shares with others. */
+  /** Cleared once the record is sent, because a small body can be a view that keeps a large buffer in memory. */
   record: Outgoing | undefined;
   readonly lane: Lane;
   place: Place<Ticket> | undefined;
@@ -31,17 +34,17 @@ export interface Ticket {
 
 interface Lane {
   readonly waiting: CallQueue<Ticket>;
-  /** It has left the queue, and is not sent whole yet. */
+  /** The record that was taken from `waiting`, and is not completely sent yet. */
   next: Ticket | undefined;
 }
 
-/** Writes records into batches. They wait here and not in the channel, where they could not be overtaken or withdrawn. */
+/** Packs records into batches for a channel. Records wait here, because the channel cannot reorder or withdraw them. */
 export class RecordOutbox {
   private readonly deps: CallDeps;
-  /** Always first: records about calls, which are short. */
+  /** The lane for short control records, such as cancels, pings and refusals. It is sent before the other lanes. */
   private readonly notices: Lane;
   private readonly lanes: Lane[];
-  /** Undefined while there is none with room. */
+  /** Undefined while the channel is not open or is full. */
   private channel: Channel | undefined;
   private isPlanned = false;
   private turn = 0;
@@ -119,7 +122,7 @@ function fill(batch: Uint8Array, start: number, lane: Lane): number {
     if (ticket === undefined) break;
     const { kind, id, body, sent } = ticket.record!;
     const { sentBytes } = ticket;
-    // The receiver has to copy a body that comes in parts.
+    // Keep a record for the next batch if it fits there whole, because the receiver has to copy a split body.
     const recordBytes = recordHeadBytes + body.length;
     if (sentBytes === 0 && recordBytes > batch.length - at && recordBytes <= batch.length) {
       lane.next = ticket;

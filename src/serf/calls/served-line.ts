@@ -4,10 +4,10 @@ import { callNameBytesMax, encodeCallAnswer, lineService } from "../../wire/call
 import type { CallDeps } from "./deps.ts";
 import type { Answer, Dispatcher, Job, Lane, Origin } from "./dispatcher.ts";
 
-/** With less room than this, a channel ends after its answer, so that all callers get their turn. */
+/** With fewer free channels than this, a channel ends after its answer, so that all callers get their turn. */
 const roomMin = 16;
 
-/** The channel of a caller of 0.3.0. It carries one call at a time. */
+/** The channel of a caller that runs serf-ts 0.3.0. It carries one call at a time. */
 export class ServedLine implements ChannelHandler, Origin {
   readonly messageBytesMax: number;
   readonly sourceNode: string;
@@ -17,7 +17,7 @@ export class ServedLine implements ChannelHandler, Origin {
   private readonly channel: Channel;
   private readonly released: () => void;
   private job: Job | undefined;
-  /** A request that crosses the end of the channel is ignored. The caller sees the end, and uses another channel. */
+  /** True once this side has ended the channel. Later requests are ignored: the caller resends them on another one. */
   private isDismissed = false;
 
   constructor(deps: CallDeps, dispatcher: Dispatcher, channel: Channel, released: () => void) {

@@ -7,7 +7,7 @@ import type { Answer, Dispatcher, Job, Lane, Origin } from "./dispatcher.ts";
 import { RecordInbox, type RecordListener } from "./record-inbox.ts";
 import { RecordOutbox, type Ticket } from "./record-outbox.ts";
 
-/** A caller that leaves more refusals unread has to wait. */
+/** With more unsent refusals than this, the link stops reading requests until the caller has caught up. */
 const unsentRefusalsMax = 4_096;
 
 /** The channel of a caller, with any number of calls. */
@@ -69,7 +69,7 @@ export class ServedLink implements Origin {
   private receive(batch: Uint8Array): void {
     const problem = this.inbox.push(batch);
     if (problem !== undefined) this.close(problem.detail);
-    // Only a channel without room calls `drained`, which ends the pause.
+    // Pause only if the channel is full. Otherwise it would never call `drained`, which ends the pause.
     else if (this.outbox.noticeCount > unsentRefusalsMax && this.channel.pendingBytes > 0) this.channel.pause();
   }
 

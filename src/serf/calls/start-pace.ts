@@ -2,7 +2,7 @@ import type { Host, Timer } from "../../base/host.ts";
 
 const quotaMin = 32;
 const restMs = 2;
-/** A rest that takes longer shows that the process is short of time. */
+/** A rest that lasts longer than this shows that the event loop is overloaded, so the quota shrinks. */
 const lagMsMax = 40;
 
 /**
@@ -25,7 +25,7 @@ export class StartPace {
     return this.rest !== undefined;
   }
 
-  /** If it returns false, `rested` follows. */
+  /** Whether another handler may start now. If not, `rested` is called when the rest is over. */
   allowsStart(): boolean {
     if (this.growth >= this.quota) this.rest ??= this.beginRest();
     return this.rest === undefined;
@@ -39,7 +39,7 @@ export class StartPace {
     if (this.growth > 0) this.growth -= 1;
   }
 
-  /** No call waits. The next burst may be of another kind. */
+  /** Called when no call waits. Resets the quota, because the handlers of the next burst may cost more. */
   recordIdle(): void {
     this.quota = quotaMin;
   }

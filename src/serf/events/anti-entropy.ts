@@ -5,16 +5,16 @@ import type { EventHistory } from "./event-history.ts";
 /** The shortest time between two checks. The longest is twice as long, to spread the push/pulls of many nodes. */
 const checkMs = 100;
 /**
- * From this number of events between two checks on, they are a burst. If several members send, one may be missing
- * without a gap.
+ * This many events between two checks count as a burst. If several members send, events share Lamport times, so one can
+ * be lost without leaving a gap.
  */
 const burstEvents = 8;
 /**
- * The push/pulls in a row that must bring nothing new before it stops. One is not enough, because that member may lack
- * the same events.
+ * Pulling stops after this many push/pulls in a row without a new event. One is not enough, because the member that
+ * answers may lack the same events.
  */
 const emptyPullsMax = 2;
-/** The time between two of these push/pulls. Each carries the whole member list. */
+/** The time between two push/pulls for missing events. Each carries the whole member list. */
 const pullIntervalMs = 1_000;
 /** A member that has not answered by then may be cut off or stopped, and another one is asked. */
 const answerMs = 2_000;
@@ -33,14 +33,14 @@ export interface AntiEntropyDeps {
 export class AntiEntropy {
   private readonly deps: AntiEntropyDeps;
   private readonly host: Host;
-  /** Gaps before that time have been noticed. */
+  /** Lamport times before this one have been checked for gaps. */
   private checkedBefore = 0;
-  /** The clock at the last check. Gossip may still fill gaps after that time. */
+  /** The event clock's time at the last check. Gossip may still fill gaps after that time. */
   private checkTime = 0;
   /** The number of events that gossip brought since the last check. */
   private gossiped = 0;
   private wasBurst = false;
-  /** The push/pulls to begin before it waits for the regular ones again. */
+  /** The number of extra push/pulls that this node will still begin, unless one brings a new event. */
   private pullsLeft = 0;
   private timer: Timer | undefined;
   /** Numbers the push/pulls, to ignore the end of one that took too long. */
@@ -52,14 +52,14 @@ export class AntiEntropy {
     this.host = host;
   }
 
-  /** An event of another member was new here. */
+  /** Called for each new event of another member. */
   recordNewEvent(byPushPull: boolean): void {
     if (byPushPull) this.pullsLeft = emptyPullsMax;
     else this.gossiped += 1;
     this.checkSoon();
   }
 
-  /** A push/pull ended. Its clock may show that this node lacks events. */
+  /** Called after each push/pull, which may have advanced the clock past events that this node lacks. */
   recordPushPull(): void {
     if (this.deps.history.clock.time > this.checkTime) this.checkSoon();
   }

@@ -6,8 +6,8 @@ import type { CoalesceRule } from "./coalescer.ts";
 import type { MemberEvent, MemberEventKind } from "./events.ts";
 
 /**
- * Departures come first. If a new member has the address of a former one, a script that removes by address must not
- * remove the new one.
+ * The order in which events are reported. Departures come first: if a new member has the address of a former one, a
+ * script that removes servers by address must not remove the new member.
  */
 const order: readonly MemberEventKind[] = [
   "member-leave",
@@ -47,8 +47,9 @@ export class CoalesceMembers implements CoalesceRule<MemberEvent> {
   }
 
   /**
-   * A script that removes by address also removes the live member that has the address now. This happens if an operator
-   * forces out a former member, or if one came and went between two reports. So the live member's join is repeated.
+   * Repeats the join of each live member that has the address of a departed one. A script that removes servers by
+   * address would otherwise lose the live member. This happens if an operator forces out a former member, or if a
+   * member came and went between two reports.
    */
   private repeatJoins(byKind: ReadonlyMap<MemberEventKind, SerfMember[]>): void {
     const departed = [byKind.get("member-leave") ?? [], byKind.get("member-failed") ?? []].flat();

@@ -23,7 +23,7 @@ const now = {
 
 const here = ["same", "with tags", "at 10.0.0.2", "at port 1"] as const;
 
-/** By what was told and what is so now: the kinds of events in between. */
+/** Each row has a member's last reported state, its present state, and the kinds of events expected between them. */
 const table: readonly (readonly [keyof typeof told, keyof typeof now, string])[] = [
   ...(["never", "left", "failed"] as const).flatMap((before) => here.map((after) => [before, after, "join"] as const)),
   ["never", "left", "leave"],

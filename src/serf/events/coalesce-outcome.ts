@@ -11,15 +11,18 @@ interface MemberChange {
 /** A member as it is now. */
 export interface MemberNow {
   readonly member: SerfMember;
-  /** It failed or left, and is no longer in the member list. */
+  /** True if the member has failed or left, and was then removed from the member list. */
   readonly isReaped: boolean;
-  /** It has returned from an announced restart with other tags of its operator. It need not have failed meanwhile. */
+  /**
+   * True if the member is back from an announced restart with changed tags, even if it was never marked as failed. Only
+   * tags that an operator sets count.
+   */
   readonly isReconfigured?: boolean;
 }
 
 /**
  * Returns the events that lead a listener from `reported`, the last reported state of a member, to its present state.
- * `reported` is undefined for a member that was never reported, or whose reaping was.
+ * `reported` is undefined if the member was never reported, or was last reported as reaped.
  */
 export function outcomeOf(reported: SerfMember | undefined, now: MemberNow): readonly MemberChange[] {
   const { member, isReaped, isReconfigured } = now;
@@ -29,7 +32,7 @@ export function outcomeOf(reported: SerfMember | undefined, now: MemberNow): rea
     if (isHere(member)) return [join];
     return member.status === reported?.status ? [] : [departureOf(member)];
   }
-  // The listener removes a member by the address and tags that it knows.
+  // A departure carries the last reported address and tags, because the listener knows the member by those.
   if (isReaped) return [departureOf({ ...reported, status: member.status }), { kind: "member-reap", member }];
   if (!isHere(member)) return [departureOf({ ...reported, status: member.status })];
   if (!isSameEndpoint(reported, member)) return [departureOf({ ...reported, status: "failed" }), join];

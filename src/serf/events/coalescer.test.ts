@@ -13,7 +13,9 @@ const statuses = {
   "member-reap": "left",
 } as const;
 
-/** An agent's events under virtual time: `told` has the time, the kind, and the members or the name and payload. */
+/**
+ * An event pipeline under virtual time. `told` lists each reported event: time, kind, and members or name and payload.
+ */
 function createPipeline(coalesce: CoalesceOptions["coalesce"]) {
   const network = new SimulatedNetwork({ seed: 1 });
   const told: string[] = [];

@@ -16,7 +16,10 @@ export interface CoalesceTiming {
 
 /** How events are merged. There is a rule for member events and one for user events. */
 export interface CoalesceRule<E> {
-  /** Takes an event. Returns the subject whose quiet time counts, or undefined if the event is not held back. */
+  /**
+   * Takes an event. Returns its subject, or undefined if the event is not held back. In "leading" mode, quiet time is
+   * measured for each subject separately.
+   */
   take(event: E): string | undefined;
   /** Returns the outcome of all events taken since the last call. */
   drain(): readonly E[];
@@ -57,14 +60,14 @@ export class Coalescer<E> {
     const isLeading = this.timing.coalesce === "leading";
     const subject = this.rule.take(event);
     if (subject === undefined) {
-      // Earlier events first.
+      // Report the waiting events first, to keep the order.
       if (isLeading && this.pendingCount > 0) this.flush();
       this.report(event);
       return;
     }
     this.pendingCount += 1;
     if (this.pendingCount >= pendingMax) this.flush();
-    // After this call, because one message can bring many members, which make one event.
+    // Flush from a timer and not at once, so that all members that one message brings are reported in one event.
     else if (isLeading && this.endsQuiet(subject)) this.soon ??= this.timers.after(0, () => this.flush());
     else this.wait();
   }

@@ -33,7 +33,7 @@ describe("the event digest", () => {
 
   test("the event digest covers only the Lamport times that are still in the buffer", () => {
     const old = digestOf(range(1, 1_000), 64);
-    // Of the run from 928 on a part is forgotten.
+    // The run that begins at 928 is partly out of the buffer, so the digest begins at 960.
     expect(digestOf(range(960, 1_000), 64).encode(0, 1_000)).toEqual(old.encode(0, 1_000));
     expect(digestOf(range(960, 1_000), 64).compare(old.encode(0, 1_000), 1_000)).toEqual([]);
     expect(digestOf([], 64).compare(old.encode(0, 1_000), 1_000)).toEqual([960, 992]);

@@ -2,7 +2,7 @@ import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
 import { fnv1a } from "../../base/fnv1a.ts";
 import type { RecentEvent } from "../push-pull-message.ts";
 
-/** Lamport times for one checksum. */
+/** The number of consecutive Lamport times (a "run") that one checksum covers. */
 export const timesPerRun = 32;
 /** The limit on checksums in a digest, for 262,144 times. */
 const runsMax = 8_192;
@@ -16,7 +16,7 @@ const sumBytes = 4;
 export class EventDigest {
   private readonly times: number;
   private readonly runCount: number;
-  /** By the run's place in a ring. */
+  /** The checksums, in a ring: the key is the run's number modulo `runCount`. */
   private readonly sums = new Map<number, { readonly run: number; sum: number }>();
 
   /** `times`: for how many Lamport times events are remembered. */
@@ -26,7 +26,7 @@ export class EventDigest {
     this.runCount = Math.ceil(times / timesPerRun) + 2;
   }
 
-  /** Events of one time may be added in any order. With `sign` -1, it takes an event out again. */
+  /** Adds an event to the checksum of its run, or removes it if `sign` is -1. The order of events does not matter. */
   add(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">, sign: 1 | -1 = 1): void {
     const hash = fnv1a(payload, fnv1a(utf8Encode(name), 0x811c9dc5 ^ (time % timesPerRun)) ^ payload.length);
     const run = Math.floor(time / timesPerRun);
@@ -47,8 +47,8 @@ export class EventDigest {
   }
 
   /**
-   * The first Lamport time of each run before `to` in which the sender of `received` may lack an event, including the
-   * runs after its last one. Undefined if the bytes are not a digest.
+   * Compares a received digest with this one, up to the Lamport time `to`. Returns the first time of each run that
+   * differs, or that comes after the end of the received digest. Undefined if the bytes are not a digest.
    */
   compare(received: Uint8Array, to: number): number[] | undefined {
     const count = Math.floor((received.length - headBytes) / sumBytes);
@@ -66,7 +66,7 @@ export class EventDigest {
     return differing;
   }
 
-  /** The first run that is remembered whole when the clock is at `to`. */
+  /** The number of the oldest run that is still completely in the event buffer when the clock is at `to`. */
   private firstRun(to: number): number {
     return Math.max(0, Math.ceil((to - this.times) / timesPerRun));
   }

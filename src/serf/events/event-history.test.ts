@@ -7,7 +7,7 @@ function createHistory(): EventHistory {
   return new EventHistory(4_096, new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" }));
 }
 
-/** An event of each time. */
+/** Adds one event for each Lamport time from `from` to just before `to`. */
 function addAll(history: EventHistory, from: number, to: number, bytes = 3): void {
   for (let time = from; time < to; time++)
     history.add(time, { name: "deploy", payload: utf8Encode(`${time}`.padEnd(bytes)) });

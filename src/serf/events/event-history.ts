@@ -7,17 +7,17 @@ import { LamportClock } from "../lamport-clock.ts";
 import type { RecentEvent } from "../push-pull-message.ts";
 import { EventDigest, timesPerRun } from "./event-digest.ts";
 
-/** The number of Lamport times whose events an answer without a digest has, as in HashiCorp Serf. */
+/** Unless it answers a digest, a push/pull carries the events of this many Lamport times, as in HashiCorp Serf. */
 const recentTimes = 512;
 /** The size limit of an answer to a digest. The next push/pull asks for the rest. */
 const answerBytesMax = 4 * 1024 * 1024;
-/** An age from another member can be any number, and grows here. */
+/** The cap on event ages that this node sends. Another member can report any age, and it keeps growing here. */
 const ageMsMax = 2 ** 40;
 
 interface KnownEvent {
   readonly name: string;
   readonly payload: Uint8Array;
-  /** By this node's monotonic clock. Undefined if the event came in a push/pull without its age. */
+  /** When the event was sent, on this node's monotonic clock. Undefined if a push/pull brought it without its age. */
   readonly sentAtMs?: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export class EventHistory {
   private readonly host: Host;
   private readonly known: EventDigest;
   private readonly complaints: RateLimitedLog;
-  /** Only events from this time on can be missing here. Undefined until the first event or push/pull. */
+  /** Gaps count as missed events only from this Lamport time on. Undefined until the first event or push/pull. */
   private missingFrom: number | undefined;
 
   /** `times`: the number of Lamport times of which events are remembered. */
@@ -51,7 +51,7 @@ export class EventHistory {
       this.complaints.log("WARN", admission, `serf: ${what}`);
     }
     if (admission !== "new") return undefined;
-    // The received payload is part of a whole packet, which would stay in memory.
+    // Copy the payload. A view would keep its whole packet in memory.
     const event = { name, payload: payload.slice(), sentAtMs };
     buffer.remember(lamportTime, event);
     this.known.add(lamportTime, event);
@@ -63,14 +63,14 @@ export class EventHistory {
     if (this.buffer.forget(lamportTime, event)) this.known.add(lamportTime, event, -1);
   }
 
-  /** Events from before that time are not asked for. */
+  /** Stops counting events before this Lamport time as missing, so that this node does not ask for them. */
   missFrom(time: number): void {
     this.missingFrom = Math.max(this.missingFrom ?? 0, time);
   }
 
   /**
-   * An event of that time has just been sent, although other events may be newer: a member that restarted without its
-   * snapshot has a clock that is behind. More of its events may have been lost.
+   * Counts gaps from this earlier Lamport time on, because a new event with that time has just arrived. A member that
+   * restarted without its snapshot has a clock that is behind, and more of its events may have been lost.
    */
   reachBackTo(time: number): void {
     if (this.missingFrom !== undefined) this.missingFrom = Math.min(this.missingFrom, time);

@@ -3,7 +3,7 @@ import type { Host, Timer } from "../../base/host.ts";
 export interface EventOrderOptions {
   /** The longest time that an event waits for earlier ones. 0: no event waits. */
   readonly waitMs: number;
-  /** An event that is more Lamport times ahead than this does not wait for the events before these times. */
+  /** An event waits only for missing events that are at most this many Lamport times before it. */
   readonly window: number;
 }
 
@@ -34,13 +34,13 @@ export class EventOrder<T> {
     this.deliver = deliver;
   }
 
-  /** Delivers the event when its turn has come; this node's own at once. */
+  /** Delivers the event when its turn has come. An event of this node (`isOwn`) is delivered at once. */
   take(time: number, event: T, isOwn: boolean): void {
     this.hold(time, event, isOwn);
     this.release();
   }
 
-  /** Like `take`, for the events of a push/pull, oldest first. They mix in order with the events that wait. */
+  /** Like `take`, for the events of a push/pull, oldest first. They are sorted in among the waiting events. */
   takeAll(events: readonly (readonly [time: number, event: T])[]): void {
     for (const [time, event] of events) this.hold(time, event, false);
     this.release();
@@ -97,7 +97,7 @@ export class EventOrder<T> {
     this.timer = this.host.timers.after(Math.max(1, leftMs), () => this.handleTimeout());
   }
 
-  /** Stops waiting for what is missing before the event that has waited longest, if its time is over. */
+  /** If the event that has waited longest has reached `waitMs`, stops waiting for the missing events before it. */
   private handleTimeout(): void {
     this.timer = undefined;
     const [first] = this.held;

@@ -13,7 +13,7 @@ export interface EventPacerDeps {
   readonly perSecond: number;
   /** The limit on events that wait. One more is refused. */
   readonly waitingMax: number;
-  /** Returns false while an event of this size must wait for those that were sent before. */
+  /** Returns false while an event of this size must wait, because earlier events are still being sent. */
   hasRoom(bytes: number): boolean;
 }
 
@@ -41,7 +41,8 @@ export class EventPacer {
   }
 
   /**
-   * Calls `send` when it is the event's turn, and then `done`. Throws TOO_MANY_USER_EVENTS, and what `send` throws now.
+   * Calls `send` when it is the event's turn, and then `done`. Throws TOO_MANY_USER_EVENTS. If the event does not have
+   * to wait, an error of `send` is thrown too.
    */
   admit(send: () => void, done: EventAccepted, bytes = 0): void {
     if (this.waiting.size === 0 && this.takeTurn(bytes)) {
@@ -60,7 +61,7 @@ export class EventPacer {
     this.awaitTurn();
   }
 
-  /** Calls `done` of all events that wait with the reason. They are not sent. */
+  /** Drops all waiting events, and calls the `done` of each with `reason`. */
   refuseWaiting(reason: SerfError): void {
     this.timer?.cancel();
     this.timer = undefined;

@@ -21,7 +21,7 @@ const anyStep = fc.record({
 });
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
-/** A script as load balancers have it: joins add a server, updates change it, leaves and failures remove it. */
+/** Models a load balancer's script: joins add a server, updates change it, leaves and failures remove it. */
 class Balancer {
   readonly roles = new Map<string, string | undefined>();
 
@@ -43,7 +43,7 @@ class Cluster {
     return [...this.members.values()].filter(({ status }) => status === "alive");
   }
 
-  /** The event of that step, or undefined where it cannot happen. */
+  /** Applies a step and returns its event, or undefined if the step cannot happen in the present state. */
   take(step: Step): SerfEvent | undefined {
     const before = this.members.get(step.name);
     const after = before?.status === "alive" ? changeLive(before, step) : this.changeGone(before, step);
@@ -55,7 +55,7 @@ class Cluster {
 
   private changeGone(before: SerfMember | undefined, { name, kind, address, role }: Step): SerfMember | undefined {
     if (kind === "member-reap") return before;
-    // An operator forces it out.
+    // A failed member leaves only by an operator's `force-leave`.
     if (kind === "member-leave" && before?.status === "failed") return { ...before, status: "left" };
     const isFree = this.live.every((other) => other.address !== address);
     return kind === "member-join" && isFree ? serfMember(name, { address, tags: { role } }) : undefined;

@@ -11,10 +11,10 @@ export const memberEventKinds = [
 /** One of `memberEventKinds`. */
 export type MemberEventKind = (typeof memberEventKinds)[number];
 
-/** The same change of one or several members. */
+/** An event that reports the same kind of change for one or several members. */
 export interface MemberEvent {
   readonly kind: MemberEventKind;
-  /** At least one; several after coalescing. */
+  /** The members that have changed: at least one, and several only after coalescing. */
   readonly members: readonly SerfMember[];
 }
 

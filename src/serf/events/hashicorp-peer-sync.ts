@@ -8,24 +8,24 @@ import { encodeSerfMessage, type UserEventMessage } from "../messages.ts";
 import type { EventSource } from "./received-events.ts";
 
 /**
- * The limit on Lamport times that a peer may lack when this node sends an event. HashiCorp Serf refuses events that are
- * 512 times behind its clock. The difference of 64 is for events of other members.
+ * This node holds back its next event while a peer may lack the events of this many Lamport times. HashiCorp Serf
+ * refuses events that are 512 times behind its clock. The margin of 64 is for events of other members.
  */
 const timesMissingMax = 448;
-/** A push/pull begins when a peer may lack this number of times. Two of them fit into the limit above. */
+/** A push/pull begins when a peer may lack this many Lamport times. Twice this number fits into `timesMissingMax`. */
 const timesPerSync = 192;
 /** The period in which events are counted. Gossip needs up to 300 ms to repair a loss. */
 const countMs = 400;
 /**
- * With this number of own events in that period, a burst begins: HashiCorp agents may refuse an event before gossip has
- * repaired its loss.
+ * A burst begins when this node sends this many events within `countMs`. At that rate, HashiCorp agents may refuse a
+ * lost event as too old before gossip repeats it.
  */
 const burstEvents = 256;
-/** With fewer events of others in that period, the regular push/pulls come soon enough. */
+/** Extra push/pulls begin when this many events arrive within `countMs`. With fewer, the regular ones suffice. */
 const flowEvents = 16;
 /** The last events of a burst are exchanged after this pause. */
 const quietMs = 60;
-/** The time between two looks for push/pulls that are due. It is short, because a burst waits for them. */
+/** How often the node checks for push/pulls that are due. The interval is short, because a burst waits for them. */
 const tickMs = 20;
 /** The limit on push/pulls at the same time during a burst. HashiCorp agents accept 128. */
 const atOnceMax = 16;
@@ -37,7 +37,7 @@ const patienceMs = 2_000;
 const ignoredMs = 15_000;
 
 interface Peer {
-  /** The peer and this node have exchanged their events from before this Lamport time. */
+  /** The peer and this node have exchanged all their events from before this Lamport time. */
   syncedBefore: number;
   /** A push/pull with the peer is running. After `awaitedUntilMs`, no burst waits for it. */
   isBusy: boolean;
@@ -72,14 +72,14 @@ export class HashicorpPeerSync {
   private readonly host: Host;
   /** The HashiCorp agents that this node takes care of, by name. */
   private peers = new Map<string, Peer>();
-  /** Runs while there are many events. */
+  /** The timer of the next check for due push/pulls. It is set only while many events are sent or received. */
   private timer: Timer | undefined;
   private isStopped = false;
-  /** This node sends a burst. Meanwhile the events of other members do not count. */
+  /** True while this node sends a burst. Events of other members are not counted meanwhile. */
   private isSending = false;
   /** The events of the current period, which began at `sinceMs` and the Lamport time `sinceTime`. */
   private count = { sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0, sent: 0, received: 0 };
-  /** The Lamport time at which the many events began. Earlier ones need no push/pull. */
+  /** The Lamport time at which the present burst or flow of events began. Earlier events need no push/pull. */
   private since = 0;
   private lastEvent = { atMs: 0, time: 0 };
   private lastSyncMs = Number.NEGATIVE_INFINITY;
@@ -99,7 +99,7 @@ export class HashicorpPeerSync {
     return true;
   }
 
-  /** This node sent an event. */
+  /** Counts an event that this node has sent, and notices the start of a burst. */
   recordSent(): void {
     this.recordEvent();
     this.count.sent += 1;
@@ -109,8 +109,8 @@ export class HashicorpPeerSync {
   }
 
   /**
-   * An event of another member was new here. If a push/pull brought it, it is passed on: no other node may have asked
-   * that HashiCorp agent.
+   * Counts a new event of another member. An event from a push/pull is gossiped instead, because this node may be the
+   * only one that has fetched it from a HashiCorp agent.
    */
   recordReceived(event: UserEventMessage, source: EventSource): void {
     if (source === "push-pull") {
@@ -197,7 +197,10 @@ export class HashicorpPeerSync {
     return time - Math.max(syncedBefore, this.since);
   }
 
-  /** All HashiCorp agents, or the share of this node: every serf-ts node divides the sorted names in the same way. */
+  /**
+   * Returns all HashiCorp agents during a burst of this node, and otherwise its share of them. Every serf-ts node
+   * divides the sorted names in the same way.
+   */
   private findPeers(): readonly string[] {
     const { peerKinds, memberlist } = this.deps;
     const list = memberlist();

@@ -4,7 +4,7 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import { LateReturn } from "./late-return.ts";
 
-/** A restarted seed that has met `newcomers`. `meet` is a push/pull with its former cluster, unless it is changed. */
+/** A restarted seed that has met `newcomers`. By default, `meet` simulates a push/pull with its former cluster. */
 function createSeed(newcomers = ["new-1", "new-2"], hasEvents = false) {
   const network = new SimulatedNetwork({ seed: 1 });
   const host = network.createHost({ address: "10.0.0.1" });

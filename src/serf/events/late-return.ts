@@ -5,9 +5,9 @@ import type { SerfDeps } from "../deps.ts";
 import type { PushPullMessage } from "../push-pull-message.ts";
 import { allHaveAges } from "./replay-cutoff.ts";
 
-/** The number of members that the node tells. */
+/** The limit on newcomers that the seed names in its notice and sends it to. */
 const namesMax = 64;
-/** Its push/pulls have the notice for this time, for those that the first one did not reach. */
+/** The seed's push/pulls carry the notice for this time, to reach newcomers that missed the first one. */
 const noticeMs = 60_000;
 
 export interface LateReturnDeps extends Pick<SerfDeps, "memberlist" | "membership" | "options"> {
@@ -16,16 +16,22 @@ export interface LateReturnDeps extends Pick<SerfDeps, "memberlist" | "membershi
 }
 
 /**
- * A restarted seed can meet newcomers before its former members find it. If those send no ages, their events would
- * look like the ones that a partition has hidden, and run again. So the seed notices its return, and tells the
- * newcomers from which Lamport time on events are new for them.
+ * Handles a restarted seed that meets newcomers before its former members find it. If the former members do not send
+ * the ages of their events, their old events look like ones that a partition has hidden, and would run again. So the
+ * seed detects its return, and sends the newcomers a notice: the Lamport time from which events are new for them.
  */
 export class LateReturn {
   private readonly deps: LateReturnDeps;
   private readonly host: Host;
-  /** This node's living members before the present push/pull, if that may be its return. */
+  /**
+   * The other members that were alive before the present push/pull. Set only if that push/pull may be this node's
+   * return to its former cluster.
+   */
   private fellows: readonly string[] | undefined;
-  /** The first member that this node met listed it. So it is back, and its Lamport time of that moment stands. */
+  /**
+   * True if the first member that this node met already listed it. No late return can follow, so the Lamport time of
+   * that meeting stays the cutoff for old events.
+   */
   private isBack = false;
   private lastNotice: PushPullMessage["lateReturn"];
   private noticeUntilMs = Number.NEGATIVE_INFINITY;
@@ -35,12 +41,15 @@ export class LateReturn {
     this.host = host;
   }
 
-  /** For this node's push/pulls. */
+  /** The notice that this node's push/pulls carry, or undefined if there is none or it has expired. */
   get notice(): PushPullMessage["lateReturn"] {
     return this.host.clock.monotonicMs() < this.noticeUntilMs ? this.lastNotice : undefined;
   }
 
-  /** Called before the members of a push/pull are merged. After a partition, the two sides know each other. */
+  /**
+   * Called before the members of a push/pull are merged, to note whether it may be a return. A return brings unknown
+   * members, whereas the two sides of a healed partition know each other.
+   */
   notePeers(peers: readonly NodeStateRecord[]): void {
     const { joining, membership, options } = this.deps;
     const isOther = ({ name }: { readonly name: string }) => name !== options.nodeName;
@@ -52,7 +61,7 @@ export class LateReturn {
     this.fellows = alive?.filter(isOther).map(({ name }) => name);
   }
 
-  /** Returns the `returnTime` of the meeting. */
+  /** If this push/pull shows a late return, returns the Lamport time from which events are new for this node. */
   judge({ eventTime, events, lateReturn, statusTimes }: PushPullMessage): number | undefined {
     const { fellows } = this;
     const { nodeName } = this.deps.options;

@@ -7,19 +7,19 @@ import type { ReceivedEvents } from "./received-events.ts";
 
 export type EventContent = Pick<UserEventMessage, "name" | "payload" | "coalesce">;
 
-/** An event of this node that only its own listener has got, with the times of that report. */
+/** An event that only this node's own listener has received, with the Lamport time and the moment of that report. */
 export interface OwnEvent extends EventContent {
   readonly lamportTime: number;
   readonly atMs: number;
 }
 
-/** Most lone nodes have not restarted, so they spend little memory on this. */
+/** The limit on events that are kept. It is low, because most lone nodes have not restarted and never resend them. */
 const eventsMax = 512;
 
 /**
- * The user events that a node has sent as a cluster of one, before it met a member. If the first members that it meets
- * list it, it has restarted without knowing that. Its Lamport clock was behind theirs then, so it takes the events back
- * to send them again: those of the last 10 minutes, at most 512.
+ * Keeps the user events that a node has sent before it met a member: those of the last 10 minutes, at most 512. If the
+ * first members that it meets already list it, it has restarted without knowing that. Its Lamport clock was then behind
+ * theirs, so it withdraws the events and sends them again with new times.
  */
 export class LoneEvents {
   private readonly deps: Pick<SerfDeps, "broadcasts">;
@@ -44,7 +44,7 @@ export class LoneEvents {
     this.forgetOld();
   }
 
-  /** The node has met its first members. Returns the events to send again. */
+  /** Called when the node meets its first members. Returns the events to send again, if those members listed it. */
   end(wasListed: boolean): readonly OwnEvent[] {
     this.forgetOld();
     const events = [...this.events];

@@ -50,8 +50,8 @@ export class ReceivedEvents {
   private readonly host: Host;
   private cutoff: ReplayCutoff = noCutoff;
   /**
-   * Gossip that was taken for old in the period of the replay cutoff's `reserve`. It is judged again if that comes into
-   * force.
+   * Gossiped events that were judged old, but arrived before the end of the period `cutoff.reserve`. They are judged
+   * again if that period becomes `cutoff.gossip`.
    */
   private readonly doubted: { readonly message: UserEventMessage; readonly arrivedMs: number }[] = [];
 
@@ -100,13 +100,13 @@ export class ReceivedEvents {
     return event !== undefined;
   }
 
-  /** Takes the events that a push/pull brought, after it has moved the replay cutoff. */
+  /** Updates the replay cutoff from a push/pull, and then reports its new events. */
   *merge(
     { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
     meeting: Meeting,
     slice: WorkSlice,
   ): Generator<void, void> {
-    // No message has the time that the other side's clock shows now.
+    // Subtract 1, because a Lamport clock is one ahead of the newest message that it has seen.
     this.clock.witness(eventTime - 1);
     this.moveTo(moveCutoff(this.cutoff, meeting, { eventTime, events }));
     const by = isIntroduction(meeting) ? "introduction" : "push-pull";
@@ -178,13 +178,16 @@ export class ReceivedEvents {
     if (cutoff.sinceTime > sinceTime) this.skipBefore(cutoff.sinceTime);
   }
 
-  /** Neither asks nor waits for earlier events. */
+  /** Stops asking and waiting for events from before this Lamport time. */
   private skipBefore(lamportTime: number): void {
     this.history.missFrom(lamportTime);
     this.order.settleBefore(lamportTime);
   }
 
-  /** An old event with an age is remembered, so that it is a duplicate if it comes again without one. */
+  /**
+   * Handles one event of a push/pull, and returns it if it is new. An old event that has an age is remembered, so that
+   * it counts as a duplicate if it comes again without an age.
+   */
   private receiveListed(
     lamportTime: number,
     listed: RecentEvent,

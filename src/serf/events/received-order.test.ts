@@ -114,7 +114,10 @@ test("a node asks for the events behind one from a member whose clock is behind"
   expect(events.digest().length).toBeGreaterThan(before.length);
 });
 
-/** The first member has ages. So gossip from before its clock is old, until a later member turns out to have none. */
+/**
+ * A node whose first push/pull had event ages. It treats gossip from before that member's clock as old, until a later
+ * member sends events without ages.
+ */
 function createDoubting() {
   const node = createNode(0);
   node.network.run(2_000);

@@ -1,22 +1,26 @@
 /**
- * The rule for old user events: those from before this node's time in the cluster, which must not run its handlers.
+ * Decides which user events are old: those from before this node's time in the cluster, which must not run its
+ * handlers. The best evidence is an event's age (the time since it was sent), which serf-ts adds to push/pulls.
  *
- * A restarted agent counts as new, and skips the events between its start and its join, after `force-leave -prune` of
- * it, or if it had left and first meets a restarted seed that is still alone. The same holds after `serf join` on an
- * agent that is listed as failed or left, and if the join takes more than 10 seconds and finds only members of the
- * snapshot at new addresses.
+ * A restarted agent counts as new, and skips the events between its start and its join, in four cases. It was removed
+ * with `force-leave -prune`. It had left, and first meets a restarted seed that is still alone. It is listed as failed
+ * or left, and joins by `serf join`. Or its join takes more than 10 seconds, and finds only members of the snapshot at
+ * new addresses.
  *
  * A member that starts during a burst of events, and first meets another restarted member, can run the cluster's first
- * 32 events again. Neither knows which are old.
+ * 32 events again. Neither member knows which events are old.
  */
 
 import type { PushPullMessage } from "../push-pull-message.ts";
 
-/** Gossip repeats an event for about this time, also to a process that has replaced the one that got it. */
+/** Gossip repeats an event for about this time, so a node that restarts quickly can receive it again. */
 const repeatMs = 1_000;
-/** Repeats that span this number of Lamport times are of a burst, which gossip repeats for much longer. */
+/** Repeated events that span this many Lamport times belong to a burst, which gossip repeats for much longer. */
 const burstTimes = 32;
-/** Gossip this far behind the members' clock is the backlog of a burst. On a full link, it can come after any pause. */
+/**
+ * A gossiped event this many Lamport times behind the members' clock is left over from a burst. On a saturated network,
+ * it can arrive after a pause of any length.
+ */
 const backlogTimes = 256;
 /** Gossip repeats a large burst for up to this time. */
 const burstRepeatMs = 120_000;
@@ -27,41 +31,63 @@ const inFlightMs = 5_000;
 export interface ReplayCutoff {
   /** A former process of this node has reported the events up to this Lamport time. */
   readonly restoredTime: number;
-  /** For events with an age. */
+  /** An event with a known age is old if it was sent before this moment. */
   readonly sinceMs: number;
-  /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
+  /**
+   * An event without an age is old if its Lamport time is below this one. That also hides new events of a member whose
+   * clock is behind, until a push/pull brings them with their age.
+   */
   readonly sinceTime: number;
-  /** `sinceTime` of the first member, which knew this node. Later answers to its join hide no gossip from this time on. */
+  /**
+   * The `sinceTime` from the first member that this node met, if that member knew it. Later answers to the join can
+   * raise `sinceTime`, but do not hide gossiped events from this time on.
+   */
   readonly listedTime?: number;
-  /** The newest event that a later member knew from before the start. The first one may have restarted too. */
+  /**
+   * The Lamport time of the newest event from before this node's start, according to a member that it met later. The
+   * first member that it met may have restarted too, and not know that event.
+   */
   readonly historyTime?: number;
   /**
-   * The members that this node has met know no event, so they may have restarted with it. Until this time, gossip far
-   * ahead of its clock counts as a burst from before the start. A push/pull with the true ages ends the doubt.
+   * Set while the members that this node has met know no event, so they may have restarted with it. Until this moment,
+   * a gossiped event far ahead of this node's clock counts as part of a burst from before its start. A push/pull with a
+   * cluster that has events clears it.
    */
   readonly blindUntilMs?: number;
-  /** Such a burst has come. Its first events come last and are not far ahead, so all gossip counts as a part of it. */
+  /**
+   * True once gossip has brought a burst from before the start. All gossip until `blindUntilMs` then counts as old,
+   * because the burst's first events arrive last and are not far ahead of the clock.
+   */
   readonly hasSeenBurst?: boolean;
-  /** The members send no ages, and knew this node before its restart. What they gossip to it in this period is new. */
+  /**
+   * The period in which gossiped events count as new, even below `sinceTime`. It is set if the members send no ages,
+   * and knew this node before its restart.
+   */
   readonly gossip?: {
     readonly fromMs: number;
     readonly untilMs: number;
-    /** The Lamport times of the events that came earlier. */
+    /** The range of Lamport times of the old events that gossip repeated before `fromMs`. */
     readonly repeats?: { readonly oldest: number; readonly newest: number };
   };
-  /** The first member had ages, which are better evidence. This becomes `gossip` if a later one has none. */
+  /**
+   * The period for `gossip`, unused while members send ages, which are better evidence. It becomes `gossip` when a
+   * member sends events without ages.
+   */
   readonly reserve?: NonNullable<ReplayCutoff["gossip"]>;
-  /** This node has joined another cluster, whose history reaches further back than its answer. */
+  /**
+   * Set after a join of another cluster, whose answer may lack its oldest events. An event below the Lamport time
+   * `beforeTime` is old if it was sent before `beforeMs`, the start of that join.
+   */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
 }
 
-/** No event is old. */
+/** The cutoff by which no event is old. */
 export const noCutoff: ReplayCutoff = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
 
 /** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
-export type Sighting = { readonly lamportTime: number } /** `clockTime`: what the event clock of this node shows. */ & (
+export type Sighting = { readonly lamportTime: number } /** `clockTime`: this node's event clock at the arrival. */ & (
   | { readonly by: "gossip"; readonly arrivedMs: number; readonly clockTime?: number }
-  /** "introduction": see `isIntroduction`. */
+  /** An "introduction" is the answer to a join from members that did not know this node: see `isIntroduction`. */
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
 );
 
@@ -83,7 +109,8 @@ export function isOld(event: Sighting, cutoff: ReplayCutoff): boolean {
 }
 
 /**
- * Returns the replay cutoff after gossip has brought an old event. After a burst, repeats go on until there is a pause.
+ * Returns the replay cutoff after gossip has brought an old event. If the event belongs to a burst, the time in which
+ * gossip counts as old is extended, because the repeats go on until there is a pause.
  */
 export function recordRepeat(cutoff: ReplayCutoff, lamportTime: number, arrivedMs: number): ReplayCutoff {
   const { blindUntilMs = 0, gossip } = cutoff;
@@ -105,7 +132,7 @@ export interface OwnJoin {
   readonly beganMs: number;
   /** The node had met no member when the join began. */
   readonly isNewcomer: boolean;
-  /** An operator or the program has asked for it, and not as a part of the start. So it may lead to any cluster. */
+  /** True if an operator or the program asked for the join after the start. Such a join may lead to any cluster. */
   readonly isCommand?: boolean;
 }
 
@@ -117,21 +144,30 @@ export interface Meeting {
   readonly replay: boolean;
   /** How the other side lists this node's name. */
   readonly listing: "living" | "gone" | "none";
-  /** A former process of this node was in that cluster. The other side may have restarted too, or not have heard of it. */
+  /**
+   * True if a former process of this node was in the other side's cluster. `listing` can still be "none": the other
+   * side may have restarted too, or never have heard of this node.
+   */
   readonly wasMember?: boolean;
-  /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
+  /**
+   * The join of this node that the push/pull belongs to. Undefined if another node began the push/pull, or if it is a
+   * regular one or a reconnect.
+   */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
   /** The Lamport times of the events that gossip brought before the first push/pull, in their order. */
   readonly earlyTimes?: readonly number[];
-  /** This node, or one that it had met, finds its former cluster only now. That one's event clock shows this time. */
+  /**
+   * Set if this node, or a seed that it had met, finds its former cluster only now: see `LateReturn`. It is the time of
+   * that cluster's event clock.
+   */
   readonly returnTime?: number | undefined;
   readonly startedMs: number;
   readonly nowMs: number;
 }
 
 /**
- * Whether the push/pull answers a join of members that did not know this node. All its events are old. Their ages alone
- * do not show that, because they lack the time that the answer took.
+ * Whether the push/pull answers this node's join, and comes from members that did not know this node. All its events
+ * are then old. Their ages alone do not prove that, because they omit the time that the answer was in transit.
  */
 export function isIntroduction(meeting: Meeting): boolean {
   const { isFirst, listing, own, replay } = meeting;
@@ -197,7 +233,10 @@ function firstCutoff({ restoredTime, sinceTime }: ReplayCutoff, meeting: Meeting
   };
 }
 
-/** New events come about in their order. The backlog of a burst jumps back, or is far behind the members' clock. */
+/**
+ * Whether gossiped events with these Lamport times are left over from an old burst. New events arrive roughly in order.
+ * Leftovers jump back in time, or are far behind `eventTime`, the members' clock.
+ */
 function isBacklog(times: readonly number[], eventTime: number): boolean {
   let newest = 0;
   return times.some((time) => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { SerfCluster } from "../../../test/support/fakes/serf-cluster.ts";
 import { utf8Encode } from "../../base/bytes.ts";
 
-/** A node that is alone, with the events that it was told. */
+/** A node that is alone. `told` returns the user events that it has reported. */
 function createNode() {
   const { serf, events } = new SerfCluster(1).start("a");
   const told = () => events.flatMap((event) => (event.kind === "user" ? [`${event.lamportTime} ${event.name}`] : []));

@@ -8,11 +8,14 @@ import { HashicorpPeerSync } from "./hashicorp-peer-sync.ts";
 import { type EventContent, LoneEvents } from "./lone-events.ts";
 import { type EventSource, ReceivedEvents } from "./received-events.ts";
 
-/** A member that receives nothing for this time can still get all events, because the others remember them. */
+/**
+ * The send rate is limited so that the event buffer covers this many seconds. A member that receives nothing for that
+ * long can still get all events from the others.
+ */
 const silenceSeconds = 6;
 
 export interface UserEventsDeps extends SerfDeps {
-  /** An event that was reported before has got its final Lamport time. */
+  /** Called when an event that was first reported only locally is sent, with the Lamport time that it has now. */
   renumbered(lamportTime: number): void;
 }
 
@@ -68,7 +71,7 @@ export class UserEvents {
     return this.encode(this.compose(event)).length;
   }
 
-  /** Reports the reason to all callers whose events wait. */
+  /** Drops the events that wait to be sent, and passes `reason` to their callers. */
   refuseWaiting(reason: SerfError): void {
     this.pacer.refuseWaiting(reason);
   }
@@ -79,7 +82,7 @@ export class UserEvents {
     this.hashicorpPeers.stop();
   }
 
-  /** The other members get the event before this node's own listener, because their way is longer. */
+  /** Sends the event before it reports it to this node's own listener, because the network takes longer. */
   private sendNow(event: UserEventMessage, isReported: boolean): void {
     const { broadcasts, joining, renumbered } = this.deps;
     broadcasts.send(broadcasts.events, this.encode(event));

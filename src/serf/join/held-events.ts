@@ -17,8 +17,8 @@ export interface HeldEventsDeps extends SerfDeps {
 }
 
 /**
- * Keeps the user events of a node that looks for its cluster. Its own listener gets them at once. The members get them
- * after the join, with new Lamport times: they would take the times of a node that has not met them for old.
+ * Keeps the user events of a node that is still looking for its cluster. The node's own listener gets them at once. The
+ * members get them after the join, with new Lamport times, because they would treat the earlier times as old.
  */
 export class HeldEvents {
   private readonly deps: HeldEventsDeps;
@@ -26,9 +26,15 @@ export class HeldEvents {
   private readonly warnings: RateLimitedLog;
   /** Oldest first. */
   private held = new Set<OwnEvent>();
-  /** The callers that wait for the first attempt, so that a shutdown after their call does not lose the event. */
+  /**
+   * The `done` callbacks of held events. They wait for the first attempt to join, so that a caller that shuts down
+   * right after `done` does not lose its event.
+   */
   private readonly callers = new Map<OwnEvent, EventAccepted>();
-  /** For the reports here. The clock stays, because times without an event would make the members wait. */
+  /**
+   * The Lamport time for the next held event's local report. The real clock is not advanced, because that would leave
+   * gaps, and members wait for the events of gaps.
+   */
   private nextTime = 0;
   private expiry: Timer | undefined;
 
@@ -42,7 +48,7 @@ export class HeldEvents {
     return this.held.size;
   }
 
-  /** As `Serf.userEvent`. */
+  /** Implements `Serf.userEvent`: sends the event, or holds it until the node has joined. */
   send(name: string, payload: Uint8Array, coalesce: boolean, done: EventAccepted): void {
     const { events, joining, options } = this.deps;
     if (!this.mustHold) {
@@ -67,7 +73,10 @@ export class HeldEvents {
     this.review();
   }
 
-  /** The node has met its first members. If they knew it, it has restarted, and they missed what it sent alone. */
+  /**
+   * Called when the node meets its first members. If they list it, it has restarted, and the events that it sent alone
+   * are queued to be sent again.
+   */
   recordMeeting(wasListed: boolean): void {
     this.held = new Set([...this.deps.events.lone.end(wasListed), ...this.held]);
   }
@@ -85,7 +94,7 @@ export class HeldEvents {
     }
   }
 
-  /** The node leaves or shuts down. */
+  /** Called when the node leaves or shuts down. Sends the held events if it has joined, and otherwise drops them. */
   stop(): void {
     this.expiry?.cancel();
     if (this.deps.joining().hasJoined) this.sendHeld();
@@ -93,7 +102,10 @@ export class HeldEvents {
     this.drop([...this.held], reason);
   }
 
-  /** Gossip can bring members to a restarted node before a push/pull brings their clock. */
+  /**
+   * Whether new events must be held. Knowing members is not enough to send: gossip can bring members to a restarted
+   * node before a push/pull brings their Lamport clock.
+   */
   private get mustHold(): boolean {
     const { hasJoined, heldCount, isLooking } = this.deps.joining();
     return isLooking || heldCount !== undefined || (!hasJoined && this.deps.memberlist().aliveCount > 1);
@@ -113,7 +125,7 @@ export class HeldEvents {
     const [oldest] = this.held;
     if (oldest === undefined || this.expiry !== undefined) return;
     const { clock, timers } = this.host;
-    // At most one line of the log in a second.
+    // Wait at least a second, so that expired events cause at most one log line a second.
     this.expiry = timers.after(Math.max(1_000, oldest.atMs + heldEventsMs - clock.monotonicMs()), () => {
       this.expiry = undefined;
       const expired = [...this.held].filter(({ atMs }) => clock.monotonicMs() - atMs >= heldEventsMs);

@@ -21,8 +21,8 @@ export interface HeldSendsDeps extends SerfDeps {
 type Done = (error?: SerfError) => void;
 
 /**
- * Sends the application's queries and intents. During the first join they wait for it, and the log has a warning if
- * the node is still alone. The methods are those of `Serf`.
+ * Sends the application's queries, key requests and forced leaves. They wait for the first attempt to join, and a
+ * warning is logged if the node is still alone then. The methods implement those of `Serf` with the same names.
  */
 export class HeldSends {
   private readonly deps: HeldSendsDeps;
@@ -74,7 +74,7 @@ export class HeldSends {
     });
   }
 
-  /** If `send` has to wait, its error goes to `failed`. Otherwise it is thrown. */
+  /** Calls `send` now, or after the first attempt to join. Its error is thrown now, or passed to `failed` later. */
   private hold(failed: (error: SerfError) => void, send: () => void): void {
     const joining = this.deps.joining();
     const sendLater = (): void => {

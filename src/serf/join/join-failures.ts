@@ -1,6 +1,6 @@
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 
-/** Each address with its reason, in one line. */
+/** Returns one line with each address that could not be joined, and the reason. */
 export function describeFailures({ failures }: JoinResult): string {
   if (failures.length === 0) return "no address to join";
   return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");

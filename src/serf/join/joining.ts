@@ -20,19 +20,25 @@ import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
 import { joinsSender } from "./seed-ping-rule.ts";
 import { SendGate } from "./send-gate.ts";
 
-/** The longest wait of a message for the first attempt. RPC clients give up after 10 seconds. */
+/** How long an outgoing message waits at most for the first attempt to join. RPC clients give up after 10 seconds. */
 const holdMs = 5_000;
-/** Its wait for the other addresses after one has answered. That one may have just restarted, and know no member. */
+/**
+ * How long a message still waits for the other addresses after one has answered. The node at that address may have just
+ * restarted, and know no member.
+ */
 const holdJoinedMs = 1_000;
-/** Members on the local network answer within this time, even if the first question is lost. */
+/** Members on the local network answer a discovery request within this time, even if the first request is lost. */
 const discoveryMs = 1_500;
 /** The members have pinged a restarted seed within this time after its start: see `SeedPingLoop`. */
 const seedPingsDueMs = 3_000;
-/** Later than this after its start, a node may meet a cluster that only has the same names as its former one. */
+/**
+ * For this time after the start, familiar member names are enough to recognize the former cluster. Later, the node may
+ * meet another cluster that only uses the same names.
+ */
 const namesCountMs = 10_000;
 /**
- * The shortest time between two joins of nodes that send a seed ping. Beside a slow join of its own, a node has only
- * one.
+ * The shortest time between two joins that seed pings trigger. While a slow join of the node's own is running, pings
+ * with its name trigger only one at a time.
  */
 const senderPauseMs = 500;
 
@@ -42,7 +48,7 @@ export interface JoiningDeps extends SerfDeps {
   merge(state: Uint8Array, join: OwnJoin): Iterator<unknown>;
   /** Sends a join intent. */
   announce(): void;
-  /** Called once, for the first push/pull with a member. `wasListed`: that one knew this node's name. */
+  /** Called once, for the first push/pull with a member. `wasListed`: that member already knew this node's name. */
   met(wasListed: boolean): void;
 }
 
@@ -55,7 +61,7 @@ type Wish = Pick<OwnJoin, "isCommand" | "replay">;
  * the members nor their Lamport clocks, so its messages wait here.
  */
 export class Joining {
-  /** The last member that has probed this node before it met one. So that member knows a former process. */
+  /** The last member that probed this node by name while it was alone. That member knew it before a restart. */
   private prober: PreviousMember | undefined;
   private readonly deps: JoiningDeps;
   private readonly host: Host;
@@ -67,11 +73,11 @@ export class Joining {
   private current: JoinState = "standalone";
   private sinceMs: number;
   private metMs: number | undefined;
-  /** The first member that it has met did not know it, and the time for the former ones to answer is not over. */
+  /** True while the node waits for its former members to answer, because the first member it met did not know it. */
   private awaitsFormer = false;
-  /** The attempts under way that are not retries and began before the node had joined. */
+  /** The number of running attempts to join, without retries and attempts that began after the node had joined. */
   private firstAttempts = 0;
-  /** @internal Until then, the node may be a seed. */
+  /** @internal True once the node has tried to join an address. While it is false, the node may be a seed itself. */
   hasTriedAddresses = false;
   /** The last attempt that reached only this node itself. */
   private ownAnswer: JoinResult | undefined;
@@ -101,17 +107,17 @@ export class Joining {
     return { state, sinceMs, seeds: this.loop.addresses, attempts, lastFailure };
   }
 
-  /** @internal The former members of which it has not heard since its start. */
+  /** @internal The members from before the restart that this node has not heard of since. */
   get unmet(): FormerMembers["formerAlive"] {
     return this.rejoiner?.unmet ?? [];
   }
 
-  /** @internal Members have probed this node before it met one. */
+  /** @internal True if a member probed this node by name while it was alone, which shows that it has restarted. */
   get wasPingedByName(): boolean {
     return this.prober !== undefined;
   }
 
-  /** @internal Whether a former process of this node was in the cluster that has these members, which it has merged. */
+  /** @internal Whether a former process of this node was in the cluster of `members`. Merge them before the call. */
   wasAmong(members: Pick<ReadonlySet<string>, "has">): boolean {
     const isYoung = this.host.clock.monotonicMs() - this.startedMs < namesCountMs;
     const isAt = ({ name, address }: PreviousMember): boolean => {
@@ -127,7 +133,7 @@ export class Joining {
     return this.metMs !== undefined;
   }
 
-  /** True while it has met only members that did not know it, and still tries its former ones. */
+  /** True while the node has met only members that did not know it, and is still trying its former members. */
   get isReturning(): boolean {
     return this.hasJoined && this.current !== "joined";
   }
@@ -137,7 +143,7 @@ export class Joining {
     return isLooking(this.current);
   }
 
-  /** @internal It is its own only seed, and its former members have not answered. They may start after it. */
+  /** @internal True if the node is its own only seed and its former members have not answered. They may start later. */
   get isOnlySeedSearching(): boolean {
     return this.current === "searching" && this.facts.seeds === "itself, which is all";
   }
@@ -168,7 +174,7 @@ export class Joining {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Tries the members of the snapshot. */
+  /** Begins to rejoin the members in the snapshot, if there is one. */
   start(): void {
     const { snapshot } = this.deps;
     if (snapshot === undefined) return;
@@ -177,19 +183,23 @@ export class Joining {
     this.rejoin(snapshot, () => undefined);
   }
 
-  /** Tries these members too, unless the snapshot had some, also before a leave. Call it right after the start. */
+  /**
+   * Tries to rejoin these former members. Does nothing if the snapshot lists members, or listed some before a leave.
+   * Call it right after the start.
+   */
   recall(former: FormerMembers): void {
     if (this.rejoiner?.isEmpty === false || this.deps.snapshot?.hadLeftMembers) return;
     this.rejoin(former, () => this.deps.announce());
   }
 
-  /** The node has asked the network for addresses to join. The wait for answers counts as a first attempt. */
+  /** Call it when the node asks the local network for addresses to join. The wait counts as a first attempt. */
   awaitDiscovery(): void {
     this.awaitMembers(discoveryMs);
   }
 
   /**
-   * The node was in a cluster before its start. If it gets no address to join, it waits for seed pings for a moment.
+   * Call it if the node was in a cluster before its start. Unless it gets an address to join, it then waits briefly for
+   * seed pings from that cluster.
    */
   expectSeedPings(): void {
     const end = () => {
@@ -201,7 +211,7 @@ export class Joining {
     this.review();
   }
 
-  /** @internal The node looks for an address to join by itself, and has this problem with it. */
+  /** @internal Counts the node as searching while it has yet to find a seed. `problem` becomes its `lastFailure`. */
   expectSeed(problem: string): void {
     if (this.hasJoined || this.isStopped) return;
     this.expectsSeed = true;
@@ -216,7 +226,7 @@ export class Joining {
     this.review();
   }
 
-  /** As `Serf.join`. */
+  /** Implements `Serf.join`. */
   join(addresses: readonly string[], replay: boolean, done: JoinDone): void {
     if (this.isStopped) throw new SerfError("NOT_RUNNING", "Serf can't Join after Leave or Shutdown");
     this.attempt(addresses, replay, "command", (result) => {
@@ -254,7 +264,7 @@ export class Joining {
     this.nextSenderMs =
       nowMs + (isByName && this.running.size > 0 ? memberlist.options.streamTimeoutMs : senderPauseMs);
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
-    // As if that member had begun the push/pull.
+    // Join through memberlist, so that the state is merged as if the sender had begun the push/pull.
     memberlist.join([address], ({ joined }) => {
       this.nextSenderMs = nowMs + senderPauseMs;
       if (joined === 0 || this.isStopped) return;
@@ -264,11 +274,11 @@ export class Joining {
     });
   }
 
-  /** This node has merged the state of another one, whichever of them began the exchange. */
+  /** Called after this node has merged another node's state, whichever of them began the push/pull. */
   recordExchange(wasListed = false): void {
     if (this.isReturning) this.review();
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
-    // The programs of its own machine do not show that an agent has found its cluster.
+    // Programs that are attached to this agent are members too, but do not show that it has found its cluster.
     const { membership, options } = this.deps;
     if (membership.members().every((one) => one.name === options.nodeName || isProgram(one))) return;
     this.lastFailure = "";
@@ -279,7 +289,7 @@ export class Joining {
     if (!this.isStopped) this.loop.reviewSeedPings();
   }
 
-  /** The node leaves or shuts down. */
+  /** Stops all attempts and releases the waiting messages. Called when the node leaves or shuts down. */
   stop(): void {
     this.isStopped = true;
     for (const timer of this.waits) timer.cancel();
@@ -353,7 +363,8 @@ export class Joining {
     this.running.add(join);
     const memberlist = this.deps.memberlist();
     const merge = (state: Uint8Array) => {
-      // An attempt can go on for long after its first answer. By then, the node's events are those of a member.
+      // An attempt can go on long after its first answer. For such late answers the node is not a newcomer, because it
+      // must not skip the events that were sent since it joined.
       const nowMs = this.host.clock.monotonicMs();
       const isLate = nowMs - (this.metMs ?? nowMs) > memberlist.options.streamTimeoutMs;
       return this.deps.merge(state, isLate ? { ...join, isNewcomer: false } : join);
@@ -362,13 +373,16 @@ export class Joining {
     else memberlist.joiner.join(addresses, finish, merge, search);
   }
 
-  /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
+  /**
+   * Records a join that reached only this node. That is normal for the first node of a cluster. It also happens to a
+   * seed with a wrong key, so the failures of the other addresses are logged.
+   */
   private recordOwnAnswer(addresses: readonly string[], result: JoinResult): void {
     const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
     mark("a join leads to the node itself");
     this.ownAnswer = result;
     if (!isNews || this.isStopped) return;
-    // The only seed cannot know whether it starts a cluster or returns to one.
+    // The only seed cannot know whether it starts a cluster or returns to one, so it waits for seed pings.
     const leftMs = this.startedMs + seedPingsDueMs - this.host.clock.monotonicMs();
     if (result.failures.length === 0 && leftMs > 0) this.awaitMembers(leftMs);
     const others = result.failures.length > 0 ? ` (${describeFailures(result)})` : "";
@@ -377,7 +391,7 @@ export class Joining {
     this.host.logger.log(level, `serf: [${addresses.join(" ")}] led only to this node itself${others}. ${advice}`);
   }
 
-  /** The wait counts as a first attempt. */
+  /** Waits for members to make contact. The wait counts as a first attempt to join, so messages are held meanwhile. */
   private awaitMembers(waitMs: number): void {
     this.beginFirst();
     this.waits.push(this.host.timers.after(waitMs, () => this.endFirst()));

@@ -13,17 +13,17 @@ import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
-/** The start waits for its tries, so older failures are left to the retries. */
+/** How many failed members are tried at the start, which waits for the result. Older failures are left to retries. */
 const failedAtStartMax = 32;
 
 /** The members from before a node's start. */
 export interface FormerMembers {
   readonly formerAlive: readonly PreviousMember[];
-  /** In the order of their failures. */
+  /** The members that had failed, the oldest failure first. */
   readonly formerFailed: readonly PreviousMember[];
   /**
-   * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists it. It counts on
-   * one only for this time, and only while that is silent.
+   * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists it. It expects
+   * an answer only for this time, and not from a member that has refused the connection.
    */
   readonly patienceMs?: number;
   forget?(name: string): void;
@@ -44,9 +44,9 @@ export class Rejoiner {
   readonly former: readonly PreviousMember[];
   private readonly formerNames: ReadonlySet<string>;
   private readonly expected: Set<PreviousMember>;
-  /** A retry can overlap a slow attempt, so that a member answers twice. */
+  /** The members whose answer was logged. A member can answer twice, if a retry overlaps a slow attempt. */
   private readonly answered = new Set<PreviousMember>();
-  /** The likeliest first: those that were alive, then the latest failures. */
+  /** The former members that are still to be found. Those that were alive come first, then the latest failures. */
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
   private isOnFirstTry = false;
@@ -66,7 +66,7 @@ export class Rejoiner {
     return this.formerNames.size === 0;
   }
 
-  /** Whether it still counts on a member that was alive when this node stopped. */
+  /** Whether this node still expects to find a member that was alive when the node stopped. */
   get missesAlive(): boolean {
     const { patienceMs = Number.POSITIVE_INFINITY } = this.deps.former;
     if (this.host.clock.monotonicMs() - this.startedAtMs >= patienceMs) return false;
@@ -78,14 +78,14 @@ export class Rejoiner {
     return this.missing.filter((one) => this.isUnknown(one) && !this.deps.membership.hasHeardOfLeave(one.name));
   }
 
-  /** True until the first call of `start` has ended. */
+  /** True while the attempt that `start` began is running. */
   get isTrying(): boolean {
     return this.isOnFirstTry;
   }
 
   /**
-   * Calls `tried` once, when a former member has answered or none did, and not after the node has stopped. While
-   * `needsMore` says so, one answer is not enough.
+   * Tries the former members. Calls `tried` once, when one has answered or all have failed, unless the node has
+   * stopped. While `needsMore` returns true, it goes on to the remaining members after an answer.
    */
   start(needsMore: () => boolean, tried: () => void): void {
     const { former, joining, memberlist } = this.deps;

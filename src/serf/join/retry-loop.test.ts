@@ -6,7 +6,7 @@ import { Seeds } from "./seeds.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** A loop without random delays. `run` returns the seconds of its attempts and of its looks for lost seeds. */
+/** A loop without random delays. `run` returns the times, in seconds, of its attempts and its checks for lost seeds. */
 function setUp(given: Partial<SeedPlan> = {}, facts = {}) {
   const network = new SimulatedNetwork({ seed: 1 });
   const host = network.createHost({ address: "10.0.0.1" });

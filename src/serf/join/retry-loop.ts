@@ -7,10 +7,13 @@ import type { Rejoiner } from "./rejoiner.ts";
 import { SeedPingLoop } from "./seed-ping-loop.ts";
 import { Seeds } from "./seeds.ts";
 
-/** Machines that start together are a few seconds apart. So the wait stays short for some retries before it doubles. */
+/**
+ * The wait between the first retries. It begins to double only after `quickRetries`, because machines that start
+ * together come up a few seconds apart.
+ */
 const firstWaitMs = 1_000;
 const quickRetries = 4;
-/** The shortest time between two looks at the seeds while there are other members. The longest is twice as long. */
+/** The shortest time between two checks of the seeds while there are other members. The longest is twice as long. */
 const watchMs = 30_000;
 
 /** The addresses that a node keeps trying. */
@@ -22,11 +25,11 @@ export interface SeedPlan {
   readonly intervalMs: number;
   /** The node gives up if it has met no member after this number of intervals. By default, or with 0, never. */
   readonly retriesMax?: number;
-  /** Without one, the node logs each failure. */
+  /** Gets the result of each attempt. Without a listener, the node logs each failure. */
   readonly listener?: RetryListener;
 }
 
-/** Follows the attempts until an address answers. This node's own answer counts. */
+/** Is notified of each attempt until an address answers. An address that leads to this node counts as an answer. */
 export interface RetryListener {
   began(): void;
   answered(result: JoinResult): void;
@@ -71,7 +74,10 @@ export class RetryLoop {
     return [...new Set([...this.plan.addresses, ...(this.deps.hasJoined() ? [] : this.adopted)])];
   }
 
-  /** Replaces the plan. It is tried at once if it has a new address, or if it differs from one without an answer. */
+  /**
+   * Replaces the plan. The new plan is tried at once if it adds an address, or if the old plan was different and had no
+   * answer yet.
+   */
   follow(plan: SeedPlan): void {
     const before = this.plan;
     this.plan = plan;
@@ -96,12 +102,12 @@ export class RetryLoop {
     if (!this.isRunning) this.wait(this.nextWaitMs());
   }
 
-  /** The node has met a member, or has new seeds. */
+  /** Updates which seeds get seed pings. Call it when the node has met a member, or has new seeds. */
   reviewSeedPings(): void {
     this.seedPings.follow(this.deps.hasJoined() ? this.plan.addresses : []);
   }
 
-  /** Tries now, and quickly again. */
+  /** Tries the seeds now, and resets the backoff. */
   hurry(): void {
     this.timer?.cancel();
     this.retries = 0;
@@ -144,10 +150,10 @@ export class RetryLoop {
       listener?.answered(result);
       return;
     }
-    // The quick retries do not shorten the time that the limit stands for.
+    // `retriesMax` stands for that many full intervals, so the quick first retries do not make the node give up sooner.
     const leftMs = retriesMax > 0 ? retriesMax * intervalMs - this.waitedMs : Number.POSITIVE_INFINITY;
     if (leftMs <= 0 && this.retries >= retriesMax) {
-      // A node that has met members in another way only keeps looking for its seeds.
+      // A node that has met members in another way does not give up. It keeps checking its seeds in the background.
       this.isAnswered = this.deps.hasJoined();
       if (this.isAnswered) this.wait(this.nextWaitMs());
       else listener?.gaveUp(result);

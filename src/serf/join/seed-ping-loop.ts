@@ -12,9 +12,11 @@ const turnMs = 1_000;
  * 270,000.
  */
 const sendersMax = 5;
-/** The limit on the endpoints of one address that get a seed ping over a stream in a turn. */
+/** One seed address can resolve to many endpoints. At most this many get a seed ping over a stream in a turn. */
 const streamsMax = 3;
-/** Seed pings are too frequent for the command of a seed, which may ask a cloud's API. */
+/**
+ * How long the output of a command that lists seeds is reused. It may call a cloud's API, so it cannot run each turn.
+ */
 const outputAgeMsMax = 5 * 60_000;
 
 /**
@@ -22,11 +24,10 @@ const outputAgeMsMax = 5 * 60_000;
  * seeds each second, and a seed that is alone joins them: see `joinsSender`. That includes seeds that are listed as
  * alive, because a restart can be faster than the detection of a failure.
  *
- * A ping is cheap. The seed begins the join, because a member would need a push/pull to see whether
- * the seed is alone.
+ * A ping is cheap. The seed begins the join, because a member would need a push/pull to see whether the seed is alone.
  *
- * A node of another cluster could answer a ping without a name. So without a key or label, only seeds send it, and
- * members that have no live seed. The others put the former member's name into the ping.
+ * A node of another cluster could answer a ping that does not name its target. So without a key or label, only seeds
+ * and members that have no live seed send such pings. Other members name the member that last had the address.
  */
 export class SeedPingLoop {
   private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;
@@ -71,8 +72,8 @@ export class SeedPingLoop {
   }
 
   /**
-   * Any node that is alone answers a seed ping without a name, also one of another cluster. That risk is taken only where
-   * `Seeds` takes it too: if no seed is left, or if this node is one.
+   * Pings a seed endpoint at which no member is alive. Any lone node answers a ping without a name, even one of another
+   * cluster. Without a key or label, that risk is taken only if no seed is alive or this node is a seed, as in `Seeds`.
    */
   private pingMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
     const memberlist = this.deps.memberlist();
@@ -90,7 +91,10 @@ export class SeedPingLoop {
     if (former !== undefined) seedPings.pingAddress(endpoint, former.name);
   }
 
-  /** Looks the address up again unless it has only members. An endpoint that it has lost may be another cluster's. */
+  /**
+   * Calls `use` with the endpoints of a seed address. The last lookup is reused only if all its endpoints are members.
+   * Otherwise an endpoint may have passed to another cluster since.
+   */
   private withEndpoints(
     address: string,
     find: (endpoint: Endpoint) => unknown,

@@ -3,10 +3,13 @@
 import type { JoinState } from "../../base/cluster/join-state.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 
-/** Seeds that restart together meet each other first. The seed pings of their cluster come within this time. */
+/**
+ * For this time after its start, a seed joins senders of pings even if it has already joined. Seeds that restart
+ * together meet each other first, and the seed pings of their cluster come within this time.
+ */
 const youngMs = 10_000;
 
-/** With a key or a label, only the own cluster answers. Without, an address may have gone to another one. */
+/** Whether only nodes of this cluster can answer. Without a key or label, an address may lead to another cluster. */
 export function hasKeyOrLabel({ keyring, options }: Pick<Memberlist, "keyring" | "options">): boolean {
   return (keyring !== undefined && options.verifyOutgoing) || options.label !== "";
 }
@@ -14,7 +17,7 @@ export function hasKeyOrLabel({ keyring, options }: Pick<Memberlist, "keyring" |
 export interface PingedNode {
   readonly state: JoinState;
   readonly ageMs: number;
-  /** Its addresses have led to itself, or it was given none. So others may have its address as their seed. */
+  /** True if the node's join addresses led to itself, or it has none. Others may then use it as their seed. */
   readonly mayBeSeed: boolean;
 }
 
@@ -29,6 +32,7 @@ export function joinsSender(
   { isByName, isFromMember }: ReceivedSeedPing,
 ): boolean {
   if (state === "joined") return mayBeSeed && ageMs < youngMs && !isFromMember;
-  // A node on its way to other seeds may belong to another cluster, and only have got the address.
+  // A node that is still trying other seeds ignores a ping without its name. It may belong to another cluster, and only
+  // have taken over the address of a former seed.
   return isByName || mayBeSeed || state === "searching";
 }

@@ -25,7 +25,7 @@ export class Seeds {
   private readonly host: Host;
   /** The results of the last lookup: "[name/]address:port" by "address:port". */
   private found: ReadonlyMap<string, string> = new Map();
-  /** Which kind of node answered at an address. A member may advertise a different one. */
+  /** Whether a member or this node itself answered at a seed address. The member list may show another address. */
   private readonly answers = new Map<string, "member" | "self">();
   private foundSinceMs = Number.NEGATIVE_INFINITY;
   private isStopped = false;
@@ -35,7 +35,7 @@ export class Seeds {
     this.host = host;
   }
 
-  /** The addresses have changed. */
+  /** Marks the results of earlier lookups and joins as outdated. Call it when the addresses have changed. */
   expire(): void {
     this.foundSinceMs = Number.NEGATIVE_INFINITY;
   }
@@ -53,7 +53,8 @@ export class Seeds {
       this.foundSinceMs = clock.monotonicMs();
     }
     const { isDone, lookers } = this.survey();
-    // A cloud's list can lag, so that machines which start together form two clusters. Only a new list shows that.
+    // A command that lists seeds is always run again. A cloud's list can lag, so that machines which start together
+    // form two clusters, and only a newer list shows that.
     const mayHaveChanged = isOld || addresses.some(isSeedCommand);
     if ((isDone && !mayHaveChanged) || random.below(lookers) >= actorsMax) done();
     else this.lookUp(addresses, () => this.joinNext(this.drawMissing(), done));
@@ -118,7 +119,7 @@ export class Seeds {
     });
   }
 
-  /** The member list then shows whether the seed is still there. */
+  /** Whether a member advertises this address. If so, the member list shows whether that seed is still alive. */
   private isAdvertised(place: string): boolean {
     return this.deps.membership.members().some((member) => formatEndpoint(member) === place);
   }

@@ -43,7 +43,7 @@ test("a node without other members leaves at once", () => {
 test("a leave intent that is sent at once still precedes the memberlist leave by 400 ms", () => {
   const { network, membership, intents, done, leave } = createNode();
   membership.memberJoined(memberlistMember("other"));
-  // As a policy does that tells everybody at once, so that one packet of the gossiper's is enough.
+  // Pretend that the intent was sent directly to all members, so that one gossip packet completes its broadcast.
   intents.whenQueued(() => 100);
   leave();
   network.run(10);

@@ -15,16 +15,16 @@ export interface LeaveIntentsDeps {
 }
 
 /**
- * Gossip intervals between this node's leave intent and memberlist's announcement that it is gone. A HashiCorp agent
- * handles the newest message in its queue first. With both in the queue it would report a failure.
+ * The number of gossip intervals between this node's leave intent and memberlist's own leave message. A HashiCorp agent
+ * handles the newest message in its queue first, so with both in the queue it would report a failure.
  */
 const headStartIntervals = 2;
 
-/** Announces that a member leaves: this node of itself, or an operator of one that failed. */
+/** Announces leaves: this node's own, and an operator's `force-leave` of a failed member. */
 export class LeaveIntents {
   private readonly deps: LeaveIntentsDeps;
   private readonly host: Host;
-  /** Each ends one wait. */
+  /** A function for each running `wait`, which ends it early. */
   private readonly waits = new Set<() => void>();
   private isStopped = false;
 
@@ -73,7 +73,7 @@ export class LeaveIntents {
     const intent = { kind: "leave", lamportTime: membership.clock.time, node, prune } as const;
     membership.receiveLeaveIntent(intent);
     if (!membership.hasOthersAlive()) {
-      // The only other member may be the one that this is about. It can refute only what it hears.
+      // The only other member may be the target of the intent. Gossip it anyway, so that the member can refute it.
       if (node !== options.nodeName && membership.member(node)?.status === "leaving")
         broadcasts.intents.queue({ message: encodeSerfMessage(intent) });
       done();
@@ -98,7 +98,7 @@ export class LeaveIntents {
     for (const end of this.waits) end();
   }
 
-  /** Calls `then` once: after the delay, by the returned function, or when the node has stopped. */
+  /** Calls `then` once: after the delay, or earlier if the returned function is called or the node stops. */
   private wait(delayMs: number, then: () => void): () => void {
     const end = () => {
       timer.cancel();

@@ -2,7 +2,7 @@ import { healthTag, isCutOff, serviceNamesIn, serviceTag, unreachableTag } from 
 import type { Tags } from "./member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "./tags.ts";
 
-/** The tags of this node: those that were set, and the marks of a node that no member can connect to. */
+/** The tags of this node: those that were set, plus marker tags while no member can connect to the node. */
 export class LocalTags {
   /** The tags that were set. */
   own: Tags;
@@ -21,7 +21,10 @@ export class LocalTags {
     this.own = checkTags(isCutOff({ tags }) ? this.withoutMarks(tags) : tags, this.protocolVersion);
   }
 
-  /** The tags that members see. Released readers know `check=down`. If the marks do not fit, services are left out. */
+  /**
+   * The tags that members see. An unreachable node adds `serf.unreachable`, and `check=down`, which older versions
+   * understand. If these markers do not fit, the tags of its services are left out.
+   */
   get announced(): Tags {
     const { own, protocolVersion } = this;
     if (!this.isUnreachable()) return own;
@@ -35,7 +38,10 @@ export class LocalTags {
     return encodeTags(this.announced, this.protocolVersion);
   }
 
-  /** A program may pass back the tags that its node announces. The marks must not become its own tags then. */
+  /**
+   * Removes the markers of an unreachable node. A program may pass the announced tags back to `set`, and the markers
+   * must not become permanent then.
+   */
   private withoutMarks({ [unreachableTag]: _, [healthTag]: health, ...rest }: Tags): Tags {
     const own = health === "down" ? this.own[healthTag] : health;
     return own === undefined ? rest : { ...rest, [healthTag]: own };

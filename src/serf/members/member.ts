@@ -8,7 +8,7 @@ export type MemberStatus = (typeof memberStatuses)[number];
 /** Keys and values that a member shows to all others, at most 512 bytes encoded. */
 export type Tags = Readonly<Record<string, string>>;
 
-/** A member of the cluster as this node sees it. A view does not change after it was made. */
+/** A member of the cluster as this node sees it. The object is immutable: a change of the member creates a new one. */
 export interface SerfMember {
   readonly name: string;
   /** IP literal. */

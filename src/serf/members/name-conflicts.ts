@@ -4,10 +4,10 @@ import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { ConflictDelegate } from "../../memberlist/delegates.ts";
 import type { Member } from "../../memberlist/members/member.ts";
 
-/** Names in conflict that are logged one by one. A claim comes again with every gossip packet that carries it. */
+/** The limit on conflicts that the rate-limited log tracks separately. Gossip reports each conflict many times. */
 const subjectsMax = 1_024;
 
-/** Two nodes use one name. The first one keeps it, unless it is this node's name: then the members vote. */
+/** Handles two nodes with the same name. The first one keeps it. If it is this node's name, the members vote. */
 export class NameConflicts implements ConflictDelegate {
   private readonly localName: string;
   private readonly limitedLog: RateLimitedLog;

@@ -42,7 +42,7 @@ function createVote(known?: SerfMember, changes: Partial<VotingNode> = {}) {
   return { vote, world };
 }
 
-/** What comes of a vote with these answers: its last log line, and whether the node shut down. */
+/** Runs a vote with these answers. Returns its last log line, and whether the node shut down. */
 function resultOf(...answers: readonly Uint8Array[]): string {
   const { vote, world } = createVote();
   vote.begin();

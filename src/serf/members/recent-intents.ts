@@ -6,9 +6,9 @@ interface RecentIntent {
   readonly seenAtMs: number;
 }
 
-/** Enough for ten thousand members that join and leave within five minutes. */
+/** The limit on kept intents. It is enough for ten thousand members that join and leave within five minutes. */
 const intentsMax = 65_536;
-/** Removed at a time when the map is full, because finding the first entry after many deletions is slow. */
+/** A full map loses this many intents at once, because finding its first entry after many deletions is slow. */
 const forgottenAtOnce = 4_096;
 
 /**

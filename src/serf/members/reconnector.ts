@@ -1,17 +1,17 @@
 import type { Random } from "../../base/host.ts";
 import type { SerfMember } from "./member.ts";
 
-/** At least this share of the tries is spread evenly, so that no member is given up. */
+/** At least this share of the attempts picks a member uniformly at random, so that every member is tried eventually. */
 const evenShareMin = 1 / 3;
 
 /**
- * Chooses a failed member to try now, if any. `failed` begins with the latest failure. A node tries with the probability
- * failed / alive, so all nodes together try each failed member about once per interval. If more have failed than are
- * alive, the tries are too few for that, and most go to the latest failures.
+ * Chooses a failed member to try now, if any. `failed` begins with the latest failure. A node tries with the
+ * probability failed / alive, so all nodes together try each failed member about once per interval. If more have failed
+ * than are alive, the tries are too few for that, and most go to the latest failures.
  *
- * A node of another cluster at a member's address can lead to a merge while that member is listed as alive, and for
- * about a minute after its failure. Later it must also have the name of such a member. With a key or a label, a
- * restarted agent joins any node that answers at an address in its snapshot.
+ * If a node of another cluster takes over a member's address, the two clusters can merge. That can happen while the
+ * member is listed as alive, and for about a minute after its failure. Later, the node must also have such a member's
+ * name. With a key or a label, a restarted agent joins any node that answers at an address in its snapshot.
  */
 export function decideReconnect(
   failed: readonly SerfMember[],
@@ -24,8 +24,9 @@ export function decideReconnect(
 }
 
 /**
- * Chooses an index of a list that begins with the likeliest member. `tries` is the number of such choices in one round.
- * Of the choices that are not spread evenly, the first member gets half, and the first nine get nine tenths.
+ * Chooses a random index of a list that begins with the member most likely to answer. `tries` is the number of such
+ * choices in one round. Some choices are uniform. The rest favor the front: the first member gets half of them, and the
+ * first nine get nine tenths.
  */
 export function chooseLikely(length: number, tries: number, random: Random): number {
   if (length <= tries || random.fraction() < Math.max(evenShareMin, tries / length)) return random.below(length);

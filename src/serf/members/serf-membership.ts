@@ -13,7 +13,10 @@ import { RecentIntents } from "./recent-intents.ts";
 import { decideDeparture, decideJoin, decideLeave } from "./status-rules.ts";
 import { decodeTags } from "./tags.ts";
 
-/** Its agent removes a program sooner, but can be gone too, as after a reboot. */
+/**
+ * How long an attached program stays in the list after it has failed or left. Its agent normally removes it sooner, but
+ * the agent can be down too, as after a reboot.
+ */
 const programMsMax = 60_000;
 
 /** A member with the data that only this class needs. */
@@ -26,7 +29,7 @@ interface MemberRecord {
   goneAtMs: number | undefined;
   /** Monotonic time by which a leaving member should have left: see `overdueLeaves`. */
   leaveDueMs: number;
-  /** That time has passed, and its leave intent was gossiped again. */
+  /** True once `leaveDueMs` has passed and the member's leave intent was gossiped again. */
   leaveRepeated: boolean;
 }
 
@@ -114,7 +117,7 @@ export class SerfMembership implements MemberDelegate {
     return this.heardLeaveTime(name) !== undefined;
   }
 
-  /** @internal The Lamport time of that intent. */
+  /** @internal The Lamport time of a recent leave intent about a name that is not in the member list, if any. */
   heardLeaveTime(name: string): number | undefined {
     const intent = this.records.has(name) ? undefined : this.recentIntents.find(name);
     return intent?.kind === "leave" ? intent.lamportTime : undefined;
@@ -252,9 +255,9 @@ export class SerfMembership implements MemberDelegate {
   }
 
   /**
-   * Takes a status time of a push/pull, of a member that has not left. A later time for this node than its own last
-   * intent means that some member has a leave intent about it, which never arrived here. This node refutes it, or it
-   * would stay "leaving" there.
+   * Merges the status time that a push/pull has for a member that has not left. If the time is about this node and
+   * later than its own last intent, some member has a leave intent that never arrived here. This node refutes it, or
+   * that member would keep listing it as "leaving".
    */
   receiveStatusTime(node: string, lamportTime: number): void {
     const own = node === this.node.name ? this.records.get(node) : undefined;
@@ -275,7 +278,7 @@ export class SerfMembership implements MemberDelegate {
       const ofStatusMs = record.view.status === "failed" ? timeouts.failedMs : timeouts.leftMs;
       const usualMs = isProgram(record.view) ? Math.min(ofStatusMs, programMsMax) : ofStatusMs;
       const timeoutMs = timeouts.override?.(record.view, usualMs) ?? usualMs;
-      // With NaN the member stays.
+      // The comparison is negated so that the member stays if `override` returns NaN.
       if (!(nowMs - record.goneAtMs > timeoutMs)) continue;
       mark("a member is reaped");
       this.log("INFO", `EventMemberReap: ${record.view.name}`);
@@ -342,8 +345,8 @@ export class SerfMembership implements MemberDelegate {
   }
 
   /**
-   * Removes a member from the list. A leaving member is removed once it has left, and stays if it refutes the leave.
-   * Memberlist would not report an alive member again.
+   * Removes a member from the list. A leaving member is removed only once it has left, and stays if it refutes the
+   * leave. If it were removed while alive, memberlist would never report it again.
    */
   private prune(record: MemberRecord): void {
     const { name, status } = record.view;

@@ -22,7 +22,7 @@ describe("a leave intent", () => {
 
   test("a node refutes a leave intent about itself, unless it is really leaving", () => {
     expect(decideLeave({ status: "alive", statusTime: 5 }, 6, true)).toBe("refute");
-    // Of two words of one time others keep the one that they heard first.
+    // An equal time is refuted too: of two intents with the same time, members keep the one that arrived first.
     expect(decideLeave({ status: "alive", statusTime: 5 }, 5, true)).toBe("refute");
     expect(decideLeave({ status: "alive", statusTime: 5 }, 6, false)).toBe("leaving");
   });

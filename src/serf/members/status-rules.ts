@@ -24,8 +24,8 @@ export interface KnownStatus {
 export type LeaveVerdict = "ignore" | "refute" | "leaving" | "left" | "witness";
 
 export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhileAlive: boolean): LeaveVerdict {
-  // The intent can have the same time as this node's last one. Members that received it first ignore others of that
-  // time, so the refutation needs a later one.
+  // Refute at an equal time too. Members that received the leave intent first ignore this node's own intent of the same
+  // time, so only a later one can overrule it.
   if (aboutUsWhileAlive) return lamportTime >= known.statusTime ? "refute" : "ignore";
   if (lamportTime <= known.statusTime) return "ignore";
   switch (known.status) {
@@ -34,7 +34,7 @@ export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhil
     case "failed":
       return "left";
     default:
-      // Without taking the time, two leave intents about one member would be new to all members for ever.
+      // Record the time anyway. Otherwise each copy of the intent would count as new, and be gossiped forever.
       return "witness";
   }
 }
@@ -48,9 +48,9 @@ export function decideJoin(known: KnownStatus, lamportTime: number): JoinVerdict
 }
 
 /**
- * The status of a member that memberlist reports as gone, or undefined if it was gone before. `bySelf`: the member
- * announced it itself. Then it has left, even if its leave intent is late or lost. HashiCorp Serf reports a failure in
- * that case.
+ * The new status of a member that memberlist reports as down, or undefined if it had already failed or left. `bySelf`:
+ * the member announced its departure itself. Then it has left, even if its leave intent is late or lost. HashiCorp Serf
+ * reports a failure in that case.
  */
 export function decideDeparture(status: MemberStatus, bySelf: boolean): "left" | "failed" | undefined {
   switch (status) {

@@ -12,7 +12,7 @@ function roundTrip(tags: Tags): Tags {
 }
 
 describe("tags", () => {
-  // Bytes written by go-msgpack 0.5.5, as Debian's serf uses it.
+  // The expected bytes were written by go-msgpack 0.5.5, which Debian's package `serf` uses.
   test("tags are encoded to the same bytes as in HashiCorp Serf", () => {
     expect(hexEncode(encodeTags({ role: "web" }, 5))).toBe("ff81a4726f6c65a3776562");
     expect(hexEncode(encodeTags({}, 3))).toBe("ff80");

@@ -27,7 +27,10 @@ export function checkTags(tags: Tags, protocolVersion: number): Tags {
   throw new SerfError("TAGS_TOO_LARGE", `Encoded length of tags exceeds limit of ${encodedTagsBytesMax} bytes`);
 }
 
-/** Bytes without the first byte of tags are a role. No bytes are an empty role, as in HashiCorp Serf. */
+/**
+ * Decodes a member's tags. Bytes that do not begin with `magic` are a role in plain text. Empty bytes are an empty
+ * role, as in HashiCorp Serf.
+ */
 export function decodeTags(meta: Uint8Array): { readonly tags: Tags } | Rejected {
   if (meta[0] !== magic) return { tags: { role: utf8Decode(meta) } };
   const decoded = tagMap.decode(meta, 1);
@@ -37,7 +40,9 @@ export function decodeTags(meta: Uint8Array): { readonly tags: Tags } | Rejected
 
 const programMetas = new WeakMap<Uint8Array, boolean>();
 
-/** Decodes each meta once, because each probing round asks about all members. */
+/**
+ * Whether encoded tags mark an attached program. The result is cached, because each probing round checks all members.
+ */
 export function hasProgramTag(meta: Uint8Array): boolean {
   if (!programMetas.has(meta)) {
     const decoded = decodeTags(meta);

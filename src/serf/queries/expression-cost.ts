@@ -1,7 +1,7 @@
 /** The cost limit for the expressions of a query: about 10 ms to compile them, and 10 ms to match a long tag. */
 export const expressionCostMax = 40_000;
 
-/** Classes such as \pL have hundreds of ranges. */
+/** The extra cost of a Unicode class such as \pL, which has hundreds of ranges. */
 const unicodeClassCost = 300;
 /** RE2 refuses nested repetitions beyond this. */
 const nestedRepeatsMax = 1_000;

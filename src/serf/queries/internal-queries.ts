@@ -4,7 +4,7 @@ import type { QueryEvent } from "../events/events.ts";
 /** The names of Serf's internal queries begin with it. Serf answers them itself and does not report them. */
 export const internalQueryPrefix = "_serf_";
 
-/** Finds out which members can be reached. They only send acks. */
+/** The name of the query that finds out which members can be reached. They answer it only with an ack. */
 export const pingQueryName = `${internalQueryPrefix}ping`;
 
 export function isInternalQuery(name: string): boolean {

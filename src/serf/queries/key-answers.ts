@@ -9,7 +9,7 @@ import type { QueryEvent } from "../events/events.ts";
 import type { InternalQueryHandler } from "./internal-queries.ts";
 import { encodeKeyResponse, type KeyResponse, keyRequest } from "./key-messages.ts";
 
-/** The least space of a key in an answer, by HashiCorp Serf's estimate. Lists with more keys than fit are not tried. */
+/** The fewest bytes that a key takes in an answer, by HashiCorp Serf's estimate. It bounds how many keys can fit. */
 const keyBytesMin = 25;
 
 export interface KeyAnswersDeps extends SerfDeps {
@@ -44,7 +44,7 @@ export class KeyAnswers {
     this.logger = logger;
   }
 
-  /** By the name of the query, without prefix. */
+  /** Returns the handlers of the key queries, by query name without the prefix `_serf_`. */
   handlers(): Readonly<Record<string, InternalQueryHandler>> {
     const changing = changes.map((change): [string, InternalQueryHandler] => [
       change.query,

@@ -88,7 +88,8 @@ export class KeyManager {
     const tally = emptyTally();
     const ended = (): void => {
       for (const name of tally.lacking) tally.messages.set(name, keyIsUnknown);
-      // A member that cannot list its keys cannot change them either. If that holds for all, their own words say why.
+      // A member that cannot list its keys cannot change them either, so it counts as an error. If all members fail,
+      // the change is sent anyway, so that the report has their own error messages for it.
       const refusals = tally.errorCount < tally.responseCount ? tally.errorCount : 0;
       tally.errorCount = tally.lacking.length + refusals;
       const report = conclude(tally);
@@ -148,13 +149,13 @@ export class KeyManager {
     if (!succeeded) tally.errorCount += 1;
     if (!succeeded || message !== "") tally.messages.set(from, message);
     if (succeeded && message !== "" && message !== unsavedMessage) this.logger.log("WARN", `serf: ${message}`);
-    // A list with a message is incomplete.
+    // A list that comes with a message was truncated, so it does not show that the member lacks the key.
     if (succeeded && message === "" && !keys.includes(asked)) tally.lacking.push(from);
     for (const key of keys) increment(tally.keys, key);
     if (primaryKey !== "") increment(tally.primaryKeys, primaryKey);
   }
 
-  /** Failed members do not answer, and return with their old keys. */
+  /** Warns that failed members miss the change, and will return with their old keys. */
   private warnOfAbsent(operation: KeyOperation): void {
     const absent = this.membersOf("failed");
     if (absent.length === 0) return;

@@ -5,7 +5,7 @@ import { boolean, bytes, field, list, looseText, nullable, struct, type Value } 
 /** The first byte of the payloads. */
 export const keyMessageTypes = { request: 7, response: 8 } as const;
 
-/** Empty in the query that lists keys. */
+/** The payload of a key query. The key is empty in the query that lists keys. */
 export const keyRequest = struct({ key: field("Key", bytes) });
 
 export const keyResponse = struct({

@@ -45,9 +45,14 @@ export interface OpenQueriesDeps extends SerfDeps {
 
 /** The first version of Serf's protocol with queries. */
 const queryProtocolMin = 4;
-/** Includes finished queries, which are kept while late answers may come. They are dropped first. */
+/**
+ * The limit on open queries. Finished queries count until their timeout, to match late answers, but are dropped first
+ * when the limit is reached.
+ */
 export const openQueriesMax = 4096;
-/** The lowest limit on members that answer a query. A node that has just joined does not know all members yet. */
+/**
+ * A query accepts answers from at least this many members, because a node that has just joined does not know them all.
+ */
 const answerersMin = 1024;
 /** Serf's ids are 31 bits wide. */
 const idsCount = 2 ** 31;
@@ -200,7 +205,7 @@ export class OpenQueries {
       // A node that has not met its cluster cannot know which members are missing.
       if (filterNodes.length === 0 && this.deps.joining().isLooking) return undefined;
       const names = new Set(this.findAddressed(query).map((member) => member.name));
-      // This node may not know a selected member yet.
+      // If `filterNodes` names a member that this node does not know yet, only the timeout can end the query.
       return names.size > 0 && names.size >= new Set(filterNodes).size ? names : undefined;
     };
     const answerersMax = Math.max(answerersMin, 2 * membership.size);

@@ -20,9 +20,9 @@ export interface OpenQueryOptions {
   readonly acksWanted: boolean;
   /** False for a ping: its ack is the answer. */
   readonly responsesWanted: boolean;
-  /** Every selected member responds, as to Serf's internal queries. */
+  /** True if every selected member is sure to respond, as with Serf's internal queries. */
   readonly allRespond: boolean;
-  /** The limit on members that answer. More of them must be forged. */
+  /** The limit on members whose answers are accepted. Answers beyond it can only be forged. */
   readonly answerersMax: number;
   /** Whether the query ends when all selected members have sent what is wanted. Otherwise only time ends it. */
   readonly endsEarly: boolean;
@@ -101,7 +101,10 @@ export class OpenQuery {
     return true;
   }
 
-  /** Ends the query if no answer is missing. Members are only searched again when the known ones have answered. */
+  /**
+   * Ends the query if no answer is missing. When the last expected member has answered, it checks the member list again
+   * for new members.
+   */
   private considerEnd(from: string): void {
     if (this.missing === undefined || this.hasEnded || !this.hasAnswered(from)) return;
     if (!this.missing.delete(from) || this.missing.size > 0) return;

@@ -67,7 +67,10 @@ export class Queries {
     this.open.receive(response);
   }
 
-  /** Starts a vote of the members on which of two nodes keeps this node's name, unless it still waits for it. */
+  /**
+   * Starts a vote on which of two nodes keeps this node's name. Does nothing while this node waits for a predecessor
+   * with that name to stop.
+   */
   voteOnName(): void {
     if (!this.deps.memberlist().names.own.isWaiting) this.vote.begin();
   }

@@ -17,7 +17,9 @@ import {
   queryTimeoutMsMax,
 } from "./query-messages.ts";
 
-/** The number of responses that are kept, in case the query is sent again. Bursts are what loses packets. */
+/**
+ * How many responses are kept in case their query is repeated. It is large, because packets are mostly lost in bursts.
+ */
 const retainedMax = 2048;
 
 /** Sends the acks and responses of this node. The application can respond to each query once. */
@@ -89,7 +91,7 @@ export class QueryAnswers {
     }
   }
 
-  /** Keeps a response that goes in a packet, which can be lost. */
+  /** Keeps a response for `answerAgain`, but only if it is sent in a packet, which can be lost. */
   private keep(query: QueryMessage, response: Uint8Array): void {
     if (!this.fitsPacket(response)) return;
     this.retained.set(keyOf(query), bytesToKeep(response));
@@ -100,7 +102,8 @@ export class QueryAnswers {
   private send(query: QueryMessage, response: QueryResponse): void {
     const { nodeName } = this.deps.options;
     if (query.sourceNode === nodeName && isSameEndpoint(query, localEndpoint(this.deps))) {
-      // A node behind NAT cannot reach itself. The timer keeps this as asynchronous as an answer from the network.
+      // Answers to this node's own query bypass the network, because a node behind NAT cannot reach itself. The timer
+      // keeps them asynchronous, like other answers.
       this.host.timers.after(0, () => this.receiveOwn(response));
       return;
     }

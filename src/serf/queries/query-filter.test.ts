@@ -21,7 +21,7 @@ const anyQuery = {
   payload: new Uint8Array(0),
 } as const;
 
-/** Bytes that begin as a filter does. */
+/** Random bytes whose first byte is a valid filter type. */
 const taggedBytes = fc
   .tuple(fc.nat(1), fc.uint8Array({ maxLength: 64 }))
   .map(([type, rest]) => Uint8Array.of(type, ...rest));

@@ -1,7 +1,7 @@
 /**
- * Decides which members a query selects. Its regular expressions are RE2 and come from other nodes. JavaScript reads
- * some of them differently, and can hang on thirty letters. `re2js` takes linear time, has no I/O and no state. The
- * total cost of a query's filters is limited here.
+ * Decides which members a query selects. Its regular expressions are RE2 and come from other nodes. JavaScript's RegExp
+ * reads some of them differently, and can hang on thirty characters. So they run on `re2js`, which takes linear time
+ * and has no I/O and no state. The total cost of a query's filters is limited here.
  */
 
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
@@ -26,7 +26,7 @@ export interface FilteredNode {
 
 type Test = (node: FilteredNode) => boolean;
 
-/** Some thousand names. */
+/** The size limit of one encoded filter. It is enough for a few thousand node names. */
 const filterBytesMax = 64 * 1024;
 /** A longer expression is cut in error messages. */
 const describedCharacters = 80;

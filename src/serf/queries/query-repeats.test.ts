@@ -7,7 +7,7 @@ function memberNamed(name: string): SerfMember {
   return { name, address: "10.0.0.1", port: 7946, tags: {}, status: "alive", versions: [1, 5, 2, 2, 5, 5] } as never;
 }
 
-/** When how many members were asked, as long as so many are silent. */
+/** Returns the time and size of each batch of repeats, for a query that `count` members never answer. */
 function roundsOf(count: number): [atMs: number, members: number][] {
   const network = new SimulatedNetwork({ seed: 1 });
   const host = network.createHost({ address: "10.0.0.1" });

@@ -1,7 +1,7 @@
 import type { Host, Timer } from "../../base/host.ts";
 import type { SerfMember } from "../members/member.ts";
 
-/** A round begins after each eighth of the query's time, from the second on. Quick answers have arrived by then. */
+/** The query is repeated after each eighth of its timeout, from the second on. Quick answers have arrived by then. */
 const eighths = 8;
 const firstRound = 2;
 /** Members per batch, with a pause between two batches, so that their acks fit into the receive buffer of this node. */

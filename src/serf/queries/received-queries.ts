@@ -48,7 +48,8 @@ export class ReceivedQueries {
       const times = `from time ${query.lamportTime} (current: ${this.clock.time})`;
       this.complain("too-old", `received old query ${query.name} ${times}`);
     }
-    // Gossip brings a query several times. Only its sender sets this flag, if it got no ack or answer from this node.
+    // Duplicates from gossip are not answered again. A copy with `noBroadcast` is: it comes straight from the asker,
+    // which got no ack or answer from this node.
     const isRepeated = admission === "seen" && (query.flags & queryFlags.noBroadcast) !== 0;
     if (isRepeated && this.isForUs(query)) this.receiver.answerAgain(query);
     if (admission !== "new") return false;

@@ -12,7 +12,10 @@ const service = "dial-back";
 const sentAnswers: readonly Answer[] = ["unclear", "reached", "failed"];
 const channelsMax = 8;
 const servicePortsMax = 8;
-/** A failure counts only if no other step has been slow by this part of the time to connect. */
+/**
+ * A failed connection counts as "unclear" if opening the channel, or reporting the failure, was delayed by more than
+ * this share of the stream timeout.
+ */
 const slowShare = 1 / 4;
 
 /** Asks members to connect to this node, and does the same for them. */
@@ -68,8 +71,9 @@ export class DialBack {
   }
 
   /**
-   * If the member connects from the address that it advertises, that address is right. A firewall may then close only the
-   * gossip port, so only the ports of its services can show that it is of no use.
+   * Tries the member's gossip port and the ports of its services. `isAtAddress`: its request came from the address that
+   * it advertises, so that address is right. A firewall may then block only the gossip port, so the answer is "failed"
+   * only if the member has services and they fail too.
    */
   private dial(member: SerfMember, isAtAddress: boolean, done: (answer: Answer) => void): void {
     const { clock } = this.host;

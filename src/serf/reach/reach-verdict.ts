@@ -14,8 +14,9 @@ export type Answer = "reached" | "failed" | "unclear" | "probes" | "unable";
 export type Round = ReadonlyMap<string, Answer>;
 
 /**
- * True if two rounds in a row have failed. One member may be behind a firewall of its own. So two must fail, unless all
- * the node's other members would have reached it with their probes.
+ * True if two rounds in a row had failures, and no member reached the node. A single member may be behind a firewall of
+ * its own. So two must fail, unless the rest of the members, or of a full round, answered "probes": their probes would
+ * have arrived if the node were reachable.
  */
 export function isUnreachable(before: Round, last: Round, otherMembers: number): boolean {
   const namesWith = (wanted: Answer) =>

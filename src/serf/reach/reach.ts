@@ -11,26 +11,27 @@ import { type Answer, hasFailure, isUnreachable, type Round, roundWidth } from "
  * process is not taken for silence.
  */
 const intervals = {
-  /** Between two looks of a node that gets traffic. */
+  /** The time between two checks while the node receives traffic. */
   healthy: 5,
-  /** Of silence before the first request. */
+  /** How long the node must receive nothing before it first asks for a dial-back. */
   silent: 3,
-  /** Between two requests of a node that is out of its pools. */
+  /** The time between two dial-back requests while the node is marked as unreachable. */
   withdrawn: 10,
-  /** After a round that gives no reason to hurry. */
+  /** The pause after a round of requests that succeeded, or that needs no quick second round. */
   rest: 30,
-  /** Without an ack, before a new address counts as wrong. */
+  /** How long a new address can go without an ack before it counts as wrong. */
   probation: 5,
 };
 
 const informantsMax = 2;
 
 /**
- * Finds out whether members can connect to this node. Its own streams can keep it a member if they cannot. A node that
- * gets traffic sends nothing for this. After some seconds of silence, it asks members for a dial-back.
+ * Finds out whether members can connect to this node. If they cannot, its outgoing streams can still keep it a member.
+ * The check sends nothing while traffic arrives. After some seconds of silence, the node asks members to connect to it
+ * (a "dial-back").
  *
- * An unreachable node takes itself out of pools, by a tag. All members then agree, older versions included. One
- * observer cannot tell its own firewall from that of the node.
+ * An unreachable node sets a tag that takes it out of load balancer pools, so all members agree, older versions
+ * included. The node decides this itself, because a single member cannot distinguish its own firewall from the node's.
  */
 export class Reach {
   /** Members have tried to connect to this node, and have failed. Any traffic from a member ends this. */
@@ -41,17 +42,20 @@ export class Reach {
   private readonly dialBack: DialBack;
   private timer: Timer | undefined;
   private arrivalCount = 0;
-  /** The number of acks before the node had its address, and the looks since it has had members there. */
+  /** The ack count when the node got its present address, and the number of checks since it first had members there. */
   private formerAckCount = 0;
   private looksAsMember = 0;
-  /** The looks until the next request, counted only in silence. */
+  /** The number of checks until the next dial-back request. Only checks that find no new traffic count. */
   private waits = intervals.silent;
   /** The round that is under way, and the one before it, if no member has reached this node since. */
   private round: Round | undefined;
   private lastRound: Round | undefined;
   /** The member that has last reached this node. It is asked first. */
   private witness: string | undefined;
-  /** The members that have tried in vain since then. They are asked next, because most others may be unreachable too. */
+  /**
+   * Members that have failed to connect since this node was last reached. They are asked after `witness`, because they
+   * do answer, while most other members may be unreachable themselves.
+   */
   private readonly informants = new Set<string>();
 
   constructor(deps: SerfDeps, host: Host, changed: () => void) {
@@ -103,7 +107,7 @@ export class Reach {
     this.lookAfter(hasTraffic && this.hasAck ? intervals.healthy : 1);
     if (aliveCount > 1 || this.looksAsMember > 0) this.looksAsMember += 1;
     if (hasTraffic) this.recordReached(Math.max(this.waits, intervals.silent));
-    // The last node of a cluster must not keep its own pools empty.
+    // A node that is alone counts as reachable. Otherwise it would keep itself out of its own pools.
     else if (aliveCount <= 1) this.recordReached(intervals.silent);
     else if (this.round === undefined && --this.waits <= 0) this.ask();
   }

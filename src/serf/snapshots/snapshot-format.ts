@@ -29,15 +29,15 @@ export interface SnapshotState {
 export interface ReadSnapshot {
   readonly state: SnapshotState;
   /**
-   * The last line has no end, because the process or the machine stopped while writing it, or an editor changed the
-   * file. The line is ignored, and the whole file must be written before lines are added.
+   * True if the last line has no line feed, because the process or the machine stopped while writing it, or an editor
+   * changed the file. The line is ignored, and the whole file must be rewritten before lines are added.
    */
   readonly isTorn: boolean;
-  /** The last line, if it has no end. */
+  /** The last line, if it has no line feed. */
   readonly cutLine?: string;
   /** A leave has removed other members from the state. */
   readonly hadLeftMembers?: true;
-  /** One line for the log each. */
+  /** The problems in the file, each as one line for the log. */
   readonly warnings: readonly string[];
 }
 
@@ -68,7 +68,8 @@ export function renderSnapshot(state: SnapshotState, hasLeft: boolean): string {
 }
 
 /**
- * True for a keyring, tags or configuration, which the snapshot would replace. No line of a snapshot begins like JSON.
+ * Detects a keyring, tags or configuration file, which a snapshot must not overwrite. No snapshot line begins like
+ * JSON.
  */
 export function isJson(bytes: Uint8Array): boolean {
   return /^[\s\ufeff]*[[{]/.test(utf8Decode(bytes.subarray(0, 64)));
@@ -83,7 +84,7 @@ export function readSnapshot(bytes: Uint8Array, keepsOnLeave: boolean): ReadSnap
   const text = "text" in decoded ? decoded.text : utf8Decode(bytes);
   const lines = text.split(text.includes("\n") ? "\n" : /\r/);
   const last = lines.pop()!;
-  // The only line that cannot be the beginning of a longer one.
+  // Accept "leave" without a line feed. It is the only line that cannot be the cut-off start of a longer one.
   if (last === "leave") lines.push(last);
   const isCut = last !== "leave" && last.trim() !== "" && !last.includes("\0");
   const state = emptySnapshot();
@@ -127,8 +128,8 @@ class Warnings {
 }
 
 /**
- * Zero bytes are followed by the rest of a lost line, or by a whole one that was added after the failure. An agent that
- * starts adds itself first, as alive. Any other text could be the end of a longer line.
+ * Returns the usable part of a line that may have zero bytes from a power failure. Text after the zeros is kept only if
+ * it is an "alive" line, which a restarted agent writes first. Any other text could be the end of a lost line.
  */
 function afterZeros(line: string): string | undefined {
   const end = line.lastIndexOf("\0");
@@ -137,7 +138,7 @@ function afterZeros(line: string): string | undefined {
   return rest.startsWith("alive: ") ? rest : undefined;
 }
 
-/** Returns true if it has removed members besides the node itself. */
+/** Applies a "leave" line, which clears the state. Returns true if that removed members besides the node itself. */
 function readLeave(state: SnapshotState, keepsOnLeave: boolean): boolean {
   if (keepsOnLeave) return false;
   const hadMembers = state.alive.size > 1;
@@ -151,10 +152,10 @@ function readLeave(state: SnapshotState, keepsOnLeave: boolean): boolean {
 
 const linePattern = /^(alive|not-alive|# failed|clock|event-clock|query-clock|coordinate): (.*)$/s;
 
-/** An agent that does not look at the end of the file adds its first line to one that was cut off. */
+/** Detects two lines that have run together. That happens if an agent appends to a file whose last line was cut off. */
 const joinedLines = /(alive|failed|clock): /;
 
-/** Returns what is wrong with the line. */
+/** Applies one line to `state`. Returns a warning if the line is invalid. */
 function readLine(state: SnapshotState, line: string): string | undefined {
   const [, kind, given = ""] = linePattern.exec(line) ?? [];
   if (kind !== "coordinate" && joinedLines.test(given)) return `Damaged snapshot line: ${line}`;
@@ -173,7 +174,7 @@ function readLine(state: SnapshotState, line: string): string | undefined {
       });
       return undefined;
     case "not-alive":
-      // Blanks at the end are an editor's, unless the name has them.
+      // Trailing spaces may belong to the name, or come from an editor. So try the name with them, and then without.
       for (const name of [given, value]) if (state.alive.delete(name) || state.failed.delete(name)) break;
       return undefined;
     case "clock":

@@ -18,7 +18,7 @@ const pendingCharactersMax = 1024 * 1024;
 export interface SnapshotWriterDeps {
   readonly file: StoredFile;
   readonly sizeBytes: number;
-  /** The last line of the file has no end. */
+  /** True if the last line of the file has no line feed, so the file must be rewritten. */
   readonly isTorn: boolean;
   /** Returns the whole content for a new file. */
   render(): string;
@@ -52,13 +52,13 @@ export class SnapshotWriter {
   }
 
   append(lines: string): void {
-    // The whole file will be written.
+    // If a rewrite is due, the lines need not be kept: the rewrite renders the whole state.
     if (!this.needsRewrite) this.pending += lines;
     if (this.pending.length > pendingCharactersMax) this.requireRewrite();
     this.plan();
   }
 
-  /** Writes the remaining lines durably. The host's close waits for it. Nothing is written afterwards. */
+  /** Writes and syncs the remaining lines. Closing the host waits for that. Nothing is written afterwards. */
   finish(): void {
     this.flushNow();
     this.isFinished = true;

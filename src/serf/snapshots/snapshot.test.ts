@@ -230,7 +230,7 @@ describe("snapshot compaction", () => {
   test("a failed snapshot compaction loses nothing and is retried after 30 s", () => {
     const { network, disk, open, text } = createMachine(`${"# filler of a file that is long\n".repeat(5_000)}`);
     const { event, log } = open();
-    // Room to append, none for a second file.
+    // The disk has space to append a line, but not for the second file that a compaction writes.
     disk.capacityBytes = text().length + 40;
     event(1);
     network.run(1_000);

@@ -50,7 +50,7 @@ export class Snapshot {
   readonly former: Readonly<Pick<SnapshotState, "clock" | "eventClock" | "queryClock">>;
   readonly formerAlive: readonly PreviousMember[];
   readonly formerFailed: readonly PreviousMember[];
-  /** The former process has left a cluster, and this one does not rejoin it. */
+  /** True if the former process left a cluster on purpose, and this process does not rejoin it. */
   readonly hadLeftMembers: boolean;
 
   private readonly state: SnapshotState;
@@ -105,7 +105,7 @@ export class Snapshot {
     this.ticker.start();
   }
 
-  /** Stores the change of an event, before coalescing. Does nothing after a leave. */
+  /** Stores the change that an event reports. It gets events before they are coalesced. Does nothing after a leave. */
   record(event: SerfEvent): void {
     if (this.hasLeft) return;
     switch (event.kind) {
@@ -168,14 +168,17 @@ export class Snapshot {
     this.writer.append(snapshotLine.failed(name, address));
   }
 
-  /** The node has reported the event of this time. */
+  /** Stores the Lamport time of a user event that the node has reported, so that a restart does not repeat it. */
   recordEventTime(lamportTime: number): void {
     if (this.hasLeft || lamportTime <= this.state.eventClock) return;
     this.state.eventClock = lamportTime;
     this.writer.append(snapshotLine.eventClock(lamportTime));
   }
 
-  /** Intents and queries move the clocks without an event. A clock is one ahead of the newest time that it has seen. */
+  /**
+   * Stores the member and query clocks, which intents and queries advance without an event for `record`. It subtracts
+   * 1, because a clock is one ahead of the newest time that it has seen.
+   */
   private recordClocks(): void {
     const clock = this.clocks.membership.time - 1;
     if (clock > this.state.clock) {
@@ -194,7 +197,7 @@ function shortLine(text: string): string {
   return escapeUnprintable(text.length > logLineLengthMax ? `${text.slice(0, logLineLengthMax)}...` : text);
 }
 
-/** A name of another node with a line feed could write any line to the file. */
+/** Other nodes choose their names, and a name with a line feed could inject any line into the file. */
 function isOneLine(name: string): boolean {
   return !name.includes("\n");
 }

@@ -21,7 +21,7 @@ export interface Spread {
   readonly deviation: number;
 }
 
-/** The results of one measurement with two settings. */
+/** One measurement of a forecast, before and after a change of the settings. */
 export interface Difference {
   readonly name: MeasurementName;
   readonly before: Spread;

@@ -8,10 +8,10 @@ import type { Checker, MadeCall } from "./checkers/checker.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 
 const name = "echo";
-/** A payload begins with the number of its call. */
+/** The length of the number at the start of each payload, by which the callee finds the call in `calls`. */
 const numberBytes = 4;
 
-/** The calls of a simulation, by the library's client and server. The member sends the payload back. */
+/** Makes calls between simulated nodes with the real `CallClient` and `CallServer`. The callee echoes the payload. */
 export class EchoCalls {
   private readonly notify: (action: (checker: Checker) => void) => void;
   private readonly calls: MadeCall[] = [];
@@ -46,7 +46,7 @@ export class EchoCalls {
     };
   }
 
-  /** Does nothing if the caller does not know the name. */
+  /** Starts a call. Does nothing if the callee is not in the caller's member list. */
   make(call: MadeCall, bytes: Uint8Array): void {
     const { callee, caller, giveUpMs } = call;
     if (caller.serf.member(callee.name) === undefined) return;

@@ -33,7 +33,7 @@ describe("forecasts", () => {
     expect(observations.detections.every(isKnownToAll)).toBe(true);
     expect(observations.agreement).toBe(1);
     expect(report.falsePositives).toBe(0);
-    // Each node sends a ping and an ack a second. A lost one would add those of relays.
+    // Each node sends one ping and one ack per second. Packet loss would add the packets of indirect probes.
     expect(forecast({ loss: 0 }).report.quietLoad!.packetsPerSecond).toBeCloseTo(2, 1);
   });
 
@@ -67,7 +67,7 @@ describe("forecasts", () => {
   });
 
   test("a forecast of an already formed cluster has the push/pull rate for its size", () => {
-    // 66 nodes each begin one in three intervals of 15 s.
+    // With 66 nodes, the push/pull interval of 15 s is tripled. So about 22 push/pulls begin in 15 s.
     const quiet = { loss: 0, kill: 0, event: false, quietMs: 15_000, memberlist: { fastFailure: false } };
     const { streams } = forecast({ ...quiet, formed: true, nodes: 66 }).simulation.network.traffic;
     expect(streams).toBeGreaterThan(11);

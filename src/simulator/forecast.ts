@@ -16,7 +16,10 @@ const sampleMs = 100;
 /** The longest wait for the gossip about the joins to end, before the idle traffic is measured. */
 const joinNewsMsMax = 10_000;
 
-/** The work of each phase, relative to one second of the quiet phase. Measured with 300 nodes. */
+/**
+ * Weights for the progress estimate: the computing time of each phase, relative to one simulated second of the quiet
+ * phase. Measured with 300 nodes.
+ */
 const formedWork = 15;
 const joiningWork = 60;
 const eventWork = 2;
@@ -206,7 +209,8 @@ export class Forecast {
     this.enter("quiet");
     const hasNews = ({ memberlistInside, serfInside }: SimulatedNode) =>
       memberlistInside.broadcasts.length + serfInside.broadcasts.intents.length > 0;
-    // A lone node keeps its news, and on a bad network there is always some.
+    // Wait until the broadcast queues are empty. A lone node never empties its queues, so it does not wait. On a bad
+    // network there are always new broadcasts, so the wait has a limit.
     if (this.options.nodes > 1) yield* this.passUntil(() => !this.simulation.running.some(hasNews), joinNewsMsMax);
     const { traffic } = this.simulation.network;
     const { packets, packetBytes, streamBytes } = traffic;
@@ -266,7 +270,7 @@ export class Forecast {
     yield* this.passUntil(() => false, ms);
   }
 
-  /** Returns whether the condition is met. */
+  /** Simulates in steps until `condition` is met, or for at most `limitMs`. Returns whether it is met. */
   private *passUntil(condition: () => boolean, limitMs: number, stepMs = sampleMs): Generator<void, boolean> {
     const { simulation, observations } = this;
     const deadlineMs = simulation.nowMs + limitMs;

@@ -4,7 +4,7 @@ import type { MemberTable } from "../memberlist/members/member-table.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** In this time, nodes that know no other member drop what they have to announce. */
+/** How long the new nodes run alone. In this time they drop their first broadcasts, because they know no member. */
 const aloneMs = 100;
 
 /**
@@ -27,7 +27,10 @@ export function* startFormedCluster(simulation: Simulation, count: number): Gene
   simulation.run(nodes[0]!.serf.memberlist.options.probeIntervalMs);
 }
 
-/** Other code only reads this table and this queue. Here they are changed as by a push/pull, without its messages. */
+/**
+ * Adds `members` to the node's member table, as a push/pull would, but without any messages. The casts are needed
+ * because `memberlistInside` has read-only types for the table and the broadcast queue.
+ */
 function introduce(node: SimulatedNode, members: readonly Member[]): void {
   const table = node.memberlistInside.table as MemberTable;
   for (const member of members) {
@@ -37,7 +40,7 @@ function introduce(node: SimulatedNode, members: readonly Member[]): void {
   }
   node.serf.joining.recordExchange();
   (node.memberlistInside.broadcasts as BroadcastQueue).clear();
-  // Its first push/pull was planned when it was alone. In a large cluster, they are rarer.
+  // Restart the push/pull timer: it was set while the node was alone, and a large cluster has a longer interval.
   const pushPull = node.serf.memberlist["pushPull"];
   pushPull.stop();
   pushPull.start();

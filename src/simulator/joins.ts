@@ -1,4 +1,4 @@
-/** How the operator of a simulated cluster tells its nodes where to join. */
+/** Gives simulated nodes the addresses to join, as an operator would. */
 
 import { formatEndpoint, isSameEndpoint } from "../base/address.ts";
 import type { CheckedWorld } from "./checkers/checker.ts";
@@ -8,7 +8,10 @@ import type { SimulatedNode } from "./simulated-node.ts";
 /** The longest time after which a node repeats a failed join. */
 const joinAgainMs = 10_000;
 
-/** Gives a node the address of `target` as its seed, and a new one after each failure. `keeps`: also after an answer. */
+/**
+ * Gives a node the address of `target()` as its seed, and calls `target` again after each failed join. If `keeps` is
+ * true, the node keeps the seed after it has answered.
+ */
 export function giveSeed(
   network: SimulatedNetwork,
   node: SimulatedNode,
@@ -29,7 +32,7 @@ export function giveSeed(
     if (node.seed === undefined) network.after(joinAgainMs, () => node.isUp && node.command(attempt));
   };
   node.command(() => {
-    // A node does not join a seed again that has answered.
+    // Clear the old seed first, because a node does not join a seed again that has already answered.
     if (node.isUp && node.seed !== undefined) keep(undefined);
     attempt();
   });
@@ -58,7 +61,10 @@ export function findForgotten({ lives, running }: CheckedWorld): SimulatedNode[]
   });
 }
 
-/** Nodes do not contact a member that has left, even if it is running again. */
+/**
+ * True if `one` has `other` as its seed, or lists it at its current address. An entry with the status "left" does not
+ * count: nodes do not contact such a member, even if it is running again.
+ */
 function knows(one: SimulatedNode, other: SimulatedNode): boolean {
   const member = one.serf.member(other.name);
   const isListed = member !== undefined && isSameEndpoint(member, other.host) && member.status !== "left";

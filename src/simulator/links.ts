@@ -12,10 +12,10 @@ const resendsMax = 6;
 const resendAfterMs = 200;
 /** The most bytes that a stream carries before it breaks. */
 const breakBytesMax = 65_536;
-/** On slower links, an answer can miss the time limit of its query. */
+/** The highest latency of a link that counts as sound. On a slower link, an answer can miss its query's time limit. */
 const soundLatencyMsMax = 250;
 
-/** Addresses. Undefined means all. */
+/** A set of host addresses. Undefined means all hosts. */
 type Group = ReadonlySet<string> | undefined;
 
 /** The links from one group to another. */
@@ -73,7 +73,7 @@ export class Links {
   private readonly random: Random;
   private base = fairConditions;
   private rules: readonly Rule[] = [];
-  /** The combined conditions by sender and receiver, if there are rules. */
+  /** A cache of the base conditions merged with the matching rules, by the addresses of sender and receiver. */
   private readonly combined = new Map<string, Map<string, LinkConditions>>();
   private cuts: LinkSet[] = [];
   private rejections: LinkSet[] = [];
@@ -144,12 +144,15 @@ export class Links {
     return areFair(this.base) && this.cuts.length === 0 && this.rules.length === 0;
   }
 
-  /** True if the links are fair and quick, and no firewall rejects traffic. */
+  /** True if no link has a fault or a high latency, and no firewall rejects traffic. */
   get isSound(): boolean {
     return this.isFair && this.rejections.length === 0 && areSound(this.base);
   }
 
-  /** The links that are not sound. Each fault keeps its object while it lasts. */
+  /**
+   * The links that have a fault, a high latency or a rejecting firewall. A fault is the same object for as long as it
+   * lasts, so callers can use it as a map key.
+   */
   get faults(): LinkSet[] {
     const rules = this.rules.filter(({ conditions }) => !areSound(conditions));
     return [...(areSound(this.base) ? [] : [allLinks]), ...rules, ...this.cuts, ...this.rejections];
@@ -208,7 +211,7 @@ export class Links {
     this.counts.streams++;
     if (!this.happens(this.conditions(from, to).streamBreaks)) return undefined;
     this.counts.streamsBroken++;
-    // The logarithm is uniform, so that streams break early as often as late.
+    // The byte count is drawn on a logarithmic scale, so that streams break in their first bytes as often as later.
     const afterBytes = Math.floor(breakBytesMax ** this.random.fraction()) - 1;
     return { afterBytes, isReset: this.random.fraction() < 0.5 };
   }

@@ -10,7 +10,7 @@ interface Kept extends Seen {
 export class MemberWatch {
   private readonly node: SimulatedNode;
   private readonly changed: (change: MemberChange) => void;
-  /** By the id in the table. */
+  /** Each member as the last check saw it, by its id in the member table. */
   private readonly kept = new Map<number, Kept>();
   private changeCount = -1;
   private look = 0;
@@ -43,7 +43,7 @@ export class MemberWatch {
     }
     const after = { name: descriptor.name, state, incarnation, descriptor, look: this.look };
     this.kept.set(id, after);
-    // The table reuses an id after all nodes have removed a name.
+    // `before` can be another member, because the table reuses an id after all nodes have removed its name.
     this.changed({ observer: this.node, before: before?.name === after.name ? before : undefined, after });
   }
 

@@ -39,12 +39,12 @@ export class Network<Socket> {
     this.machines.get(endpoint.address)?.delete(endpoint.port);
   }
 
-  /** No machine has the address any more, unless another process listens there. */
+  /** Removes the machine at this address, unless a process still listens on one of its ports. */
   removeIfEmpty(address: string): void {
     if (this.machines.get(address)?.size === 0) this.machines.delete(address);
   }
 
-  /** The machine stops answering until a process starts on it. */
+  /** Turns off the machine at this address. It does not answer until a process starts on it. */
   cutPower(address: string): void {
     this.withoutPower.add(address);
   }

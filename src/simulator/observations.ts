@@ -26,7 +26,7 @@ export interface Detection {
   readonly member: string;
   readonly atMs: number;
   /**
-   * The number of nodes that could notice it: those running at that time, without those that stopped before they
+   * The number of nodes that could notice the crash: all that were running then, except any that stopped before they
    * noticed.
    */
   observers: number;
@@ -38,7 +38,7 @@ export interface Detection {
 export interface Dissemination {
   readonly event: string;
   readonly atMs: number;
-  /** The number of nodes that could receive it, without the sender and without nodes that stopped before. */
+  /** The number of nodes that could receive the event. It excludes the sender, and nodes that stopped too early. */
   receivers: number;
   readonly afterMs: number[];
 }
@@ -59,7 +59,7 @@ export class Observations implements Checker {
   readonly disseminations: Dissemination[] = [];
   /** The number of times that a node reported a running member as failed. Members in `slow` do not count. */
   falsePositives = 0;
-  /** The part of these that was reported by nodes that are not in `slow`. */
+  /** The part of `falsePositives` that was reported by nodes that are not in `slow`. */
   falsePositivesAtHealthy = 0;
   /** The number of times that a node reported a member as failed or left. */
   changesOfView = 0;
@@ -189,7 +189,7 @@ export class Observations implements Checker {
   }
 }
 
-/** Returns true if the observation was waiting for this node. */
+/** Records how long `node` took to notice a crash or receive an event. Returns false if it was not waited for. */
 function note(pending: Pending<Detection | Dissemination> | undefined, node: SimulatedNode, nowMs: number): boolean {
   if (pending === undefined || !pending.waiting.delete(node)) return false;
   pending.seen.afterMs.push(nowMs - pending.seen.atMs);

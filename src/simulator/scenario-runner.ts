@@ -9,7 +9,7 @@ import { ScenarioSteps } from "./scenario-steps.ts";
 import { settlingMs } from "./settling.ts";
 import { Simulation, type Violation } from "./simulation.ts";
 
-/** The steps that do not end a calm. */
+/** The steps that do not count as a fault, so that a settled cluster still counts as settled after them. */
 const harmlessSteps: readonly CheckedStep["kind"][] = ["wait", "calm", "expect", "event", "query", "call"];
 
 /** How to run a scenario. */
@@ -36,7 +36,7 @@ export interface RunReport {
   readonly traffic: Readonly<TrafficCounts>;
   /** The time from the last fault until all checkers were satisfied. Undefined if the scenario has no "calm" step. */
   readonly settledAfterMs: number | undefined;
-  /** By checker: how many deliveries it required, and how many it excused. */
+  /** By checker name: how many deliveries (of events, answers and so on) had to succeed, and how many could fail. */
   readonly deliveries: Readonly<Record<string, Deliveries>>;
 }
 
@@ -80,7 +80,7 @@ export class ScenarioRun {
 
   /** Runs one step, or a part of it if the step waits. Returns false when the scenario is complete. */
   advance(): boolean {
-    // Before the step, because the caller can have added a fault too.
+    // Record the faults before the step, because the caller may have added one since the last call.
     if (hasUsualSettings(this.scenario)) pairsOf(this.simulation).recordFaults(this.simulation.network.faults);
     return this.course.next().done !== true;
   }

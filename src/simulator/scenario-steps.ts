@@ -24,7 +24,7 @@ export class ScenarioSteps {
   private readonly random: SeededRandom;
   private nodesAdded = 0;
   private eventsSent = 0;
-  /** The keys of new nodes, primary key first. */
+  /** The encryption keys with which new nodes start, primary key first. */
   private keys: readonly Uint8Array[];
 
   constructor(simulation: Simulation, scenario: CheckedScenario, seed: number) {
@@ -133,7 +133,7 @@ export class ScenarioSteps {
         simulation.shutdown(node);
         return;
       case "takeOver":
-        // Nodes with one key count as one cluster.
+        // With encryption, the other cluster gets its own key, because nodes that share a key count as one cluster.
         takeOverAddress(simulation, node, this.keys.length > 0 ? [this.random.fill(new Uint8Array(32))] : []);
         return;
       case "setTags":

@@ -82,8 +82,8 @@ const step = v.variant("kind", [
   /** Restores the initial network conditions. */
   v.strictObject({ kind: v.literal("repair") }),
   /**
-   * Kills processes. `tornBytes` is the part of an unfinished write that reaches the disk. Without `power`, unsynced
-   * data is lost too, and other nodes are not notified.
+   * Kills processes. `tornBytes` is the part of an unfinished write that reaches the disk. With `power: false`, the
+   * machine loses power too: unsynced data is lost, and other nodes are not notified.
    */
   v.strictObject({
     kind: v.literal("crash"),
@@ -107,7 +107,7 @@ const step = v.variant("kind", [
   v.strictObject({ kind: v.literal("move"), nodes }),
   /** From now on, the push/pulls of these processes do not carry the ages of events, like those of HashiCorp Serf. */
   v.strictObject({ kind: v.literal("omitAges"), nodes }),
-  /** Joins the oldest other node, also if the node is a member already. */
+  /** Makes each node join the oldest other node, even if it is already in the cluster. */
   v.strictObject({ kind: v.literal("join"), nodes }),
   /** Stops nodes in an orderly way, but without a leave. */
   v.strictObject({ kind: v.literal("shutdown"), nodes }),
@@ -139,7 +139,7 @@ const step = v.variant("kind", [
     node: v.optional(name),
     to: nodes,
     payloadBytes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(1_000_000)), 16),
-    /** For each member, all at once. */
+    /** The number of calls to each member. All of them start at once. */
     count: v.optional(count(10_000), 1),
     handlerMs: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(60_000))),
     giveUpMs: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(60_000))),
@@ -205,7 +205,7 @@ export type Scenario = {
   snapshots?: boolean | undefined;
   /** False if the nodes join without asking for past user events, as agents do by default. */
   replay?: boolean | undefined;
-  /** True if the nodes keep the address that they have joined, like agents with `-retry-join`. */
+  /** True if the nodes keep their seed address after they have joined, like agents with `-retry-join`. */
   keepSeeds?: boolean | undefined;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own

@@ -18,8 +18,8 @@ export abstract class ScheduledEvent {
 }
 
 /**
- * No real simulation has more events at one instant. The limit detects a timer with delay 0 that restarts itself
- * forever.
+ * The limit on events at one instant of virtual time. No real simulation reaches it. It detects a timer with delay 0
+ * that restarts itself forever.
  */
 const eventsPerInstantMax = 20_000_000;
 const heapLengthAtFirst = 1_024;

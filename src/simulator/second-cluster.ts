@@ -7,7 +7,7 @@ import { strangerPrefix } from "./checkers/separation.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** What the other cluster needs to stay apart, and why the protocol alone cannot promise that. */
+/** The options that keep the second cluster from merging with the first. `excuse` says why the defaults do not. */
 interface Protection {
   readonly excuse?: string;
   readonly memberlist: Partial<MemberlistOptions>;
@@ -49,7 +49,8 @@ function protectionOf(
   if (lives.some(({ endedMs, seed }) => endedMs === undefined && seed === former.endpoint))
     return { excuse: "a seed's address needs a label or key", memberlist: label };
   if (!isListed) return { memberlist: {} };
-  // Updates about members still go there, and do not name their receiver. Allowed networks keep out only these.
+  // The first cluster still gossips member updates to the stopped node's address, and they do not name their receiver.
+  // `allowedNetworks` blocks these updates, but not other gossip.
   const excuse = "an address reused within a minute needs a label, key or allowed networks";
   const isShared = lives.some(
     (node) => node.name !== former.name && places.some(({ address }) => address === node.host.address),
@@ -57,7 +58,10 @@ function protectionOf(
   return { excuse, memberlist: isShared ? label : { allowedNetworks: places.map(({ address }) => `${address}/32`) } };
 }
 
-/** The other cluster sends no events or queries itself. */
+/**
+ * Describes an event that shows contact with the first cluster, or returns undefined. Every user event and query shows
+ * that, because the second cluster sends none itself.
+ */
 function describeLeak(event: SerfEvent): string | undefined {
   if (!("members" in event)) return `received ${event.name}`;
   const met = event.members.find(({ name }) => !name.startsWith(strangerPrefix));

@@ -16,7 +16,7 @@ export class SeededRandom extends Uint32Random {
     this.a = seed >>> 0;
     this.b = Math.floor(seed / 0x1_0000_0000) >>> 0;
     this.c = stream >>> 0;
-    // Similar seeds give similar first numbers. After some rounds, the difference is gone.
+    // Discard the first numbers, because they are similar for similar seeds.
     for (let round = 0; round < 20; round++) this.nextUint32();
   }
 

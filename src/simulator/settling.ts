@@ -1,7 +1,10 @@
 import { utf8Decode } from "../base/bytes.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** Each attempt succeeds with a probability of 2/3. The probability that 20 fail in a row is below one in a billion. */
+/**
+ * The number of reconnect attempts that a cluster gets to settle. Each succeeds with a probability of 2/3, so the
+ * probability that 20 fail in a row is below one in a billion.
+ */
 const attempts = 20;
 
 /**
@@ -26,7 +29,7 @@ export function settlingMs({ running, nodes }: Simulation): number {
 export function namesOthers(snapshot: Uint8Array | undefined, self: string): boolean {
   if (snapshot === undefined) return false;
   const text = utf8Decode(snapshot);
-  // After a leave, a node starts alone by default.
+  // Skip the lines before the last "leave", because by default a node that has left does not rejoin those members.
   const lines = text.slice(text.lastIndexOf("\nleave\n") + 1).split("\n");
   return lines.some((line) => line.startsWith("alive: ") && !line.startsWith(`alive: ${self} `));
 }

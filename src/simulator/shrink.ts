@@ -1,6 +1,6 @@
 import type { Scenario, Step } from "./scenario.ts";
 
-/** The most runs to shrink a scenario. */
+/** The limit on simulation runs for shrinking one scenario. */
 const runsMax = 300;
 
 /** Returns true if a scenario still fails. */

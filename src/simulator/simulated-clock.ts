@@ -36,7 +36,7 @@ export class SimulatedClock implements Clock {
     return this.rate !== 1;
   }
 
-  /** The time that the clock has gained and lost so far, both counted as positive. */
+  /** The total drift so far: the time that the clock has gained plus the time that it has lost. */
   get driftedMs(): number {
     return this.driftedBeforeMs + (this.schedule.nowMs - this.sinceMs) * Math.abs(this.rate - 1);
   }

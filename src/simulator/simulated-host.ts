@@ -117,7 +117,7 @@ export class SimulatedHost implements Host {
     this.transport.move(to);
   }
 
-  /** Stops the process, like a signal or swapping does. Its kernel continues. */
+  /** Suspends the process, as SIGSTOP or swapping does. The kernel still accepts connections and buffers data. */
   pause(): void {
     this.process.pause();
   }

@@ -33,7 +33,7 @@ export interface Place {
   readonly address: string;
 }
 
-/** Faults use other random number streams than the protocol. */
+/** The offset of the random number streams for faults, so that faults do not change the protocol's random numbers. */
 const faultStreams = 0x8000_0000;
 
 /** A network of simulated hosts. Virtual time passes only in `run` and `runUntil`. */
@@ -44,7 +44,7 @@ export class SimulatedNetwork {
   private readonly schedule = new Schedule();
   private readonly links: Links;
   private readonly network: Network<SimulatedTransport>;
-  /** By address and port. A machine keeps the files of its processes after they have stopped. */
+  /** The disk of each process, by address and port. It remains after the process has stopped. */
   private readonly disks = new Map<string, SimulatedDisk>();
   private hostsCreated = 0;
 
@@ -100,7 +100,7 @@ export class SimulatedNetwork {
     return disk;
   }
 
-  /** True if a process listens there. */
+  /** True if a process listens at this address and port. */
   isTaken(place: Endpoint): boolean {
     return this.network.socketAt(place) !== undefined;
   }
@@ -211,12 +211,12 @@ export class SimulatedNetwork {
     return this.links.isFair;
   }
 
-  /** True if the links are fair and quick, and no firewall rejects traffic. */
+  /** True if no link has a fault or a high latency, and no firewall rejects traffic. */
   get isSound(): boolean {
     return this.links.isSound;
   }
 
-  /** @internal The links that are not sound. */
+  /** @internal The links that have a fault, a high latency or a rejecting firewall. */
   get faults(): Links["faults"] {
     return this.links.faults;
   }

@@ -40,27 +40,27 @@ export class SimulatedNode {
   endedMs: number | undefined;
   condition: NodeCondition = "up";
   tags: Tags;
-  /** The time at which it first exchanged its state with another member. */
+  /** The time at which the node first exchanged its state with another member. */
   joinedMs: number | undefined;
-  /** Its Lamport time for user events at that moment. */
+  /** The node's Lamport time for user events at `joinedMs`. */
   joinedEventTime = 0;
-  /** Whether its joins ask for past user events. */
+  /** True if the node asks for past user events when it joins. */
   replays = true;
-  /** True while it has an address to join from the scenario. */
+  /** True while the node has a seed: an address to join that the scenario gave it. */
   hasSeeds = false;
-  /** That address. */
+  /** The address and port of the node's seed. Undefined if it has none. */
   seed: string | undefined;
-  /** True once a push/pull has reached it. */
+  /** True once the node has received another member's state in a push/pull. */
   hasExchanged = false;
-  /** True if its push/pulls do not carry the ages of events, like those of HashiCorp Serf. */
+  /** True if the node's push/pulls omit the age of each user event, as those of HashiCorp Serf do. */
   omitsAges = false;
-  /** @internal The names of the events that a push/pull has brought it without an age. */
+  /** @internal The names of the user events that the node has received in a push/pull without their age. */
   readonly agelessEvents = new Set<string>();
   /** The snapshot file that a previous process left. Undefined if there was none. */
   readonly formerSnapshot: Uint8Array | undefined;
-  /** False if a fault can explain an incomplete snapshot. */
+  /** False if the snapshot may be incomplete: after a disk fault, a power failure, or a crash during a pause. */
   hasSoundDisk: boolean;
-  /** @internal Called at the shutdown. */
+  /** @internal Stops the node's call client and call server. Called when the node shuts down. */
   stopCalls: (() => void) | undefined;
 
   constructor(
@@ -105,12 +105,12 @@ export class SimulatedNode {
     this.host.process.take("timer", action);
   }
 
-  /** Changes the condition. Unless the node is leaving, it also records the end. */
+  /** Sets `condition`. For any condition but "leaving", it also sets `endedMs`. */
   end(condition: Exclude<NodeCondition, "up">): void {
     this.condition = condition;
     if (condition === "leaving") return;
     this.endedMs ??= this.host.clock.monotonicMs();
-    // Checkers add up the drift of all clocks, and this one measures nothing any more.
+    // Stop the clock's drift: checkers add up the drift of all clocks, and a stopped node must not add to that sum.
     this.host.clock.drift(1);
   }
 

@@ -13,7 +13,7 @@ interface Held {
   readonly bytes: number;
 }
 
-/** Node reads at most this many packets before streams and timers have their turn. */
+/** Node.js reads at most this many packets in one pass of its event loop, before it handles streams and timers. */
 const packetsPerRound = 32;
 
 /**
@@ -67,8 +67,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Starts an event without a closure, for frequent events. If the result is true, handle the event and call `ended`.
-   * Otherwise, pass it to `hold`.
+   * Returns true if the process can handle an event now. The caller then handles it and calls `ended`, or else passes
+   * it to `hold`. Frequent events use this in place of `take`, which needs a closure.
    */
   begins(cause: TurnCause): boolean {
     if (this.dead || this.paused || this.processor.isBusy || (this.stalled && cause !== "timer")) return false;
@@ -148,8 +148,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Continues with everything that waited. The seed decides whether timers or messages come first, because both happen
-   * in practice.
+   * Ends a pause or a stall, and handles all waiting events. A random choice decides whether timers or messages come
+   * first, because both happen in practice.
    */
   resume(): void {
     if (!this.paused && !this.stalled) return;

@@ -3,15 +3,15 @@ import type { Schedule, ScheduledEvent } from "./schedule.ts";
 
 /** The processor time that network work takes a process, in milliseconds. */
 export interface ProcessorCosts {
-  /** To send or to receive one packet, or one chunk of a stream. */
+  /** The processor time that sending or receiving one packet, or one chunk of a stream, takes. */
   readonly packetMs: number;
-  /** To open or to accept one connection. */
+  /** The processor time that opening or accepting one connection takes. */
   readonly connectionMs: number;
 }
 
 export const noCosts: ProcessorCosts = { packetMs: 0, connectionMs: 0 };
 
-/** The processor of one process. Work keeps it busy for its cost, and the next event waits until then. */
+/** The processor of one process. Each packet or connection keeps it busy for a time, and further events wait. */
 export class SimulatedProcessor {
   private readonly schedule: Schedule;
   private readonly clock: Clock;
@@ -39,7 +39,7 @@ export class SimulatedProcessor {
     return this.costs !== this.usual;
   }
 
-  /** The last time at which it was busy, by the clock of the process. */
+  /** The last time at which the processor was busy, by the clock of the process. */
   get busyUntilMs(): number {
     return this.isBusy ? this.clock.monotonicMs() : this.freedMs;
   }
@@ -53,7 +53,7 @@ export class SimulatedProcessor {
     this.costs = costs;
   }
 
-  /** Returns to the usual costs, and completes the slow work at once. */
+  /** Undoes `slow`: restores the usual costs, and completes the pending work at once. */
   restore(): void {
     if (!this.isSlowed) return;
     this.costs = this.usual;

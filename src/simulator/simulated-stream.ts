@@ -7,7 +7,7 @@ import type { SimulatedProcess } from "./simulated-process.ts";
 
 /** The time after which a sender retries data that a cut has blocked. */
 const retransmitMs = 200;
-/** Keep-alive has found out by then that the other end of an idle stream is gone: see `SocketStream`. */
+/** The time that TCP keep-alive needs to detect that the other end of an idle stream has closed. See `SocketStream`. */
 const keepAliveMs = 70_000;
 /** The size of the kernel's buffer for a process that does not read. When it is full, the sender waits. */
 const unreadBytesMax = 65_536;
@@ -107,7 +107,10 @@ export class SimulatedStream implements Stream {
     if (!this.endSent) this.notifyPeer((peer) => peer.arrive(undefined, true));
   }
 
-  /** Closes with the transport. Unless the process was killed, the kernel has taken one chunk and still sends it. */
+  /**
+   * Closes the stream because its transport closes. Unless the process was killed, one more chunk is sent, as a kernel
+   * sends the data in its buffer.
+   */
   release(): void {
     if (this.peer !== undefined && this.pendingBytes > 0 && !this.process.isDead) this.depart();
     this.destroy();
@@ -127,7 +130,7 @@ export class SimulatedStream implements Stream {
     this.fail(failure);
   }
 
-  /** Nothing arrives at either end from now on, and neither is notified. */
+  /** Stops the stream from carrying data in either direction, without notifying either end. */
   silence(): void {
     this.isSilent = true;
     if (this.peer !== undefined) this.peer.isSilent = true;

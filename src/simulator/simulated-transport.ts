@@ -17,7 +17,7 @@ const connectAgainMs = 1_000;
 export class SimulatedTransport implements Transport {
   bound: Endpoint;
   readonly process: SimulatedProcess;
-  /** The packets that it has sent so far, and the connections that it has tried to open. */
+  /** The numbers of packets that this host has sent, and of connections that it has tried to open. */
   readonly counts = { packets: 0, connections: 0 };
   private readonly network: Network<SimulatedTransport>;
   private readonly clock: SimulatedClock;
@@ -103,7 +103,7 @@ export class SimulatedTransport implements Transport {
     this.close();
   }
 
-  /** The machine gets another address. Its streams fall silent, and the sockets listen at the new one. */
+  /** Moves the sockets to a new address. Open streams stop carrying data, and neither end is notified. */
   move(to: Endpoint): void {
     if (this.closed) return;
     for (const stream of this.streams) stream.silence();

@@ -19,10 +19,10 @@ import { TraceHash } from "./trace-hash.ts";
 
 /** The path of the snapshot on the disk of each node. */
 export const snapshotPath = "snapshot";
-/** A real node looks at the addresses of its machine every 2 seconds. */
+/** The time until a node notices its new address. A real node checks its machine's addresses every 2 seconds. */
 const noticeMoveMs = 1_000;
 const turnCauses: readonly TurnCause[] = ["packet", "stream", "timer"];
-/** More violations hardly help to find the cause. */
+/** The limit on recorded violations. Further ones hardly help to find the cause. */
 const violationsMax = 10;
 
 /** A violation that a checker reported. */
@@ -41,7 +41,7 @@ export interface SimulationOptions extends SimulatedNetworkOptions {
   readonly snapshots?: boolean;
   /** False if nodes join without asking for past user events. Default: true. */
   readonly replay?: boolean;
-  /** True if nodes keep the address that they have joined, like agents with `-retry-join`. Default: false. */
+  /** True if nodes keep their seed address after they have joined, like agents with `-retry-join`. Default: false. */
   readonly keepSeeds?: boolean;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own
@@ -59,7 +59,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   readonly violations: Violation[] = [];
   readonly lives: SimulatedNode[] = [];
   readonly checkers: readonly Checker[];
-  /** See `CheckedWorld`. The caller sets both, because it knows the faults. */
+  /** See `CheckedWorld`. The caller sets this field and `calmSinceMs`, because only it knows when the faults end. */
   faultsEndedMs = Number.POSITIVE_INFINITY;
   calmSinceMs = Number.POSITIVE_INFINITY;
   private readonly pairs = pairsOf(this);
@@ -67,9 +67,9 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   private readonly options: SimulationOptions;
   private readonly directory = new Directory();
   private readonly current = new Map<string, SimulatedNode>();
-  /** The checkers that run after each turn of a node. */
+  /** The checkers that run each time a node has handled a packet, stream data or a timer. */
   private readonly turnCheckers: readonly Checker[];
-  /** By node id. */
+  /** The watcher of each node's member table, by node id. */
   private readonly watches: MemberWatch[] = [];
   private readonly trace = new TraceHash();
   private placesUsed = 0;
@@ -114,7 +114,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return [...this.current.values()];
   }
 
-  /** The same for every run with the same seed and calls. */
+  /** A hash of all events so far. It is the same for every run with the same seed and the same method calls. */
   get traceHash(): string {
     return this.trace.digest();
   }
@@ -124,7 +124,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return this.current.get(name);
   }
 
-  /** A fault begins, and ends the calm. */
+  /** Records that a fault begins, so that checkers stop treating the cluster as settled. */
   noteFault(): void {
     this.faultsEndedMs = Number.POSITIVE_INFINITY;
     this.calmSinceMs = Number.POSITIVE_INFINITY;
@@ -329,7 +329,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     }
   }
 
-  /** Called by nodes. */
+  /** Called by a node each time it has handled a packet, stream data or a timer. Runs the checkers. */
   turned(node: SimulatedNode, cause: TurnCause): void {
     this.trace.addNumber(this.nowMs);
     this.trace.addNumber(this.network.traffic.packetBytes);
@@ -342,7 +342,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     for (const checker of this.turnCheckers) checker.turned!(node);
   }
 
-  /** Called by nodes. */
+  /** Called by a node for each Serf event that it reports. Passes the event to the checkers, and answers queries. */
   told(node: SimulatedNode, event: SerfEvent): void {
     this.trace.addText(event.kind);
     if ("name" in event) this.trace.addText(event.name);
@@ -351,7 +351,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     if (event.kind === "query") event.respond(utf8Encode(`${utf8Decode(event.payload)} by ${node.name}`));
   }
 
-  /** Called by nodes. */
+  /** Called by a node that has stopped by itself, because it lost a name conflict. */
   lostName(node: SimulatedNode): void {
     this.ended(node);
   }
@@ -374,7 +374,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     this.ended(node);
   }
 
-  /** After a name conflict, the node that is still running gets the name back. */
+  /** Notifies the checkers that a node has stopped. If another running node has the same name, it becomes current. */
   private ended(node: SimulatedNode): void {
     const other = this.lives.findLast(({ name, isUp }) => name === node.name && isUp);
     if (other !== undefined && this.current.get(node.name) === node) this.current.set(node.name, other);

@@ -20,7 +20,7 @@ export interface Choices {
   takenName(): string;
 }
 
-/** A change of their order changes the scenario of each seed. */
+/** The functions that draw an episode of each fault. Reordering them changes the scenario that each seed gives. */
 export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
   loss: (swarm) => {
     const share = swarm.pick([0.02, 0.1, 0.25, 0.5]);
@@ -59,7 +59,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
     const crash: Step = { kind: "crash", nodes, power: swarm.chance(0.8), tornBytes: swarm.random.below(40) };
     return { begin: [crash], end: swarm.chance(0.8) ? [{ kind: "restart", nodes, storage }] : [] };
   },
-  /** With a snapshot, a node may have seeds too. */
+  /** Nodes crash and restart at once. Sometimes they get a seed even if they can rejoin from their snapshot. */
   bounce: (swarm) => {
     const seeds = swarm.pick([true, undefined]);
     const restart: Step = { kind: "restart", nodes: swarm.some(0.2), seeds };
@@ -70,7 +70,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
     end: [],
   }),
   move: (swarm) => ({ begin: [{ kind: "move", nodes: swarm.some(0.2) }], end: [] }),
-  /** Beside members that omit the ages of events, a node restarts, and events arrive before its first push/pull. */
+  /** A node restarts among members that omit the ages of events. New events reach it before its first push/pull. */
   omitAges: (swarm) => {
     const nodes = [swarm.pick(swarm.names)];
     return {
@@ -88,7 +88,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
       end: [{ kind: "repair" }],
     };
   },
-  /** A short job: a node sends just before it stops, and as soon as it has started again. */
+  /** A short-lived job: a node sends events and a query just before it stops, and again right after its restart. */
   job: (swarm) => {
     const node = swarm.pick(swarm.names);
     const nodes = [node];
@@ -109,7 +109,10 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
     const restart: Step = { kind: "restart", nodes, storage: "lost", seeds: false };
     return { begin: [restart, { kind: "wait", ms: swarm.between(0, 45_000) }, { kind: "join", nodes }], end: [] };
   },
-  /** The seed of all others restarts and sends an event. An operator joins it later, in case no member has kept it. */
+  /**
+   * Node n1, the seed of all others, restarts and sends an event. An operator joins it later, in case no member has
+   * kept its address.
+   */
   seed: (swarm) => {
     const nodes = ["n1"];
     const stop = swarm.pick<Step>([
@@ -147,7 +150,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
       end: [],
     };
   },
-  /** The address of a failed member goes to another cluster. The member may return at a new one. */
+  /** Another cluster takes over the address of a failed member. The member may then restart at a new address. */
   takeOver: (swarm) => {
     const nodes = [swarm.pick(swarm.names)];
     return {
@@ -194,7 +197,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
       end: [],
     };
   },
-  /** Several members send at the same time, packets are lost, and one member receives none for some seconds. */
+  /** Several members send events at once on a lossy network, and one member receives no packets for some seconds. */
   deafness: (swarm) => {
     const loss = swarm.pick([0, 0.05, 0.2]);
     const to = [swarm.pick(swarm.names)];

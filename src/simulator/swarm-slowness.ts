@@ -3,11 +3,11 @@ import type { SeededRandom } from "./seeded-random.ts";
 
 /** The share of scenarios with slow processors, and the share of their waits before which the processors slow down. */
 const shares = { scenarios: 0.35, waits: 0.2 } as const;
-/** An idle node handles about 5 packets a second. So the last two costs overload it. */
+/** The possible processor times per packet. An idle node handles about 5 packets a second: the last two overload it. */
 const packetCostsMs = [5, 50, 150, 400] as const;
 const durationMs = { min: 2_000, max: 60_000 } as const;
 
-/** Adds times in which all nodes, or the oldest few, are short of processor time. They overlap with the other faults. */
+/** Inserts "slow" steps, in which all nodes or the oldest few lack processor time. They overlap with other faults. */
 export function addSlowness(steps: readonly Step[], random: SeededRandom): Step[] {
   if (random.fraction() >= shares.scenarios) return [...steps];
   const calmIndex = steps.findIndex(({ kind }) => kind === "calm");

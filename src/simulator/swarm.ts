@@ -6,14 +6,17 @@ import { addSlowness } from "./swarm-slowness.ts";
 
 /** The random number stream for scenarios. */
 const swarmStream = 0xa000_0000;
-/** Separate streams, so that the number of hosts and slow processors do not affect the rest of the scenario. */
+/** Separate random number streams, so that drawing the hosts and slow processors does not change the other choices. */
 const hostsStream = 0xa800_0000;
 const slownessStream = 0xac00_0000;
 /** The share of scenarios in which nodes share hosts, and the possible numbers of hosts. */
 const sharedHosts = { share: 0.2, counts: [1, 1, 2, 3] } as const;
 /** The gossip interval of the LAN profile. */
 const tickMs = 200;
-/** Single calls, bursts, calls in several parts, slow handlers, and callers that give up at each stage. */
+/**
+ * The kinds of "call" step: single calls, bursts, payloads that need several parts, slow handlers, and callers that
+ * give up at each stage of a call.
+ */
 const callShapes = [
   { payloadBytes: 0 },
   { payloadBytes: 20_000 },
@@ -65,7 +68,7 @@ class Swarm implements Choices {
   constructor(random: SeededRandom) {
     this.random = random;
     this.names = Array.from({ length: this.size() }, (_, index) => `n${index + 1}`);
-    // Encryption and compression have their own tests. Here they take most of the time of each packet.
+    // Few scenarios use encryption or compression: both have their own tests, and take most of the time per packet.
     this.encrypted = this.chance(0.15);
     this.memberlist = {
       compression: this.chance(0.25),
@@ -100,7 +103,7 @@ class Swarm implements Choices {
       about: `a swarm of ${this.names.length}`,
       snapshots: this.chance(0.5),
       replay,
-      // Seeds would hide a fault of the reconnects.
+      // Some scenarios drop the seeds after the join, because rejoining through a seed would hide a bug in reconnects.
       keepSeeds: this.chance(0.7),
       encrypted: this.encrypted,
       network: { latency: this.latency() },
@@ -130,9 +133,9 @@ class Swarm implements Choices {
   }
 
   /**
-   * Returns the same name each time, because conflicts about two names at once may never end. Nodes vote by name on
-   * which node keeps a name. With two names and two nodes for each, both pairs can find a majority in a small cluster.
-   * The algorithm of HashiCorp Serf has the same limit.
+   * Returns the name for an "intrude" step. It is the same name each time, because conflicts about two names at once
+   * may never end. Members vote on which node keeps a name, and votes are counted by name. With two names and two nodes
+   * for each, both pairs can find a majority in a small cluster. The algorithm of HashiCorp Serf has the same limit.
    */
   takenName(): string {
     const drawn = this.pick(this.names);
@@ -151,7 +154,10 @@ class Swarm implements Choices {
     return { begin: steps, end: [] };
   }
 
-  /** After the faults, every answer is required. A step without a node goes to one that surely runs. */
+  /**
+   * Returns queries, events and calls for the time after the faults, when all of them must succeed. The first three
+   * steps name no node, so the oldest running node sends them. A randomly picked node may have stopped.
+   */
   private proofOfCalm(): Step[] {
     return [undefined, this.pick(this.names), this.pick(this.names)].flatMap((node): Step[] => [
       { kind: "query", node },

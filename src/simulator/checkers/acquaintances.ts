@@ -3,17 +3,20 @@ import { isGone } from "../../memberlist/members/transitions.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, MemberChange } from "./checker.ts";
 
-/** Knows which processes belong to one cluster: one has listed the other as alive, directly or through further ones. */
+/**
+ * Tracks which processes belong to the same cluster. Two processes do if one has ever listed the other as alive, or if
+ * a chain of such pairs connects them.
+ */
 export class Acquaintances {
   private readonly world: CheckedWorld;
-  /** A union-find structure. */
+  /** The parent of each process in a union-find structure. Processes with the same root are in the same cluster. */
   private readonly parents = new Map<SimulatedNode, SimulatedNode>();
 
   constructor(world: CheckedWorld) {
     this.world = world;
   }
 
-  /** The members may still list a former process at the same address. */
+  /** Connects a restarted node to the members that still list its former process as alive at the same address. */
   nodeStarted(node: SimulatedNode): void {
     for (const other of this.world.running) if (other !== node && listsAsAlive(other, node)) this.unite(other, node);
   }

@@ -3,8 +3,8 @@ import type { SimulatedNode } from "../simulated-node.ts";
 import type { Checker, CheckerFactory, MemberChange, Report } from "./checker.ts";
 
 /**
- * Checks that an alive member is listed with the data that it announced with the same incarnation. A node must not
- * announce different data with one incarnation before it restarts.
+ * Checks that an alive member is listed with the address and metadata that it announced with that incarnation. One
+ * process must not announce different data with the same incarnation.
  */
 class Announcements implements Checker {
   readonly name = "announcements";

@@ -1,19 +1,19 @@
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Checker, CheckerFactory, Report } from "./checker.ts";
 
-/** Serf's queues can grow up to this length between two checks of their limits. */
+/** The length that Serf's broadcast queues may reach. Serf trims them only periodically, so they grow in between. */
 const serfQueueMax = 16_384;
 /**
- * The streams that a node serves (at most 512) and those that it opens for probes, push/pulls, joins and large
- * messages.
+ * The limit on a node's open streams: those that it serves (at most 512), plus those that it opens for probes,
+ * push/pulls, joins and large messages.
  */
 const streamsMax = 1_024;
 /**
- * The inbox limit in multiples of `inboxLengthMax`: one for alive messages, one for others about members, and eight for
- * the layer above.
+ * The inbox limit in multiples of `inboxLengthMax`: one for alive messages, one for other membership messages, and
+ * eight for Serf's messages.
  */
 const inboxShares = 10;
-/** Own probes, relayed probes (at most 1,024) and checks of names. */
+/** The limit on acks that a node waits for: of its own probes, relayed probes (at most 1,024) and name checks. */
 const acksMax = 1_100;
 
 /** Checks that no queue, table or buffer exceeds its limit, and that each suspicion belongs to a suspect member. */

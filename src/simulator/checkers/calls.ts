@@ -4,11 +4,14 @@ import type { CheckedWorld, Checker, CheckerFactory, MadeCall, Report } from "./
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
 
-/** Calls to one member without a pause between them. They share a channel, which keeps the harm of an earlier fault. */
+/**
+ * Calls from one node to one member that follow each other so closely that they share a channel. A fault during an
+ * early call can damage the channel, so it also excuses the later calls.
+ */
 interface Series {
   readonly beganMs: number;
   open: number;
-  /** By then the channel has closed, if no call is open. */
+  /** The time by which the idle channel will have closed. It applies only while no call is open. */
   closedMs: number;
 }
 
@@ -20,9 +23,9 @@ interface Progress {
   outcome?: ChannelFailure["kind"] | "complete";
 }
 
-/** After these failures, a caller may safely repeat its call. */
+/** The failures which promise that the call was not served, so that the caller may safely repeat it. */
 const withoutEffect: readonly unknown[] = ["unreachable", "unsupported", "no-service", "busy", "refused"];
-/** Once it is open, a channel without calls closes within this time. */
+/** An open channel closes after at most this time without calls. */
 const idleMs = 10_000;
 /** The interval of the search for late calls. */
 const lookMs = 100;
@@ -30,8 +33,9 @@ const lookMs = 100;
 /**
  * Checks calls:
  * - Only the named member serves a call, at most once, and not if the caller is told that nothing was sent.
- * - Each call ends once. If it is complete, the caller has the right answer.
- * - A call in a calm cluster is complete. So is a call within a healthy pair, by the deadline plus its handler's time.
+ * - Each call ends once. If it succeeds, the caller has the right answer.
+ * - A call in a settled cluster succeeds.
+ * - A call between two healthy members (see `HealthyPairs`) succeeds within `deadlineMs` plus its handler's time.
  */
 class Calls implements Checker {
   readonly name = "calls";

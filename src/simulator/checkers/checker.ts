@@ -54,9 +54,12 @@ export interface CheckedWorld {
   readonly isNetworkFair: boolean;
   /** True if all links are quick and without a fault, and all processes and their clocks run normally. */
   readonly isSound: boolean;
-  /** When all faults ended, on a sound network. Infinity while there may be one. */
+  /** The time at which the last fault ended. Infinity while there may be a fault, or if the network is not sound. */
   readonly faultsEndedMs: number;
-  /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */
+  /**
+   * The time at which the cluster settled after the last fault, so that no checker had an unmet condition. Infinity if
+   * it has not settled, or if the network is not sound.
+   */
   readonly calmSinceMs: number;
   /** True if no packet from one node to the other can be lost or held up. */
   passesPackets(from: SimulatedNode, to: SimulatedNode): boolean;
@@ -96,11 +99,14 @@ export interface Checker {
   callMade?(call: MadeCall): void;
   /** Called when the request of a call has reached a service. */
   callServed?(call: MadeCall, by: SimulatedNode): void;
-  /** Called when the call has ended for its caller. `isAnswered`: it has received the right answer. */
+  /** Called when the call has ended for its caller. `isAnswered` is true if the caller received the right answer. */
   callEnded?(call: MadeCall, failure: ChannelFailure | undefined, isAnswered: boolean): void;
-  /** Called when another cluster has got an address. `excuse`: why it needs settings that keep it apart. */
+  /**
+   * Called when a second cluster takes over the address of a stopped node. If that cluster needs special options to
+   * stay separate, `excuse` gives the reason.
+   */
   addressTaken?(excuse: string | undefined): void;
-  /** Returns how many deliveries the checker requires and excuses so far. */
+  /** Returns how many deliveries so far had to succeed, and how many were allowed to fail, by reason. */
   deliveries?(): Deliveries;
   /**
    * Called repeatedly after the last fault. Returns a condition that is not met yet, or undefined. If the time limit is

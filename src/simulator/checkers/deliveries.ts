@@ -1,12 +1,12 @@
-/** The cases that a checker looked at, such as one user event at one node, one answer, or the return of a seed. */
+/** Counts the deliveries that a checker examined, such as one user event at one node, an answer, or a seed's rejoin. */
 export interface Deliveries {
-  /** The run fails if one of these is missing. */
+  /** The number of deliveries that had to succeed. The run fails if one of them is missing. */
   required: number;
-  /** The others, by the reason for which they are not required. */
+  /** The deliveries that were allowed to fail, by reason: how many there were, and how many did fail. */
   readonly excused: Record<string, { count: number; missing: number }>;
 }
 
-/** Counts a delivery. Without an excuse it is required. */
+/** Counts a delivery. `excuse` is the reason why it may fail, or undefined if it has to succeed. */
 export function countDelivery(deliveries: Deliveries, excuse: string | undefined, hasArrived: boolean): void {
   if (excuse === undefined) {
     deliveries.required++;

@@ -1,7 +1,10 @@
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld } from "./checker.ts";
 
-/** Knows how wrong the age of an event can be, which each node on its way measures with its own clock. */
+/**
+ * Adds up the drift of all clocks. The sum limits the error in the age of an event, because each node that passes the
+ * event on measures a part of that age with its own clock.
+ */
 export class Drift {
   private readonly world: CheckedWorld;
   private readonly atStart = new Map<SimulatedNode, number>();

@@ -25,7 +25,7 @@ class EarlyDeaths implements Checker {
   readonly name = "early-deaths";
   private readonly world: CheckedWorld;
   private readonly report: Report;
-  /** By process and incarnation. */
+  /** The first suspicion of each running process, by process and incarnation. */
   private readonly suspicions = new Map<SimulatedNode, Map<number, Suspicion>>();
   private readonly endedMs = new Map<string, number>();
 
@@ -43,7 +43,7 @@ class EarlyDeaths implements Checker {
     if (after === undefined || (after.state !== "suspect" && after.state !== "dead") || after.state === before?.state)
       return;
     const target = this.findProcess(after.name);
-    // The former address of a node that has moved is really without a process.
+    // Skip entries with the old address of a node that has moved: no process runs there, so the failure is real.
     if (target === undefined || target === observer || !isSameEndpoint(after.descriptor, target.host)) return;
     if (after.state === "suspect") this.recordSuspicion(observer, target, after.incarnation);
     else if (before !== undefined && !isGone(before.state) && !this.isLateMessage(after.name))
@@ -93,8 +93,8 @@ class EarlyDeaths implements Checker {
     if (turnedAway.size === 0) return false;
     if (isPaused || process.isStalled || process.processor.isSlowed || !this.world.isNetworkFair) return true;
     const rejected = this.world.running.filter((node) => turnedAway.has(node.host.address)).length;
-    // The reporting node and the confirmations it needs, or all other members if there are fewer. One node alone is
-    // never enough.
+    // A false failure is excused if the firewall rejects enough nodes: the reporter plus the confirmations it needs, or
+    // all other members if there are fewer. One rejected node is never enough.
     const others = memberlist.members().filter((member) => member.name !== name).length;
     return rejected >= Math.max(2, Math.min(1 + memberlist.options.fastFailureConfirmations, others));
   }

@@ -5,16 +5,17 @@ import type { SimulatedNode } from "../simulated-node.ts";
 import type { EventTimes } from "./event-times.ts";
 
 /**
- * Events this close to the end of the buffer are not checked. Nodes can discard them before a push/pull delivers them.
+ * Events within this number of Lamport times of the old end of the event buffer are not checked. Nodes can discard them
+ * before a push/pull delivers them.
  */
 const marginTimes = 112;
 /** Each push/pull carries the events of this number of Lamport times, also if the other side did not ask for them. */
 const pushedTimes = 512;
-/** Each node on the way of an event rounds its age up to a whole millisecond. */
+/** The rounding error allowed in an event's age. Each node that passes it on rounds the age up to a millisecond. */
 const roundingMs = 10;
-/** Gossip repeats an event for about this time, also to the successor of the process that got it. */
+/** Gossip repeats an event for about this time, so a node that has just restarted can receive it again. */
 const repeatMs = 1_000;
-/** It repeats a burst of this number of Lamport times for up to two minutes. */
+/** Events that span at least `times` Lamport times count as a burst, which gossip repeats for up to `repeatMs`. */
 const burst = { times: 32, repeatMs: 120_000 };
 
 /** A user event that its sender has accepted. */
@@ -22,46 +23,55 @@ export interface AcceptedEvent {
   readonly name: string;
   readonly sender: SimulatedNode;
   readonly atMs: number;
-  /** The sender had a cluster, but had not met it yet. It has to keep the event, and send it when it joins. */
+  /**
+   * True if the sender had a cluster to join (by its seeds or former members), but had not joined yet. It has to keep
+   * the event, and send it when it joins.
+   */
   isKept: boolean;
 }
 
-/** An accepted event, and another node that was running then. */
+/** The expected delivery of an event to one other node that was running when the sender accepted the event. */
 export interface Delivery {
   readonly event: AcceptedEvent;
   readonly receiver: SimulatedNode;
-  /** Both were in one cluster when the event was sent. */
+  /** True if sender and receiver were in the same cluster when the event was sent. */
   isToMember: boolean;
-  /** The sender listed the receiver as alive, sends to all members itself, and no packet could be lost or held up. */
+  /**
+   * True if the event went straight to the receiver: the sender uses eager dissemination and listed the receiver as
+   * alive, and no packet could be lost or held up.
+   */
   isDirect: boolean;
-  /** It was required by its deadline, whatever happens later. */
+  /** True if the delivery had no excuse at its deadline. It then stays required, whatever happens later. */
   wasDue?: boolean;
 }
 
 /** A node's first push/pull. */
 export interface FirstExchange {
   readonly atMs: number;
-  /** The highest Lamport time of all events then. */
+  /** The highest Lamport time of any user event at the moment of the push/pull. */
   readonly time: number;
-  /** The highest Lamport time that each of the members it listed then had seen. One of them was the other side. */
+  /**
+   * The highest Lamport time that every member in the node's list had reached by then. The peer of the push/pull was
+   * one of them, so its clock was at least this far.
+   */
   readonly commonTime: number;
 }
 
-/** The facts of the run that an excuse can rest on. */
+/** The facts of the run from which `excuseOf` decides whether an event may be missing. */
 export interface Circumstances {
-  /** The Lamport time of the event. Infinity while its sender keeps it. */
+  /** The Lamport time of the event. Infinity while its sender holds it back until it has joined. */
   readonly time: number;
   readonly times: EventTimes;
   readonly senderMet: FirstExchange | undefined;
   readonly receiverMet: FirstExchange | undefined;
-  /** A running node has reported the event, or its sender shut down right after it had sent it directly. */
+  /** True if a running node has the event, or if its sender sent it directly just before an orderly shutdown. */
   readonly hasSurvived: boolean;
   /** The time that clocks have gained or lost since the receiver's start. */
   readonly driftMs: number;
   readonly areAgesOmitted: boolean;
 }
 
-/** Returns undefined if the delivery is required. */
+/** Returns the reason why the receiver may lack the event, or undefined if it must have it. */
 export function excuseOf(delivery: Delivery, facts: Circumstances): string | undefined {
   const { event, receiver } = delivery;
   const { receiverMet, senderMet, time, times } = facts;
@@ -72,29 +82,35 @@ export function excuseOf(delivery: Delivery, facts: Circumstances): string | und
   if (event.isKept && senderMet !== undefined && senderMet.atMs - event.atMs >= heldEventsMs)
     return "kept for too long";
   if (time < newestTime - receiver.serf.options.eventBufferLength + marginTimes) return "older than the event buffer";
-  // A kept event gets its time from the member that the sender meets first, which may have restarted too.
+  // An event kept until the join gets its Lamport time from the first member that the sender meets. If that member has
+  // restarted too, the time can be behind the receiver's snapshot.
   const restoredTime = times.restoredAt(receiver);
   const mayBeBehind = !event.isKept || (senderMet?.commonTime ?? 0) < restoredTime;
   if (mayBeBehind && time <= restoredTime) return "not newer than the receiver's snapshot";
   if (time <= (receiverMet?.time ?? 0) && time < newestTime - pushedTimes + marginTimes)
     return "before the Lamport time of the receiver's join, and 512 times old";
-  // A join with replay is not enough: the first push/pull can be one that another node begins.
+  // Only `replayOnRejoin` ensures replay. A join with replay does not: another node can begin the first push/pull.
   return receiver.serf.options.replayOnRejoin ? undefined : whyTakenForOld(delivery, facts);
 }
 
-/** Without replay, a node must tell new events from old ones. Returns the reason if it cannot. */
+/**
+ * A node without replay drops the events from before its start or join. Returns the reason why the receiver may have
+ * dropped this event as such an old one, or undefined if there is none.
+ */
 function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, facts: Circumstances): string | undefined {
   if (!isToMember) return "sent before the receiver joined, without replay";
   const { atMs = 0, time = 0 } = facts.receiverMet ?? {};
   const errorEndMs = receiver.startedMs + roundingMs + facts.driftMs;
   if (isDirect && facts.time > time) return undefined;
-  // In a burst, an event is sent long after it was accepted.
+  // Check the Lamport time as well as `atMs`, because in a burst an event is sent long after it was accepted.
   if (event.atMs <= errorEndMs && facts.time <= facts.times.newestUntil(errorEndMs))
     return "within the clocks' error of the receiver's start";
-  // A node tries several addresses at once, and each answer can show a later clock than the first.
+  // The Lamport time of the join can rise for one more stream timeout: a node joins several addresses at once, and
+  // later answers can carry a later clock than the first.
   const joinTime = facts.times.newestUntil(atMs + receiver.serf.memberlist.options.streamTimeoutMs);
   if (!facts.areAgesOmitted || facts.time > joinTime) return undefined;
-  // Gossip is new if it comes before the first push/pull, and after the repeats of earlier events.
+  // The receiver must accept gossip as new if it arrives before its first push/pull, and after the repeats of events
+  // from before its start have ended.
   const repeatsEndMs = receiver.startedMs + repeatMs + facts.driftMs;
   const isAfterRepeats = event.atMs > repeatsEndMs && facts.time > facts.times.newestUntil(repeatsEndMs);
   const isInBurst = time - facts.times.newestUntil(receiver.startedMs - burst.repeatMs) >= burst.times;

@@ -3,9 +3,9 @@ import { readClocks } from "./snapshots.ts";
 
 /** The Lamport times of the user events that nodes have reported. */
 export class EventTimes {
-  /** By the name of an event, as last reported. A kept event gets a new time when it is sent. */
+  /** The last reported Lamport time of each event, by name. An event kept until a join gets a new time when sent. */
   private readonly times = new Map<string, number>();
-  /** Each rise of the highest time. */
+  /** Each increase of the highest Lamport time, with the moment at which it happened. Oldest first. */
   private readonly rises: { readonly atMs: number; readonly time: number }[] = [];
   private readonly restored = new Map<SimulatedNode, number>();
   private readonly highest = new Map<SimulatedNode, number>();
@@ -24,7 +24,7 @@ export class EventTimes {
     this.recordUsed(time, atMs);
   }
 
-  /** A kept event leaves before any node reports it under its new time. */
+  /** Records that a Lamport time is in use. An event kept until a join uses its new time before any node reports it. */
   recordUsed(time: number, atMs: number): void {
     if (time > this.newest) this.rises.push({ atMs, time });
   }
@@ -33,7 +33,7 @@ export class EventTimes {
     return this.times.get(name) ?? this.newest;
   }
 
-  /** The highest time of all events until then. */
+  /** Returns the highest Lamport time of any event up to the simulated time `ms`. */
   newestUntil(ms: number): number {
     let low = 0;
     let high = this.rises.length;
@@ -45,12 +45,12 @@ export class EventTimes {
     return this.rises[low - 1]?.time ?? 0;
   }
 
-  /** The time in the snapshot with which the node started. */
+  /** Returns the Lamport time for events in the snapshot with which the node started, or 0 without a snapshot. */
   restoredAt(node: SimulatedNode): number {
     return this.restored.get(node) ?? 0;
   }
 
-  /** The highest time that the node has restored or reported. */
+  /** Returns the highest Lamport time that the node has read from its snapshot or reported in an event. */
   knownAt(node: SimulatedNode): number {
     return this.highest.get(node) ?? this.restoredAt(node);
   }

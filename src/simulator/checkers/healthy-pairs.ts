@@ -1,9 +1,10 @@
 /**
  * The rule for events, answers and calls: between two healthy members on a sound link, they arrive within seconds.
  *
- * There is no deadline for events that spread by chance, or whose sender's Lamport time is behind. Nor is there one for
- * queries that are not newer than the receiver's snapshot, or in scenarios that set `processor` or options that the
- * seeds do not draw.
+ * There is no deadline:
+ * - for events that are gossiped to random members, or whose sender's Lamport clock is behind,
+ * - for queries that are not newer than the receiver's snapshot,
+ * - in scenarios that set `processor`, or options that random scenarios (`drawScenario`) do not use.
  */
 
 import { isSameEndpoint } from "../../base/address.ts";
@@ -14,18 +15,24 @@ import type { SimulatedNode } from "../simulated-node.ts";
 import { listsAsAlive } from "./acquaintances.ts";
 import type { CheckedWorld, MadeCall, MemberChange } from "./checker.ts";
 
-/** An event waits a second for earlier ones, and the first call to a member takes several round trips. */
+/**
+ * The time within which an event or a call must arrive between two healthy members. It allows for an event that waits a
+ * second for earlier events, and for the several round trips of the first call to a member.
+ */
 export const deadlineMs = 5_000;
 /** A fault counts for this time after its end, because its packets and connection attempts are still under way. */
 const recoveryMs = 5_000;
-/** A node with more work than this cannot meet the deadline. */
+/** A node whose pending events and calls take longer than this counts as overloaded: it cannot meet the deadline. */
 const backlogMsMax = 3_000;
-/** Request and answer on the slowest link that is sound. */
+/** The assumed throughput of a call, for request and answer together, on the slowest link that counts as sound. */
 const streamBytesPerMs = 64;
-/** Other options can lower a limit or lengthen a wait, so that a correct node misses the deadline. */
+/**
+ * The options that a scenario may set without turning off the deadline. Other options can lower a limit or lengthen a
+ * wait, so that a correct node misses it.
+ */
 const coveredOptions = ["memberlist", "replayOnRejoin", "compression", "confirmDeaths", "dissemination"];
 
-/** True if the rule holds with the settings of the scenario. */
+/** True if the scenario has no setting with which a correct node could miss `deadlineMs`. */
 export function hasUsualSettings({ processor, serf }: CheckedScenario): boolean {
   const names = Object.keys({ ...serf, ...(serf["memberlist"] as object) });
   return processor === undefined && names.every((name) => coveredOptions.includes(name));
@@ -37,8 +44,9 @@ export function isHit({ host }: SimulatedNode): boolean {
 }
 
 /**
- * Knows when two nodes were a healthy pair. Faults and load come from the scenario. Only the member lists come from the
- * nodes, because chance decides when they meet again after a fault. `agreement` checks those.
+ * Tracks when two nodes were a healthy pair: they listed each other as alive, and neither they nor their link had a
+ * fault or too much load. Faults and load are taken from the scenario. Only the member lists are read from the nodes,
+ * because chance decides when nodes meet again after a fault. The checker `agreement` verifies those lists.
  */
 class HealthyPairs {
   private readonly world: CheckedWorld;
@@ -47,7 +55,7 @@ class HealthyPairs {
   private readonly linkFaults = new Map<LinkSet, number>();
   private readonly overloads = new Map<SimulatedNode, number>();
   private readonly busyUntilMs = new Map<SimulatedNode, number>();
-  /** By the id of the observer and the name of the member: when it was last added, or returned or moved. */
+  /** When an observer last saw a member join, come back or change its address. By observer id, then by member name. */
   private readonly listedMs: Map<string, number>[] = [];
   private knowsFaults = false;
 
@@ -55,7 +63,10 @@ class HealthyPairs {
     this.world = world;
   }
 
-  /** Call it before each step of a scenario, and during waits. Without these calls, no pair is healthy. */
+  /**
+   * Records which nodes and links have a fault now. Call it before each step of a scenario, and during waits. Without
+   * these calls, no pair counts as healthy.
+   */
   recordFaults(links: readonly LinkSet[]): void {
     const { nowMs, running } = this.world;
     const nodes = running.filter((node) => isHit(node) || !node.hasExchanged);
@@ -64,7 +75,7 @@ class HealthyPairs {
     track(this.linkFaults, links, nowMs);
   }
 
-  /** At worst, an event takes one packet for each member. */
+  /** Adds the time for sending an event to the sender's load. At worst, an event takes one packet for each member. */
   recordEvent(sender: SimulatedNode, members: number): void {
     this.addWork(sender, Math.max(1, (1000 * members) / sender.serf.memberlist.options.eagerPacketsPerSecond));
   }
@@ -107,7 +118,7 @@ class HealthyPairs {
 
 const pairsByWorld = new WeakMap<CheckedWorld, HealthyPairs>();
 
-/** The simulation and its checkers share one instance, which is not a part of the public `CheckedWorld`. */
+/** Returns the `HealthyPairs` that a simulation shares with its checkers. It is not in the public `CheckedWorld`. */
 export function pairsOf(world: CheckedWorld): HealthyPairs {
   if (!pairsByWorld.has(world)) pairsByWorld.set(world, new HealthyPairs(world));
   return pairsByWorld.get(world)!;

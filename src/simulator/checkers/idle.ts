@@ -3,11 +3,14 @@ import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts
 
 /** Traffic is counted in windows of this many probe intervals. */
 const windowProbes = 10;
-/** One of this many windows in a row must be idle. A merge after a partition can begin at any time, but it ends. */
+/**
+ * This many busy windows in a row are a violation. Fewer are allowed, because the two sides of a former partition can
+ * merge at any time, which causes traffic for a while.
+ */
 const busyWindowsMax = 9;
-/** Seed pings are random, and some gossip may be left. */
+/** The factor by which packets may exceed the expected number: seed pings are random, and some gossip may be left. */
 const packetsMargin = 1.5;
-/** For each node and window: a push/pull, and a reconnect or a new neighbour on the ring. */
+/** The new connections allowed per node and window: one push/pull, and one reconnect or newly watched neighbour. */
 const connectionsPerNode = 2;
 /** The number of members that ping a seed each second, on average. */
 const sendersMax = 5;
@@ -43,7 +46,10 @@ class Idle implements Checker {
     this.restart();
   }
 
-  /** In a burst, the command lasts until its event has left. `user-events` reports one that never does. */
+  /**
+   * Restarts the count, because an event in a burst waits and is sent only now. The checker `user-events` reports an
+   * event that is never sent.
+   */
   eventAccepted(): void {
     this.restart();
   }

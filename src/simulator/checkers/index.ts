@@ -27,7 +27,7 @@ export const allCheckers: readonly CheckerFactory[] = [
   earlyDeaths,
   bounds,
   lamportClocks,
-  // Before those that wait for messages, because a split cluster also explains their findings.
+  // `agreement` comes before the checkers that wait for messages: if the cluster is split, report that as the cause.
   agreement,
   userEvents,
   oldEvents,

@@ -4,21 +4,21 @@ import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
 
-/** Within this time after its first push/pull, a node reports the gossip that came before. */
+/** A node holds back gossiped events until its first push/pull, and then reports them within this time. */
 const earlyGossipMs = 100;
 
 /**
  * Checks that a node without replay reports no user event that had spread before it started.
  *
- * Nodes know the age of an event only by their own clocks, and without its time on the way. So the check allows for the
- * time limit of a stream.
+ * Nodes measure the age of an event with their own clocks, and the age omits the time in transit. So the check
+ * tolerates events from up to one stream timeout before the start.
  */
 class OldEvents implements Checker {
   readonly name = "old-events";
   private readonly world: CheckedWorld;
   private readonly report: Report;
   private readonly drift: Drift;
-  /** Only the old events that were reported with an excuse. */
+  /** Counts the old events that a node reported for an allowed reason. `required` stays 0. */
   private readonly counts: Deliveries = { required: 0, excused: {} };
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
   private readonly exchangedMs = new Map<SimulatedNode, number>();
@@ -55,23 +55,28 @@ class OldEvents implements Checker {
     return structuredClone(this.counts);
   }
 
-  /** `certainMs`: how long before the node's start the event had spread, less the drift of all clocks since then. */
+  /**
+   * Returns the reason why the node may report this old event, or undefined if there is none. `certainMs` is how long
+   * before the node's start the event had spread, minus the drift of all clocks since then.
+   */
   private excuseOf(node: SimulatedNode, name: string, spreadMs: number, certainMs: number): string | undefined {
     const { lives, nowMs } = this.world;
     const reporters = this.reporters.get(name)!;
     if (certainMs <= node.serf.memberlist.options.streamTimeoutMs) return "within the clocks' error of the start";
-    // An age lacks the time that its push/pull waited for the process. That stream ends soon after the pause.
+    // An event looks too young if its push/pull waited for a paused process, because its age omits that wait. Such a
+    // push/pull ends soon after the pause.
     const lateMs = node.serf.memberlist.options.streamTimeoutMs + node.serf.options.eventOrderWaitMs;
     if (node.host.clock.monotonicMs() - node.host.resumedMs <= lateMs) return "just after a pause of the node";
-    // Gossip has no age. So the node cannot know an event for old that the other side of its first push/pull lacked.
+    // Gossip carries no age. So the node cannot tell that an event is old if the peer of its first push/pull lacked it.
     const isLacking = (other: SimulatedNode) => other.isUp && other.startedMs < spreadMs && !reporters.has(other);
     const sinceExchangeMs = nowMs - (this.exchangedMs.get(node) ?? nowMs);
     const mayBeGossip = node.host.process.cause !== "stream" || sinceExchangeMs < earlyGossipMs;
     if (mayBeGossip && lives.some(isLacking)) return "gossip that had not reached all members";
-    // Without an age, it looks like the events that the other side of a partition has sent since the start.
+    // Without an age, the event looks like one that was sent behind a partition after the node's start.
     if (node.agelessEvents.has(name) && lives.some(isLacking))
       return "without an age, and it had not reached all members";
-    // The first push/pull may have been with that node, whose clock did not show which events are old.
+    // If another node also started after the event, the first push/pull may have been with that node. Its Lamport clock
+    // did not show which events are old.
     const hasCompany = lives.some((other) => other !== node && other.startedMs > spreadMs);
     return hasCompany && lives.some(({ omitsAges }) => omitsAges)
       ? "without an age, and another node started too"

@@ -8,7 +8,7 @@ import { readClocks } from "./snapshots.ts";
 interface OpenQuery {
   readonly atMs: number;
   readonly lamportTime: number;
-  /** The nodes that were running when it was asked. */
+  /** The nodes that were running when the query was sent. */
   readonly nodes: readonly SimulatedNode[];
 }
 
@@ -17,7 +17,8 @@ interface OpenQuery {
  * - A node reports each query once.
  * - An answer matches the query and comes from an existing node.
  * - Each node's answer arrives once, and not after the end of the query.
- * - Each query ends. By then, each node that forms a healthy pair with the asker has answered, and in a calm cluster all.
+ * - Each query ends. By then, each node that forms a healthy pair with the asker (see `HealthyPairs`) has answered.
+ * - In a settled cluster, all nodes answer.
  */
 class QueryAnswers implements Checker {
   readonly name = "query-answers";
@@ -88,7 +89,10 @@ class QueryAnswers implements Checker {
   }
 }
 
-/** An asker that has missed queries is behind until its next push/pull. */
+/**
+ * Returns an excuse if the receiver drops the query as not newer than its snapshot. This can happen if the asker has
+ * missed queries: its Lamport clock is then behind until its next push/pull.
+ */
 function whyTakenForOld({ formerSnapshot }: SimulatedNode, lamportTime: number): string | undefined {
   const restoredTime = readClocks(formerSnapshot)?.queryClock ?? 0;
   return lamportTime <= restoredTime ? "not newer than the receiver's snapshot" : undefined;

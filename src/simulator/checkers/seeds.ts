@@ -2,7 +2,7 @@ import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 
-/** The promised 3 seconds, and the round trips of a join on a slow link. */
+/** The time for a restarted seed to rejoin: the promised 3 seconds, plus the round trips of a join on a slow link. */
 const backWithinMs = 4_000;
 
 /** Checks that a restarted seed is soon back in its cluster, if there is no other fault meanwhile. */
@@ -10,7 +10,7 @@ class Seeds implements Checker {
   readonly name = "seeds";
   private readonly world: CheckedWorld;
   private readonly report: Report;
-  /** The seeds that are not back yet, with the members that have their address. */
+  /** Each restarted seed that has not rejoined yet, with the members that have it as their seed. */
   private readonly awaited = new Map<SimulatedNode, readonly SimulatedNode[]>();
   private readonly counts: Deliveries = { required: 0, excused: {} };
 

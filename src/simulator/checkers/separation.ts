@@ -1,7 +1,7 @@
 import type { CheckerFactory } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 
-/** The beginning of the names in a second cluster. Its nodes check their own side. */
+/** The prefix of the node names in a second cluster. `takeOverAddress` checks the events that those nodes report. */
 export const strangerPrefix = "other-cluster-";
 
 /** Checks that no node lists a member of a second cluster that has taken over an address. */

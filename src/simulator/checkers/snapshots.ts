@@ -3,7 +3,10 @@ import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Checker, CheckerFactory, Report } from "./checker.ts";
 
-/** A line waits up to 20 ms for others, and a write takes time. The clock of the node can also run at another speed. */
+/**
+ * The time within which a reported event must be in the snapshot file. Lines are batched for up to 20 ms, a write takes
+ * time, and the node's clock can drift.
+ */
 const writtenWithinMs = 100;
 
 interface ReportedEvent {
@@ -66,13 +69,16 @@ class Snapshots implements Checker {
   }
 }
 
-/** Returns the highest time of each clock from the complete lines. Independent of the parser that the check is for. */
+/**
+ * Returns the latest time of each Lamport clock in the complete lines of a snapshot. It does not use the real parser,
+ * because that parser is under test.
+ */
 export function readClocks(content: Uint8Array | undefined) {
   if (content === undefined) return undefined;
   const clocks = { clock: 0, eventClock: 0, queryClock: 0 };
   const lines = utf8Decode(content).split("\n").slice(0, -1);
   if (lines.at(-1) === "leave") return undefined;
-  // A node that starts after a leave appends to the file.
+  // Read only the lines after the last "leave", because a node that starts after a leave appends to the same file.
   for (const line of lines.slice(lines.lastIndexOf("leave") + 1)) {
     const [, key, time] = /^(clock|event-clock|query-clock): (\d+)$/.exec(line) ?? [];
     if (key === "clock") clocks.clock = Number(time);

@@ -29,7 +29,10 @@ class Transitions implements Checker {
   }
 }
 
-/** A member can leave and be replaced within one turn. */
+/**
+ * True if a node at another address has taken over the name. The earlier state does not matter, because a member can
+ * leave and be replaced between two checks.
+ */
 function isTakenOver(before: Seen, after: Seen): boolean {
   return !isSameEndpoint(before.descriptor, after.descriptor);
 }

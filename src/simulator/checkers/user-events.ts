@@ -9,9 +9,9 @@ import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from 
 import { EventTimes } from "./event-times.ts";
 import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
 
-/** As the manual states. */
+/** The documented limit on the events that a node sent while alone and sends again when it finds its cluster. */
 const loneEventsMax = 512;
-/** In a larger cluster, the sender reaches only some members itself. */
+/** The largest cluster in which a sender sends each event directly to all members. */
 const directMax = 256;
 
 /**
@@ -25,22 +25,22 @@ class UserEvents implements Checker {
   private readonly report: Report;
   private readonly acquaintances: Acquaintances;
   private readonly drift: Drift;
-  /** By the name of each event that was sent. */
+  /** The nodes that have reported each sent event, by the name of the event. */
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
   private readonly times = new EventTimes();
   private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
-  /** The senders of the events whose callers still wait. */
+  /** The sender of each event that it has neither accepted nor refused yet, by the name of the event. */
   private readonly unanswered = new Map<string, SimulatedNode>();
   private readonly keptNames = new Set<string>();
-  /** By sender: the deliveries of kept events, until it has joined. */
+  /** By sender: the deliveries of the events that the sender holds back until it has joined. */
   private readonly kept = new Map<SimulatedNode, Delivery[]>();
   private readonly lone = new Map<SimulatedNode, AcceptedEvent[]>();
   private readonly all: Delivery[] = [];
-  /** The number of those whose deadline has passed. */
+  /** The number of deliveries at the start of `all` whose deadline has passed. */
   private pastDeadline = 0;
-  /** Those that had not arrived at the last look. */
+  /** The deliveries that had not arrived at the last check. */
   private missing: Delivery[] = [];
-  /** Those whose sender shut down in an orderly way, right after it had sent them directly. */
+  /** The deliveries whose sender shut down in an orderly way, right after it had sent the event directly. */
   private readonly flushed = new Set<Delivery>();
 
   constructor(world: CheckedWorld, report: Report) {
@@ -58,13 +58,14 @@ class UserEvents implements Checker {
 
   memberChanged(change: MemberChange): void {
     this.acquaintances.memberChanged(change);
-    // An event leaves after the present turn, to the members that are alive then.
+    // Update `isDirect` for the events accepted at this instant: the sender sends them only after its current turn, to
+    // the members that it then lists as alive.
     for (let at = this.all.length - 1; this.all[at]?.event.atMs === this.world.nowMs; at--) {
       const delivery = this.all[at]!;
       if (delivery.event.sender === change.observer)
         delivery.isDirect &&= listsAsAlive(change.observer, delivery.receiver);
     }
-    // On a slow processor, that turn takes time. The event has not left yet if no other node has it.
+    // On a slow processor, earlier events can still be unsent too. An event counts as unsent if no other node has it.
     if (!change.observer.host.process.processor.isSlowed) return;
     for (const delivery of this.missing) {
       const { event, receiver } = delivery;
@@ -73,7 +74,10 @@ class UserEvents implements Checker {
     }
   }
 
-  /** A kept event is for the members of the cluster that its sender has joined. */
+  /**
+   * Checks the deadlines, and records a node's first push/pull. The events that the node held back until then are due
+   * at the members of the cluster that it has joined.
+   */
   turned(node: SimulatedNode): void {
     this.checkDeadlines();
     if (!node.hasExchanged) return;
@@ -107,7 +111,8 @@ class UserEvents implements Checker {
     this.unanswered.delete(name);
     const { nowMs, running } = this.world;
     const others = running.filter((node) => node !== sender);
-    // Such a node has started a new cluster. Nothing can tell it from the first node ever.
+    // A lone sender that no other node lists has started a new cluster. It looks like the very first node, so it need
+    // not keep the event for others.
     const isFounder = isAlone(sender) && others.every(({ serf }) => serf.member(sender.name) === undefined);
     const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) && !isFounder };
     const kept = this.kept.get(sender) ?? [];
@@ -176,13 +181,16 @@ class UserEvents implements Checker {
     }
   }
 
-  /** Copies to random members can miss one. And gossip of a sender that has missed earlier events can look old. */
+  /**
+   * True if the event may arrive only by push/pull, so that no deadline applies. Gossip to random members can miss the
+   * receiver. Also, an event can look old if its sender has missed earlier events.
+   */
   private mayNeedPushPull({ event, isDirect }: Delivery): boolean {
     if (!isDirect || this.world.lives.length > directMax) return true;
     return this.times.of(event.name) <= this.times.newestUntil(event.atMs - deadlineMs);
   }
 
-  /** A node that takes itself for a cluster of one sends only its last events again. */
+  /** Stops expecting the older events of a lone sender: when it finds its cluster, it resends only `loneEventsMax`. */
   private limitLoneEvents(event: AcceptedEvent): void {
     if (!isAlone(event.sender)) return;
     const events = this.lone.get(event.sender) ?? [];
@@ -194,7 +202,7 @@ class UserEvents implements Checker {
     return this.reporters.get(event.name)?.has(receiver) === true;
   }
 
-  /** Returns a function that finds the excuse of a delivery at this moment. */
+  /** Returns a function that gives the reason, if any, why a delivery may be missing at this moment. */
   private excuses(): (delivery: Delivery) => string | undefined {
     const { lives } = this.world;
     const running = lives.filter(({ isUp }) => isUp);
@@ -216,7 +224,7 @@ class UserEvents implements Checker {
   }
 }
 
-/** The node has met no other, and has no address of one. */
+/** True if the node has had no push/pull, and has no other node's address as its seed or in its snapshot. */
 function isAlone({ endpoint, formerSnapshot, hasExchanged, name, seed = endpoint }: SimulatedNode): boolean {
   return !hasExchanged && seed === endpoint && !namesOthers(formerSnapshot, name);
 }

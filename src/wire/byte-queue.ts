@@ -11,7 +11,7 @@ export class ByteQueue {
   private readonly reusesMemory: boolean;
   private spare = emptyBytes;
 
-  /** With `reusesMemory`, views are valid only until the next `push`. */
+  /** With `reusesMemory`, the queue does overwrite consumed bytes. Views are then valid only until the next `push`. */
   constructor({ reusesMemory = false } = {}) {
     this.reusesMemory = reusesMemory;
   }

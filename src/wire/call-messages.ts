@@ -1,9 +1,12 @@
-/** The messages of calls on a channel. Encoding copies the payload, and decoding returns a view. */
+/** The requests and answers of calls between members. Encoding copies the payload, and decoding returns a view. */
 
 import { concatBytes, transientBytes, utf8Decode, utf8Encode, viewBytes } from "../base/bytes.ts";
 import { type Rejected, rejected } from "../base/rejected.ts";
 
-/** The service of 0.3.0, whose channels carry one call at a time. See also `call-records`. */
+/**
+ * The name of the channel service that serf-ts 0.3.0 uses for calls. Each of its channels carries one call at a time.
+ * For calls that share a channel, see `call-records`.
+ */
 export const lineService = "call";
 export const callNameBytesMax = 255;
 
@@ -12,7 +15,10 @@ export interface CallRequest {
   readonly payload: Uint8Array;
 }
 
-/** The wire value is the index. The payload of "failed" and "refused" is the reason. Only the first two ran a handler. */
+/**
+ * The statuses of an answer, each sent as its index in this list. Only "ok" and "failed" mean that a handler ran. With
+ * "failed" and "refused", the answer's payload is the reason.
+ */
 const statuses = ["ok", "failed", "no-handler", "refused"] as const;
 
 export interface CallAnswer {
@@ -20,7 +26,7 @@ export interface CallAnswer {
   readonly payload: Uint8Array;
 }
 
-/** Calls come in runs of one name, and encoding it would be a good part of their cost. */
+/** Caches the last encoded name. Consecutive calls often share a name, and encoding it is much of a call's cost. */
 let lastName = { text: "", bytes: utf8Encode("") };
 
 export function encodeCallRequest({ name, payload }: CallRequest): Uint8Array {

@@ -1,7 +1,7 @@
 /**
- * The records of calls that share a channel. Each message of the channel is a batch of them. A record has a kind (1
- * byte), the number of its call (4 bytes), the length of its body (4 bytes), and the body. If the batch ends first, the
- * rest of the body follows in records of the kind "more".
+ * The wire format for calls that share a channel. Each message of the channel is a batch of records. A record has a
+ * kind (1 byte), the number of its call (4 bytes), the length of its body (4 bytes), and the body. If the body does not
+ * fit into the batch, its rest follows in later batches, in records of the kind "more".
  */
 
 import { readUint32, utf8Decode, utf8Encode, utf8Length, viewBytes, writeUint32 } from "../base/bytes.ts";
@@ -11,7 +11,7 @@ import { callNameBytesMax, decodeCallRequest, encodeCallRequest } from "./call-m
 export const callsService = "calls";
 export const recordHeadBytes = 9;
 
-/** The wire value is the index. docs/dev/PROTOCOL.md has the meanings. */
+/** A record's kind is sent as its index in this list. docs/dev/PROTOCOL.md explains each kind. */
 export const recordKinds = [
   "ok",
   "failed",
@@ -28,9 +28,9 @@ export type RecordKind = (typeof recordKinds)[number];
 export interface CallRecord {
   readonly kind: RecordKind;
   readonly id: number;
-  /** Of the body from this record on. */
+  /** The remaining length of the body: the bytes in `piece`, plus those that follow in "more" records. */
   readonly length: number;
-  /** As much of the body as the batch has. A view of the batch. */
+  /** The part of the body that is in this batch. It is a view of the batch, not a copy. */
   readonly piece: Uint8Array;
 }
 
@@ -54,13 +54,16 @@ export function decodeRecords(batch: Uint8Array): CallRecord[] | Rejected {
   return records;
 }
 
-/** What a caller learns of the error of a handler. */
+/** The parts of a handler's error that are sent back to the caller. */
 export interface HandlerError {
   readonly message: string;
   readonly code?: string | number | undefined;
 }
 
-/** The body of "failed" has the form of a request: the code as JSON in place of the name, and then the message. */
+/**
+ * Encodes the body of a "failed" record in the layout of a request. The error's code, as JSON, takes the place of the
+ * name, and is omitted if it is too long. The error's message is the payload.
+ */
 export function encodeHandlerError({ code, message }: HandlerError): Uint8Array {
   const json = JSON.stringify(code) ?? "";
   return encodeCallRequest({ name: utf8Length(json) > callNameBytesMax ? "" : json, payload: utf8Encode(message) });

@@ -2,8 +2,9 @@
  * The frames of a channel. A frame has a head of 8 bytes, a body, and a tag of 16 bytes if it is encrypted. The head
  * holds the kind (1 byte, plus 128 if encrypted), the length of the body (3 bytes) and a credit (4 bytes).
  *
- * Each direction of each channel has its own key, derived from the cluster's key and a random value of each end. The
- * nonce is the number of the frame. So a frame opens in one place only: it cannot be replayed, reflected or reordered.
+ * Each direction of each channel has its own key, derived from the cluster's key and a random salt from each end. The
+ * nonce is the number of the frame. So a frame can be decrypted only at its own position in its own channel and
+ * direction: it cannot be replayed, reflected or reordered.
  */
 
 import { concatBytes, readUint32, transientBytes, utf8Encode, viewBytes, writeUint32 } from "../base/bytes.ts";
@@ -13,7 +14,7 @@ import { SequenceCipher, tagBytes } from "./cipher.ts";
 import type { Label } from "./label.ts";
 import type { Opening } from "./packet-envelope.ts";
 
-/** The wire value is the index. docs/dev/PROTOCOL.md has the meanings. */
+/** A frame's kind is sent as its index in this list. docs/dev/PROTOCOL.md explains each kind. */
 export const frameKinds = [
   "open",
   "accept",
@@ -29,21 +30,27 @@ export type FrameKind = (typeof frameKinds)[number];
 
 export interface Frame {
   readonly kind: FrameKind;
-  /** The part of the receiver's window that the sender has freed since its last frame. */
+  /**
+   * For flow control: how many received bytes the sender of this frame has consumed since its last frame. The other end
+   * may send that many more.
+   */
   readonly credit: number;
   readonly body: Uint8Array;
 }
 
 export const frameBodyBytesMax = 64 * 1024;
-/** The length of the random value of each end. */
+/** The length of the random salt that each end of a channel contributes to the channel's keys. */
 export const saltBytes = 16;
-/** The first byte in the payload of an ack that agrees to a channel. The acceptor's random value follows. */
+/** A node accepts a ping's request for a channel with an ack. Its payload is this byte, followed by the node's salt. */
 export const channelAckMark = 2;
 
 const headBytes = 8;
 const encryptedFlag = 128;
 
-/** Writes and reads the frames of one end. Keys are passed with each frame, because they change while it is open. */
+/**
+ * Writes and reads the frames at one end of a channel. The cluster's keys are passed with each frame, because they can
+ * change while the channel is open.
+ */
 export class FrameCodec {
   private readonly outgoing: SequenceCipher;
   private readonly incoming: SequenceCipher;
@@ -58,7 +65,7 @@ export class FrameCodec {
     this.incoming = cipherOf(role === "opener" ? "acceptor" : "opener");
   }
 
-  /** Returns the frame in parts, none of which shares memory with the body. Without `key`, it is plain text. */
+  /** Encodes a frame as chunks to send in order. None shares memory with `body`. Encrypts only if `key` is given. */
   seal({ kind, credit, body }: Frame, key: Uint8Array | undefined): readonly Uint8Array[] {
     const head = transientBytes(headBytes);
     writeUint32(head, 0, body.length);
@@ -68,12 +75,15 @@ export class FrameCodec {
     return key === undefined ? [concatBytes(head, body)] : [head, ...this.outgoing.seal(number, head, body, key)];
   }
 
-  /** Adds received bytes, and owns them from now on. */
+  /** Adds received bytes. The codec owns the chunk after the call, so the caller must not change it. */
   push(chunk: Uint8Array): void {
     this.queue.push(chunk);
   }
 
-  /** Returns the next frame, or undefined if bytes are missing. Its body shares no memory. Stop after a rejection. */
+  /**
+   * Returns the next frame, or undefined if it has not fully arrived. The frame's body is a copy, so the caller can
+   * keep it. Do not call this again after it has returned a rejection.
+   */
   next({ keys, verifyIncoming }: Opening): Frame | Rejected | undefined {
     const { bytes, start, length } = this.queue;
     if (length < headBytes) return undefined;

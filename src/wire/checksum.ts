@@ -5,7 +5,7 @@ import { readUint32, viewBytes, writeUint32 } from "../base/bytes.ts";
 import { type Rejected, rejected } from "../base/rejected.ts";
 import { messageTypes } from "./messages.ts";
 
-/** The message type and four bytes, big-endian. */
+/** The bytes that a checksum adds to a packet: one for the message type, and four for the CRC-32, big-endian. */
 export const checksumOverheadBytes = 5;
 
 export function addChecksum(packet: Uint8Array): Uint8Array {

@@ -25,7 +25,7 @@ export const tagBytes = 16;
 const blockBytes = 16;
 const plainStart = versionBytes + nonceBytes;
 
-/** AES-128, AES-192 and AES-256. */
+/** True for the key lengths of AES-128, AES-192 and AES-256. */
 export function isKeyLength(bytes: number): boolean {
   return bytes === 16 || bytes === 24 || bytes === 32;
 }
@@ -41,7 +41,7 @@ export function encryptedLength(plainBytes: number, version: EncryptionVersion):
   return plainStart + plainBytes + padding + tagBytes;
 }
 
-/** `associated` is not sent. Decryption only succeeds with the same value. */
+/** `associated` is GCM's additional authenticated data. It is not sent, but decryption needs the same value. */
 export function encrypt(
   plain: Uint8Array,
   key: Uint8Array,
@@ -105,15 +105,16 @@ function decipherFrom(
 }
 
 /**
- * AES-256-GCM for a sequence of messages whose numbers are their nonces. Its key is HMAC-SHA256 of `context` under a
- * key of the cluster. Random nonces would wear out the cluster's key: they are safe for 2^32 messages, a day of calls.
+ * AES-256-GCM for a sequence of messages, with each message's number as its nonce. The sequence has its own key:
+ * HMAC-SHA256 of `context` under a key of the cluster. Using the cluster's key with random nonces would be safe for
+ * only 2^32 messages, and calls between members can reach that number in a day.
  */
 export class SequenceCipher {
   private readonly context: Uint8Array;
   private readonly derived = new WeakMap<Uint8Array, KeyObject>();
   private readonly nonce = new Uint8Array(nonceBytes);
 
-  /** No two sequences may have the same `context`. */
+  /** `context` must be unique. Two sequences with the same one would use the same key with the same nonces. */
   constructor(context: Uint8Array) {
     this.context = context;
   }
@@ -126,7 +127,7 @@ export class SequenceCipher {
     return [sealed, cipher.getAuthTag()];
   }
 
-  /** `sealed` is the ciphertext and the whole tag. The result shares no memory with it. */
+  /** Decrypts `sealed`, which must be the ciphertext followed by the whole tag. The result shares no memory with it. */
   open(number: number, associated: Uint8Array, sealed: Uint8Array, keys: readonly Uint8Array[]): Uint8Array | Rejected {
     for (const key of keys) {
       const decipher = createDecipheriv("aes-256-gcm", this.derive(key), this.nonceOf(number));

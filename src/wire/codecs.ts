@@ -77,8 +77,8 @@ export const errorSchema: Schema<ErrorMessage> = message("error", {
 });
 
 /**
- * Encodes a message with its type byte, ready for a compound or an envelope. User messages in this form are for
- * packets. Streams frame them differently.
+ * Encodes a message with its type byte, ready to be put into a compound message or sealed. A user message is encoded
+ * in the format for packets. For a stream, use `encodeStreamUserMessage`.
  */
 export function encodeMessage(message: PacketMessage | ErrorMessage): Uint8Array {
   switch (message.kind) {

@@ -29,7 +29,7 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
 
 /**
  * Calls `visit` with each part, as a view of `compound` that includes the type byte. Like HashiCorp Serf, it visits the
- * complete parts of a truncated compound. It then returns the reason for the missing ones.
+ * complete parts of a truncated compound. It then returns a rejection for the parts that were cut off.
  */
 export function openCompound(compound: Uint8Array, visit: (part: Uint8Array) => void): Rejected | undefined {
   if (compound.length < compoundOverheadBytes) return rejected("truncated", "a compound without a count");

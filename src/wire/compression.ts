@@ -14,7 +14,7 @@ export interface Compressed {
 }
 
 const lzwAlgorithm = 0;
-/** Shared by all calls that inflate a whole message at once. */
+/** The LZW code table that all calls of `decompress` reuse. This is safe because each call finishes without a pause. */
 const sharedCodes = new LzwCodes();
 
 export const compressedSchema: Schema<Compressed> = struct({
@@ -39,7 +39,7 @@ export function decompress(message: Uint8Array, bytesMax: number): Uint8Array | 
   return inflater.advance(bytesMax + 1) ?? inflater.result();
 }
 
-/** Creates an inflater that can work in slices. */
+/** Creates an inflater, which can decompress a large message in several steps. Rejects any algorithm but LZW. */
 export function createInflater(compressed: Compressed, bytesMax: number, codes?: LzwCodes): LzwInflater | Rejected {
   if (compressed.algorithm !== lzwAlgorithm)
     return rejected("unknown-kind", `compression algorithm ${compressed.algorithm}`);

@@ -52,7 +52,10 @@ export const ip: Schema<string> = new IpSchema();
 
 const longPrefix = "::ffff:";
 
-/** As `ip`, but IPv4 in 16 bytes stands as "::ffff:a.b.c.d". Only for use inside of `keepingAddressForm`. */
+/**
+ * Like `ip`, but an IPv4 address that has 16 bytes on the wire is represented as "::ffff:a.b.c.d". Use it only inside
+ * `keepingAddressForm`, which removes that prefix.
+ */
 class IpAsSentSchema extends IpSchema {
   override read(reader: MsgpackReader): string {
     const start = reader.position;
@@ -93,7 +96,10 @@ class AddressFormSchema<T extends WithAddress> extends Schema<T & AddressForm> {
   }
 }
 
-/** For a structure whose `address` is `ipAsSent`. The address is canonical, and `isAddressLong` keeps its form. */
+/**
+ * Wraps the schema of a struct whose `address` field uses `ipAsSent`. An IPv4 address is then always decoded as
+ * "a.b.c.d". `isAddressLong` records that it arrived as 16 bytes, so that it is encoded as 16 bytes again.
+ */
 export function keepingAddressForm<T extends WithAddress>(inner: Schema<T>): Schema<T & AddressForm> {
   return new AddressFormSchema(inner);
 }

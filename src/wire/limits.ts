@@ -22,12 +22,12 @@ export const userStateBytesMax = 20 * 1024 * 1024;
 export const userMessageBytesMax = 20 * 1024 * 1024;
 
 /**
- * The size of one node record or header in a state exchange. It is far above the size of names and metadata, about 1
- * KiB.
+ * The maximum size of one node record or header in a state exchange. It is generous: a node's name and metadata take
+ * only about 1 KiB.
  */
 export const streamRecordBytesMax = 64 * 1024;
 
-/** The length of a label is one byte on the wire. */
+/** A label cannot be longer, because its length is sent in one byte. */
 export const labelBytesMax = 255;
 
 /** On the wire, the number of parts is one byte, and the length of each part is two bytes. */

@@ -24,7 +24,8 @@ const hashFactor = 0x9e37_79b1;
 export function compressLzw(input: Uint8Array): Uint8Array {
   const output = new BitWriter(Math.ceil((input.length * codeBitsMax) / 8) + 16);
   output.write(clearCode);
-  // There are at most as many codes as bytes. Clearing the whole table would take most of the time for a small packet.
+  // Use only a part of the hash table: at least four slots for each input byte, as a byte adds at most one code.
+  // For a small packet, clearing the whole table would take longer than compressing it.
   const hashBits = Math.min(hashBitsMax, 34 - Math.clz32(input.length));
   for (let position = 0; position < input.length; ) position = compressPart(input, position, hashBits, output);
   output.write(endCode);
@@ -60,7 +61,10 @@ function compressPart(input: Uint8Array, start: number, hashBits: number, output
   return input.length;
 }
 
-/** Writes a code, which defines `newCode`. Returns false if the table is full with that, and starts again. */
+/**
+ * Writes `code`. Each written code adds an entry to the code table, here `newCode`, which can make later codes one bit
+ * wider. If the table is now full, writes a clear code and returns false: the caller must start a new table.
+ */
 function writeCode(output: BitWriter, code: number, newCode: number): boolean {
   output.write(code);
   if (newCode === 1 << output.codeBits) output.codeBits++;
@@ -98,14 +102,14 @@ class BitWriter {
 }
 
 /**
- * For each code from 258: where its bytes stand in the output so far. Entries are always written before they are read,
- * so the arrays need no clearing.
+ * The inflater's code table. For each code from 258 up, it holds where the code's bytes already occur in the output.
+ * Entries are always written before they are read, so the arrays need no clearing.
  */
 export class LzwCodes {
   readonly starts: Uint32Array;
   readonly lengths: Uint16Array;
 
-  /** An input of `inputBytes` cannot define more codes than it has bytes. */
+  /** A short input gets a smaller table, because it cannot define more codes than it has bytes. */
   constructor(inputBytes = codesMax) {
     const length = Math.min(codesMax, endCode + 1 + inputBytes);
     this.starts = new Uint32Array(length);
@@ -127,14 +131,14 @@ export class LzwInflater {
   private pending = 0;
   private pendingBits = 0;
   private codeBits = literalBits + 1;
-  /** The code that the next code in the input defines. */
+  /** The entry of the code table that is filled when the next code is read from the input. */
   private nextCode = endCode;
-  /** The number of bytes of the previous code. 0 if the next code defines none. */
+  /** The number of bytes that the previous code expanded to. 0 if reading the next code must not add a table entry. */
   private previousLength = 0;
   /** True after the end code was read. */
   isDone = false;
 
-  /** Inflaters that run one after the other can share `codes`. Packets do, which saves up to 12 kB for each. */
+  /** Inflaters that run one after the other can share the table `codes`. This saves up to 12 kB for each packet. */
   constructor(input: Uint8Array, bytesMax: number, codes = new LzwCodes(input.length)) {
     this.codes = codes;
     this.input = input;
@@ -187,7 +191,7 @@ export class LzwInflater {
   private expand(code: number): boolean {
     const { starts, lengths } = this.codes;
     const start = this.length;
-    // The next code stands for the previous bytes and the first of these, which follows them in the output.
+    // Add a table entry: the bytes of the previous code plus the first byte of `code`. They are adjacent in the output.
     if (this.previousLength > 0) {
       starts[this.nextCode] = start - this.previousLength;
       lengths[this.nextCode] = this.previousLength + 1;

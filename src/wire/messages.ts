@@ -20,8 +20,8 @@ export const messageTypes = {
   crc: 12,
   error: 13,
   /**
-   * The start of a packet or stream with a label, not a message type. The value is high to differ from an encryption
-   * version.
+   * Not a message type: this byte starts a packet or stream that has a label. The value is high so that it cannot be
+   * mistaken for the version byte that starts an encrypted packet.
    */
   label: 244,
 } as const;
@@ -57,7 +57,10 @@ export interface Ping {
    * in the payload of the ack. Other nodes ignore the key.
    */
   readonly hold?: boolean | undefined;
-  /** Only on a stream: the random value with which serf-ts opens a channel. Other nodes ignore the key. */
+  /**
+   * Only on a stream: asks the receiver to turn the stream into a channel. The value is the sender's random salt for
+   * the channel's encryption keys. Only serf-ts uses this field. Other nodes ignore it.
+   */
   readonly call?: Uint8Array | undefined;
 }
 
@@ -93,19 +96,23 @@ export interface Suspect {
 }
 
 /**
- * HashiCorp's memberlist compares addresses byte by byte, and announces IPv4 in 16 bytes if it has chosen the address
- * itself. In the other form, a member would look like a second node with its name, and could lose the vote.
+ * Records whether an IPv4 address is sent as 16 bytes instead of 4. HashiCorp's memberlist announces 16 bytes if it has
+ * chosen the address itself, and compares addresses byte by byte. If a member's address were passed on in the other
+ * form, the member would look like a second node with the same name. It could then lose the name conflict vote.
  */
 export interface AddressForm {
   readonly isAddressLong?: true;
 }
 
-/** The form alone, to copy it. */
+/** Picks only `isAddressLong`, for spreading into another object. Returns undefined if it is not set. */
 export function addressFormOf({ isAddressLong }: AddressForm): AddressForm | undefined {
   return isAddressLong && { isAddressLong };
 }
 
-/** The form that HashiCorp's memberlist announces if it is bound to this address, and given none to advertise. */
+/**
+ * Returns the form (4 or 16 bytes) in which HashiCorp's memberlist announces its IPv4 address if it is bound to
+ * `bindAddress` and has no advertise address. Undefined means 4 bytes.
+ */
 export function addressFormFor(bindAddress: string): AddressForm | undefined {
   return bindAddress === "0.0.0.0" ? { isAddressLong: true } : undefined;
 }
@@ -130,7 +137,7 @@ export interface Dead {
   readonly from: string;
 }
 
-/** Data of the layer above memberlist. */
+/** A message of the layer above memberlist, such as Serf. Memberlist does not interpret the payload. */
 export interface User {
   readonly kind: "user";
   readonly payload: Uint8Array;
@@ -144,7 +151,7 @@ export interface ErrorMessage {
 /** The messages of a packet, after its label, encryption, checksum, compression and compound are removed. */
 export type PacketMessage = Ping | IndirectPing | Ack | Nack | Suspect | Alive | Dead | User;
 
-/** The wire value is the index, 0 to 3. */
+/** A node's state is sent as its index in this list, 0 to 3. */
 export const nodeStates = ["alive", "suspect", "dead", "left"] as const;
 /**
  * The state of a node. A "suspect" node did not answer but can still refute the suspicion. "dead" means that it failed,
@@ -172,5 +179,5 @@ export interface StateExchange {
   readonly userState: Uint8Array;
 }
 
-/** The messages of a stream. Each direction carries exactly one. */
+/** The messages that can be sent on a stream. A stream carries one message, and at most one answer. */
 export type StreamMessage = Ping | Ack | User | StateExchange | ErrorMessage;

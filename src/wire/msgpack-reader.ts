@@ -2,7 +2,7 @@ import { emptyBytes, readUint16, readUint32, utf8Decode, viewBytes } from "../ba
 import { type Rejected, type RejectionReason, rejected } from "../base/rejected.ts";
 import { TextCache } from "./text-cache.ts";
 
-/** Shared by all readers. It only affects the speed, never the result. */
+/** All readers share this cache of decoded strings. It only affects the speed, never the result. */
 const texts = new TextCache();
 
 /**
@@ -178,7 +178,8 @@ export class MsgpackReader {
   }
 
   /**
-   * The fast path of `skip`: skips up to `values` short values, and returns how many are left. Most values are short.
+   * The fast path of `skip`, for short values: those whose first byte gives their length. Most values are short. It
+   * stops at any other value, and returns how many values remain to be skipped, including nested ones.
    */
   private skipShort(values: number): number {
     const { bytes, end } = this;
@@ -196,7 +197,10 @@ export class MsgpackReader {
     return left;
   }
 
-  /** Skips a head and its payload. Returns the number of values that the skipped value contains. */
+  /**
+   * Skips one value, but of a map or list only the type byte and the count. Returns the number of nested values that
+   * the caller must still skip.
+   */
   private skipHead(): number {
     const head = this.bytes[this.position]!;
     if (this.atRaw()) return this.step(this.rawLength());
@@ -283,12 +287,18 @@ export class MsgpackReader {
   }
 }
 
-/** Payload lengths for the heads 0xc0 to 0xdf with a fixed length. The callers handle the other heads. */
+/**
+ * The number of bytes that follow each of the MessagePack type bytes 0xc0 to 0xdf. Types of variable length have 0
+ * here, and the callers handle them separately.
+ */
 const fixedWidths: readonly number[] = [
   0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17, 0, 0, 0, 0, 0, 0, 0,
 ];
 
-/** The length of a value by its head, without the values it contains. 0 if the head does not define the length. */
+/**
+ * Maps the first byte of a value to the value's length in bytes, not counting nested values. 0 means that `skip` must
+ * take its slow path, such as when the length is in later bytes.
+ */
 const shortLengths = Uint8Array.from({ length: 256 }, (_, head) => {
   if (head < 0xa0 || head >= 0xe0) return 1;
   if (head < 0xc0) return 1 + (head & 0x1f);
@@ -296,7 +306,7 @@ const shortLengths = Uint8Array.from({ length: 256 }, (_, head) => {
   return head >= 0xca && head <= 0xd3 ? 1 + fixedWidths[head - 0xc0]! : 0;
 });
 
-/** The number of values that a value contains, by its head. */
+/** Maps the first byte of a short map or list to its number of nested values, keys included. 0 for other types. */
 const shortContents = Uint8Array.from({ length: 256 }, (_, head) => {
   if (head < 0x80 || head >= 0xa0) return 0;
   return head < 0x90 ? 2 * (head & 0x0f) : head & 0x0f;

@@ -16,7 +16,7 @@ export class MsgpackWriter {
 
   /**
    * Returns the bytes written since the last call. Messages are adjacent parts of one larger buffer and are never
-   * overwritten. A separate allocation for each would take longer than encoding it.
+   * overwritten. Allocating a buffer for each message would take longer than encoding the message.
    */
   finish(): Uint8Array {
     const written = viewBytes(this.buffer, this.start, this.end);
@@ -82,7 +82,7 @@ export class MsgpackWriter {
     const units = value.length;
     this.reserve(5 + 3 * units);
     const start = this.end;
-    // A fast path for short ASCII strings, such as names and keys. Their head is one byte.
+    // A fast path for short ASCII strings, such as names and keys. Their type and length fit into one byte.
     if (units < 32) {
       let i = 0;
       for (; i < units; i++) {

@@ -32,11 +32,11 @@ export interface Opening {
   readonly label: Label;
   readonly keys: readonly Uint8Array[];
   readonly verifyIncoming: boolean;
-  /** True for the answer on a stream, which needs no label in front. */
+  /** True when reading the answer on a stream that this node opened. An answer is accepted without a label. */
   readonly isAnswer?: boolean;
 }
 
-/** The most bytes that sealing adds to a packet with one compound. Senders use it to fill packets. */
+/** The most bytes that label, encryption and checksum add to a packet. Senders subtract it from the packet size. */
 export function sealingOverheadBytes(sealing: Sealing): number {
   const encryption = sealing.keys.length === 0 ? 0 : encryptionOverheadBytes(sealing.encryptionVersion);
   return sealing.label.header.length + encryption + checksumOverheadBytes;

@@ -100,11 +100,11 @@ export const u32: Schema<number> = new UnsignedSchema(0xffff_ffff);
 export const u64: Schema<number> = new UnsignedSchema(Number.MAX_SAFE_INTEGER);
 /** Go's int and int64. Values beyond 2^53 - 1 in either direction are rejected. */
 export const i64: Schema<number> = new SignedSchema();
-/** Written as float64. */
+/** A number that is always written as float64. Reading also accepts float32 and integers. */
 export const f64: Schema<number> = new FloatSchema();
 export const boolean: Schema<boolean> = new BooleanSchema();
 /** A string that must be UTF-8. Use it for names. */
 export const text: Schema<string> = new StrictTextSchema();
-/** A string of any bytes, decoded like `utf8Decode`. Use it for text that people read. */
+/** A string that may contain invalid UTF-8, decoded like `utf8Decode`. Use it for text that people read. */
 export const looseText: Schema<string> = new LenientTextSchema();
 export const bytes: Schema<Uint8Array> = new BytesSchema();

@@ -36,5 +36,5 @@ export abstract class Schema<T> {
 /** The type of a schema's values. */
 export type Value<S> = S extends Schema<infer T> ? T : never;
 
-/** Shared by all encoders, because encoding is synchronous and never nested. */
+/** All calls of `encode` share this writer. This is safe because encoding is synchronous and never nested. */
 const scratch = new MsgpackWriter();

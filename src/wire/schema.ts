@@ -83,7 +83,7 @@ class MapSchema<T> extends Schema<ReadonlyMap<string, T>> {
   }
 }
 
-/** A map with string keys of any bytes. Entries are written in the order of the Map. */
+/** A map with string keys, which may contain invalid UTF-8. Entries are written in the order of the Map. */
 export function map<T>(value: Schema<T>): Schema<ReadonlyMap<string, T>> {
   return new MapSchema(value);
 }
@@ -134,13 +134,13 @@ type FieldValues<S> = { readonly [K in keyof S]: S[K] extends Field<infer T> ? T
 interface PlacedField extends Field<unknown> {
   /** The property name in the decoded object. */
   readonly name: string;
-  /** The encoded key, including its head. */
+  /** The key encoded as a MessagePack string: one byte for type and length, then the characters. */
   readonly wireKey: Uint8Array;
 }
 
 class StructSchema<T extends object> extends Schema<T> {
   readonly zero: T;
-  /** Sorted by key, which is the order on the wire. */
+  /** The fields, sorted by key, which is their order on the wire. */
   private readonly byKey: readonly PlacedField[];
   private readonly omitsSome: boolean;
 
@@ -155,8 +155,8 @@ class StructSchema<T extends object> extends Schema<T> {
   }
 
   read(reader: MsgpackReader): T {
-    // A copy of the zero value starts with the final hidden class. Adding properties one by one would make V8 look up a
-    // transition for each.
+    // For speed, start with a copy of `zero`, which already has all properties. Adding them one by one would make V8
+    // change the object's hidden class for each.
     const object: Record<string, unknown> = { ...(this.zero as Record<string, unknown>) };
     const { byKey } = this;
     const entries = reader.mapLength();
@@ -213,18 +213,18 @@ class StructSchema<T extends object> extends Schema<T> {
   }
 }
 
-/** Creates an object with the properties in the order of the declaration. */
+/** Creates a struct's zero value: an object in which each field has its zero value, in the order of declaration. */
 function createZero(kind: string | undefined, fields: readonly (readonly [string, Field<unknown>])[]): object {
   const zeros = fields.map(([name, { schema }]) => [name, schema.zero] as const);
   return Object.fromEntries(kind === undefined ? zeros : [["kind", kind], ...zeros]);
 }
 
-/** An object with the given fields. */
+/** The schema of an object with the given fields. On the wire, it is a MessagePack map. */
 export function struct<const S extends Readonly<Record<string, Field<unknown>>>>(shape: S): Schema<FieldValues<S>> {
   return new StructSchema<FieldValues<S>>(undefined, shape);
 }
 
-/** Like `struct`, with a `kind` property. On the wire, the message type replaces it. */
+/** Like `struct`, but decoded objects also get a `kind`. It is not sent: the type byte identifies the message. */
 export function message<const K extends string, const S extends Readonly<Record<string, Field<unknown>>>>(
   kind: K,
   shape: S,
@@ -232,7 +232,7 @@ export function message<const K extends string, const S extends Readonly<Record<
   return new StructSchema<FieldValues<S> & { readonly kind: K }>(kind, shape);
 }
 
-/** Keys are ASCII and shorter than 32 bytes, so their head is one byte. */
+/** Encodes a key as a MessagePack string. Keys are ASCII and under 32 bytes, so type and length fit into one byte. */
 function encodeKey(key: string): Uint8Array {
   return Uint8Array.of(0xa0 | key.length, ...utf8Encode(key));
 }

@@ -30,7 +30,10 @@ export function checkStateHeader(header: StateHeader): Rejected | undefined {
   return undefined;
 }
 
-/** A state that newer peers may define is read as undefined. Like HashiCorp Serf, the decoder ignores such records. */
+/**
+ * Reads an unknown node state, which a newer peer may send, as undefined. Like HashiCorp Serf, the decoder ignores the
+ * record of such a node.
+ */
 class NodeStateSchema extends Schema<NodeState | undefined> {
   readonly zero = nodeStates[0];
 
@@ -84,7 +87,7 @@ export function isUsableRecord(record: ReturnType<typeof nodeRecordSchema.read>)
   return record.name !== "" && record.address !== "" && record.state !== undefined;
 }
 
-/** Encodes the whole message with its type byte, not sealed yet. */
+/** Encodes a whole push/pull message with its type byte. Compression, encryption and the label are added later. */
 export function encodeStateExchange(exchange: Omit<StateExchange, "kind">): Uint8Array {
   const { nodes, userState, join } = exchange;
   const writer = new MsgpackWriter(64 + 128 * nodes.length + userState.length);

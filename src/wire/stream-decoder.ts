@@ -33,7 +33,7 @@ import { openStreamFrame, streamFrameBytes } from "./stream-envelope.ts";
 type Progress = StreamMessage | Rejected | "continue" | "busy" | undefined;
 type Step = () => Progress;
 
-/** The work of one call of `next` on a large message. It takes a few milliseconds. */
+/** `next` pauses after inflating this many bytes or reading this many records. Either takes a few milliseconds. */
 const sliceInflatedBytes = 512 * 1024;
 const sliceRecords = 1000;
 
@@ -46,7 +46,8 @@ export class StreamDecoder {
   /** The number of unread bytes that the current step needs. */
   private neededBytes = 1;
   /**
-   * True after a frame was decrypted or a message inflated. All bytes are then available, so missing ones never arrive.
+   * True after a frame was decrypted or a message inflated. The queue then holds the whole message, so the decoder
+   * reports missing bytes as an error instead of waiting for them.
    */
   private isWhole = false;
   private isDone = false;

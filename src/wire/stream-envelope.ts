@@ -11,8 +11,8 @@ import type { Sealing } from "./packet-envelope.ts";
 import { userMessageHeaderSchema } from "./state-exchange.ts";
 
 /**
- * The type and the length of an encrypted stream message: one byte and four bytes, big-endian. The cipher authenticates
- * both.
+ * The size of the header of an encrypted stream message: one byte for the type and four for the length, big-endian. The
+ * cipher authenticates the header.
  */
 export const streamFrameBytes = 5;
 
@@ -41,7 +41,7 @@ export function sealStreamMessage(message: Uint8Array, sealing: Sealing): Uint8A
   return concatBytes(label.header, frame, sealed);
 }
 
-/** Opens one complete frame and returns the inner message. */
+/** Decrypts a complete encrypted stream message, given with its header, and returns the inner message. */
 export function openStreamFrame(frame: Uint8Array, keys: readonly Uint8Array[], label: Label): Uint8Array | Rejected {
   const associated = concatBytes(viewBytes(frame, 0, streamFrameBytes), label.name);
   return decrypt(viewBytes(frame, streamFrameBytes, frame.length), keys, associated);

@@ -1,4 +1,4 @@
-/** Long values that are decoded later than the surrounding message, one slice at a time. */
+/** Defers the decoding of long maps and lists in a message. They are decoded later, with pauses for other work. */
 
 import { viewBytes } from "../base/bytes.ts";
 import type { WorkSlice } from "../base/limits/work-slice.ts";
@@ -22,10 +22,10 @@ class UnreadSchema extends Schema<Uint8Array> {
   }
 }
 
-/** A value of any type in its encoded form. The decoded value is a view of the bytes. */
+/** Leaves a value of any type undecoded. Reading returns a view of its MessagePack bytes, to be decoded later. */
 export const unread: Schema<Uint8Array> = new UnreadSchema();
 
-/** Decodes a map in slices. Its keys must be UTF-8. */
+/** Decodes a map, and yields after each slice of work so that other work can run. The keys must be UTF-8. */
 export function* readMap<T>(
   encoded: Uint8Array,
   value: Schema<T>,
@@ -41,7 +41,7 @@ export function* readMap<T>(
   return reader.failure ?? entries;
 }
 
-/** Decodes like `list(element)`, in slices, without undefined elements. */
+/** Decodes a list, and yields after each slice of work. Elements that decode to undefined or null are dropped. */
 export function* readList<T>(
   encoded: Uint8Array,
   element: Schema<T>,

@@ -47,7 +47,10 @@ export function understandsChecksum(versions: VersionVector): boolean {
   return versions.protocolMax >= 5;
 }
 
-/** From Serf's protocol 5, a node relays query responses. HashiCorp Serf judges that by memberlist's version. */
+/**
+ * From Serf's protocol 5, a node relays query responses. Like HashiCorp Serf, this function checks memberlist's version
+ * (`protocolMax`) for that, not Serf's (`delegateMax`).
+ */
 export function understandsRelay(versions: VersionVector): boolean {
   return versions.protocolMax >= 5;
 }

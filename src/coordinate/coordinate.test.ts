@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Coordinate, distanceSeconds, rawDistanceSeconds } from "./coordinate.ts";
 
-/** The result of HashiCorp Serf's own tests. */
+/** The Euclidean distance between `one` and `other` below. The value comes from HashiCorp Serf's own tests. */
 const euclidean = 4.104875150354758;
 
 const plain = { error: 1.5, adjustment: 0, height: 0 };

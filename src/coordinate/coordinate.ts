@@ -12,11 +12,11 @@ export interface Coordinate {
   readonly error: number;
   /** Seconds added to every distance, positive or negative. They correct what a Euclidean space cannot represent. */
   readonly adjustment: number;
-  /** In seconds. */
+  /** The time from the node to the core of the network, in seconds. It is added to every distance from the node. */
   readonly height: number;
 }
 
-/** Returns the coordinate of a node without observations. */
+/** Returns the coordinate at which a node starts, before it has measured any round-trip time. */
 export function originCoordinate({ dimensions, errorMax, heightMinSeconds }: VivaldiOptions): Coordinate {
   return { vec: new Array<number>(dimensions).fill(0), error: errorMax, adjustment: 0, height: heightMinSeconds };
 }
@@ -27,8 +27,9 @@ export function isFiniteCoordinate({ vec, error, adjustment, height }: Coordinat
 }
 
 /**
- * Returns the reason why a coordinate from a peer cannot be used, with the texts of HashiCorp Serf. Unlike HashiCorp
- * Serf, it also rejects a negative error or height. A correct node never sends one, and it would reverse the weights.
+ * Returns why a peer's coordinate cannot be used, as HashiCorp Serf's error message, or undefined if it is valid.
+ * Unlike HashiCorp Serf, this also rejects a negative error or height, which a correct node never sends. A negative
+ * error would corrupt the weight that decides how far this node moves (see `Vivaldi.applySpring`).
  */
 export function coordinateProblem(coordinate: Coordinate, dimensions: number): string | undefined {
   if (coordinate.vec.length !== dimensions) return "dimensions aren't compatible";
@@ -55,7 +56,8 @@ export function difference(one: readonly number[], other: readonly number[]): nu
 }
 
 /**
- * Returns the length of a vector. `Math.hypot` is about ten times slower and rounds differently from HashiCorp Serf.
+ * Returns the length of a vector. It avoids `Math.hypot`, which is about ten times slower and rounds differently from
+ * HashiCorp Serf.
  */
 export function magnitude(vec: readonly number[]): number {
   let sum = 0;

@@ -13,8 +13,8 @@ export class LatencyFilter {
   }
 
   /**
-   * Adds a round-trip time and returns the median. For an even number of samples, it is the upper middle one, as in
-   * HashiCorp Serf.
+   * Adds a round-trip time to the node's samples and returns their median. For an even number of samples, the median is
+   * the larger of the two middle values, as in HashiCorp Serf.
    */
   filter(node: string, seconds: number): number {
     const kept = this.samples.get(node) ?? [];

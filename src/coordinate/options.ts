@@ -1,6 +1,6 @@
 /**
- * The parameters of the estimate. The defaults are those of HashiCorp Serf. All members need the same `dimensions`.
- * Otherwise they reject each other's coordinates.
+ * The parameters of the Vivaldi algorithm, which estimates a node's network coordinate. The defaults are those of
+ * HashiCorp Serf. All members need the same `dimensions`. Otherwise they reject each other's coordinates.
  *
  * References:
  * - [Vivaldi] Dabek, Cox, Kaashoek, Morris: Vivaldi, a decentralized network coordinate system. SIGCOMM 2004.
@@ -20,15 +20,18 @@ export interface VivaldiOptions {
   readonly errorStep: number;
   /** The largest share of the distance by which one observation moves the node, from 0 to 1. It is c_c in [Vivaldi]. */
   readonly coordinateStep: number;
-  /** The number of observations in the average that gives the adjustment [Euclid]. 0 turns the adjustment off. */
+  /**
+   * The number of recent observations that are averaged to compute `Coordinate.adjustment` [Euclid]. 0 turns the
+   * adjustment off.
+   */
   readonly adjustmentWindow: number;
-  /** The minimum height. It must be above 0, because a height of 0 could never grow again. */
+  /** The minimum `Coordinate.height`. It must be above 0: heights change in proportion, so 0 could never grow. */
   readonly heightMinSeconds: number;
-  /** The number of round-trip times to one node whose median is used. It filters out spikes [Wild]. */
+  /** The number of recent round-trip times kept for each node. Their median is used, to filter out spikes [Wild]. */
   readonly latencyWindow: number;
   /**
-   * The distance at which an observation pulls the node towards the origin by one second. The pull grows with the
-   * square of the distance [Wild].
+   * Scales the gravity that keeps coordinates from drifting away from the origin [Wild]. After each observation, the
+   * node moves towards the origin by (its distance from the origin / this value)^2 seconds.
    */
   readonly gravityRhoSeconds: number;
 }

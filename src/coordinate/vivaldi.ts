@@ -16,7 +16,7 @@ import { type VivaldiOptions, vivaldiDefaults } from "./options.ts";
 /** Longer round-trip times are rejected, because they contain no information about the network. */
 const roundTripSecondsMax = 10;
 
-/** Smaller round-trip times and errors are replaced by this value before a division. */
+/** The lower limit for a round-trip time or a sum of errors that is used as a divisor. It prevents division by 0. */
 const divisorMin = 1e-6;
 
 /**
@@ -61,7 +61,7 @@ export class Vivaldi {
 
   /**
    * Adds an observation: `node`, with the coordinate `other`, answered after `roundTripSeconds`. Moves this node.
-   * Returns the reason if the observation is rejected. Nothing has changed then.
+   * If the observation is invalid, changes nothing and returns the reason.
    */
   observe(node: string, other: Coordinate, roundTripSeconds: number): string | undefined {
     const problem = coordinateProblem(other, this.options.dimensions) ?? roundTripProblem(roundTripSeconds);
@@ -99,7 +99,7 @@ export class Vivaldi {
     this.differences[this.differenceIndex] = seconds - rawDistanceSeconds(this.current, other);
     this.differenceIndex = (this.differenceIndex + 1) % adjustmentWindow;
     const sum = this.differences.reduce((total, each) => total + each, 0);
-    // Half of the average, because the other node adds its own half.
+    // The adjustment is half of the average difference, because a distance includes the adjustments of both nodes.
     this.current = { ...this.current, adjustment: sum / (2 * adjustmentWindow) };
   }
 
@@ -112,7 +112,7 @@ export class Vivaldi {
   private reset(): void {
     this.resets++;
     this.current = this.origin;
-    // Otherwise the invalid values would stay in the average for a whole window.
+    // Clears NaN and infinite differences, which would corrupt the adjustment for `adjustmentWindow` observations.
     this.differences.fill(0);
   }
 }

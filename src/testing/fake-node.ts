@@ -36,7 +36,7 @@ export interface FakeNodeOptions {
 
 type Served = { readonly handler: CallHandler; readonly gate?: Gate | undefined };
 
-/** The event that follows a change to each status. */
+/** The event that the node emits when a member changes to this status, or undefined if it emits no event. */
 const eventKinds: Readonly<Record<MemberStatus, MemberEventKind | undefined>> = {
   none: undefined,
   alive: "member-join",
@@ -80,12 +80,12 @@ export class FakeNode extends SerfNode {
     return this.members().find((member) => member.name === name);
   }
 
-  /** Resolves successfully without any change. */
+  /** Reports every address as joined, but contacts no node and leaves the member list unchanged. */
   override async join(addresses: readonly string[]): Promise<JoinResult> {
     return { joined: addresses.length, failures: [] };
   }
 
-  /** The members answer as the option `answer` defines. */
+  /** Simulates a query. The members' answers come from the option `answer` of `createFakeNode`. */
   override ask(name: string, payload: Uint8Array | string = "", options: QueryOptions = {}): QueryResults {
     const answers = this.options.answer?.(name, Buffer.from(payload).toString(), options) ?? {};
     const send = (listener: QueryListener) => {
@@ -98,7 +98,7 @@ export class FakeNode extends SerfNode {
     return new QueryResults(send, this.host.logger, options.signal);
   }
 
-  /** @internal Registers a handler whose options are checked. */
+  /** @internal Registers a call handler whose options `serve` has checked, and records it for `receiveCall`. */
   protected override addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     const remove = super.addHandler(name, handler, gate);
     this.callHandlers.set(name, { handler, gate });
@@ -108,7 +108,7 @@ export class FakeNode extends SerfNode {
     };
   }
 
-  /** The other members answer as the option `call` defines. */
+  /** Calls a member. If it is another member, its answer comes from the option `call` of `createFakeNode`. */
   override async call(
     member: string,
     name: string,
@@ -120,7 +120,7 @@ export class FakeNode extends SerfNode {
     return this.callStandIn(name, { handler: (call) => answer(member, name, call.payload) }, payload, options);
   }
 
-  /** The other members act as the option `openStream` defines. */
+  /** Opens a stream to a member. If it is another member, the option `openStream` of `createFakeNode` handles it. */
   override async openStream(member: string, name: string, options?: CallOptions): Promise<MemberStream> {
     if (!this.others.has(member)) return super.openStream(member, name, options);
     const handler = this.expectServed(`the stream "${name}"`, member, this.options.openStream);
@@ -190,7 +190,10 @@ export class FakeNode extends SerfNode {
     this.deliver(event);
   }
 
-  /** Runs `handler` by a real call to this node, so that limits, signals and errors are real. */
+  /**
+   * Registers `handler` on this node under a temporary name, and calls it there. So limits, abort signals and errors
+   * behave as in a real call.
+   */
   private callStandIn(name: string, { handler, gate }: Served, payload?: Uint8Array | string, options?: CallOptions) {
     const standIn = `${name}#${++this.standIns}`;
     const remove = super.addHandler(standIn, handler, gate);

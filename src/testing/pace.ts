@@ -7,7 +7,7 @@ export type TestTime = "virtual" | "manual" | "real";
 
 /** Controls the time of a simulated network. */
 export interface Pace {
-  /** Advances time by at most `limitMs`, then lets the program react. */
+  /** Advances time by at most `limitMs`, then yields to the event loop so that promises and listeners can run. */
   step(limitMs: number): Promise<void>;
   /**
    * Called for each use of the cluster. Time then passes by itself for a limited period, so that a cluster that was not
@@ -18,17 +18,17 @@ export interface Pace {
 }
 
 /**
- * How long virtual time passes after the last use of the cluster. Members detect every failure and every return within
- * it.
+ * How long virtual time keeps running after the last use of the cluster. This is long enough for the members to detect
+ * every member that has failed or has come back.
  */
 const virtualAwakeMs = 600_000;
-/** How long real time passes after the last use of the cluster. The process stays alive during it. */
+/** In "real" mode, how long time keeps running after the last use of the cluster. The process stays alive meanwhile. */
 const realAwakeMs = 10_000;
-/** The interval between two steps in real time. */
+/** In "real" mode, how often the network's time catches up with the clock of the process. */
 const tickMs = 5;
 /**
- * The longest time that one step in real time makes up for. If the process was paused for longer, the cluster was
- * paused too.
+ * In "real" mode, the most that one tick advances the network's time. If the process was paused for longer, the rest
+ * is not simulated, as if the cluster had been paused too.
  */
 const catchUpMsMax = 100;
 
@@ -36,15 +36,18 @@ export function createPace(time: TestTime, network: SimulatedNetwork): Pace {
   return time === "real" ? new RealPace(network) : new VirtualPace(network, time === "manual" ? 0 : virtualAwakeMs);
 }
 
-/** Lets time pass whenever a caller starts to wait for a node, because the node then calls `ref`. */
+/**
+ * Connects a node to the simulated time. A node calls `ref` whenever a caller starts to wait for one of its operations.
+ * Here `ref` sets the time running, so that the operation can finish.
+ */
 export function createLifeline({ transport }: SimulatedHost, pace: Pace): Lifeline {
   return { close: async () => transport.close(), ref: () => pace.wake(), unref: () => undefined, network: "test" };
 }
 
 /**
- * Runs as fast as the program can follow: one instant of the network in each turn of the event loop. So all promises
- * and listeners of one instant run before the next. `setImmediate` is imported from Node, because fake timers would
- * replace the global one.
+ * Advances simulated time as fast as possible. Each turn of the event loop runs one instant: the network's events that
+ * are due at the same time. So all promises and listeners of one instant run before the next instant. `setImmediate` is
+ * imported from Node, because fake timers would replace the global one.
  */
 class VirtualPace implements Pace {
   private readonly network: SimulatedNetwork;
@@ -81,7 +84,10 @@ class VirtualPace implements Pace {
     setImmediate(() => this.move());
   }
 
-  /** The network checks the condition before the first instant and after it, so the second check stops it. */
+  /**
+   * Runs only the network's next instant with events, if it is within `limitMs`. `runUntil` checks its condition at the
+   * start and after each instant, so a condition that holds at the second check stops it after one instant.
+   */
   private runInstant(limitMs: number): void {
     let asked = 0;
     this.network.runUntil(() => ++asked > 1, limitMs);

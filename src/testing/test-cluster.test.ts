@@ -172,7 +172,7 @@ describe("time in a test cluster", () => {
   });
 });
 
-/** Waits until the condition holds, for at least 1,000 turns of the event loop. */
+/** Waits for 1,000 turns of the event loop, and then until the condition holds. */
 async function turnsUntil(condition: () => boolean): Promise<void> {
   for (let turns = 0; turns < 1000 || !condition(); turns++) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -52,7 +52,8 @@ export async function createTestCluster<const N extends number | readonly Create
   const cluster = new TestCluster<TestNodes<N>>(network, createPace(time, network), listOptions(nodes));
   const [first, ...others]: readonly SerfNode[] = cluster.nodes;
   const joins = others.map((node) => node.join([first!.localMember.address]));
-  // No other code has these nodes yet, so they can join in one synchronous call, whatever `time` is.
+  // No other code can listen to these nodes yet, so there is no need to yield to the event loop. One synchronous
+  // `runUntil` simulates all the joins, whatever the option `time` is.
   const areJoined = () => cluster.nodes.every((node) => countAlive(node) === cluster.nodes.length);
   if (!network.runUntil(areJoined, joinMsMax)) {
     await Promise.allSettled([...joins, cluster.close()]);
@@ -70,9 +71,9 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   readonly network: SimulatedNetwork;
   private readonly pace: Pace;
   private readonly hosts = new Map<SerfNode, SimulatedHost>();
-  /** A start that fails has used its address too. */
+  /** Numbers the nodes' addresses and default names. It counts failed starts too, because they use up an address. */
   private startCount = 0;
-  /** The primary key of each node at its start, or "" for a node without keys. */
+  /** The primary encryption key that each node started with, or "" for a node without keys. */
   private readonly primaryKeys = new Set<string>();
 
   constructor(network: SimulatedNetwork, pace: Pace, nodes: readonly CreateSerfOptions[]) {
@@ -84,7 +85,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   /**
    * Replaces `createSerf` of serf-ts in code that creates its own node: the node runs in this cluster's network. `bind`
    * and `host` have no effect. The node joins the cluster only with the option `agent`, or with `join`, as in `{ join:
-   * cluster.addresses }`. The cluster has no agents, so a node with `agent` announces its instances itself.
+   * cluster.addresses }`. The cluster has no agents, so a node with `agent` announces its service instances itself.
    */
   readonly createSerf = async (options: CreateSerfOptions = {}): Promise<SerfNode> => this.start(options);
 
@@ -99,7 +100,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
     this.pace.wake();
   }
 
-  /** Cuts the network between `nodes` and all other nodes, or the nodes in `from`. */
+  /** Cuts the network between `nodes` and the nodes in `from`. By default, `from` is all other nodes. */
   partition(nodes: readonly SerfNode[], from?: readonly SerfNode[]): void {
     const others = from ?? [...this.hosts.keys()].filter((node) => !nodes.includes(node));
     this.network.partition(

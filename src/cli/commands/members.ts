@@ -21,7 +21,7 @@ export const membersCommand = defineCommand({
   synopsis: "List the members of the cluster",
   description: [
     "List the members that an agent knows, with address, status and tags.",
-    "Filters are RE2 regular expressions that must match the whole value.",
+    "Filters are RE2 regular expressions. As in HashiCorp Serf, ^ and $ are added around each. So put choices in parentheses: 'web|db' also matches webhook, and '(web|db)' does not.",
     "On a terminal, the list has a header, is sorted by name, and shows failed and left members in colour. NO_COLOR=1 turns colours off. In a pipe, it has the format of HashiCorp Serf.",
   ],
   example: "members -status=alive -tag role=web",

@@ -1,5 +1,7 @@
 /** The tests of releases that fail with today's build for a known reason. Mend every other failure. */
 
+import type { Change } from "./changes.ts";
+
 /**
  * `test` is the beginning of the file and titles, as the report prints them. The failure's message must contain
  * `shows`, so that the entry does not excuse another failure of the same test.
@@ -12,6 +14,27 @@ interface Difference {
   readonly what: string;
   readonly failures: readonly Failure[];
 }
+
+/**
+ * The defaults that a release has changed. Without the option that restores the former one, these tests pass or fail by
+ * chance, so they cannot be listed as failures. They get the option, as UPGRADING-OLDER.md advises users.
+ */
+export const changedDefaults: readonly Change[] = [
+  // Since 0.2.0, scripts on events start at once. The test then passes only if one packet has all three events.
+  [
+    ["0.1.0"],
+    "interop/coalescing.test.ts",
+    /const args = .*;(?=[\s\S]*quick succession the script sees the last", tries)/,
+    '$& if (newcomerKind === "ours") args.push("-coalesce=trailing");',
+  ],
+  // Since 0.2.0, there are no extra pings for fast failures. The random order of probes then decides the test's time.
+  [
+    ["0.1.0"],
+    "interop/fast-failure.test.ts",
+    /profile: "lan",(?=[\s\S]*fastMsMax)/,
+    '$& env: { SERF_FAST_FAILURE_INTERVAL: "750ms" },',
+  ],
+];
 
 const step = "test/interop/differential/differential.test.ts > the differential scenario";
 const agentCommand = "test/e2e/agent-command.test.ts";

@@ -5,9 +5,10 @@ import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "nod
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { buildRelease, type Release, root, unpack } from "./builds.ts";
-import { differences } from "./differences.ts";
+import { applyChanges } from "./changes.ts";
+import { changedDefaults, differences } from "./differences.ts";
 import { findMissingNames } from "./exported-names.ts";
-import { mendRaces } from "./races.ts";
+import { races, secondTries } from "./races.ts";
 import { redirect } from "./redirect.ts";
 import { judge, type TestResult } from "./verdict.ts";
 
@@ -19,7 +20,8 @@ const missedMember = /4\/5 nodes reported success|expected \[ 'n\d' \] to deeply
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
   const folder = realpathSync(unpack(release));
   try {
-    mendRaces(folder, release.version);
+    const unmatched = applyChanges(folder, release.version, [...secondTries, ...races, ...changedDefaults]);
+    if (unmatched.length > 0) return unmatched;
     const redirection = redirect(folder, release.version);
     const missing = findMissingNames(buildRelease(release), folder);
     let results = runTests(folder, release, words);

@@ -241,3 +241,15 @@ describe("telemetry", () => {
       );
   });
 });
+
+test("telemetry that cannot start because of statsd_addr leaves no connection to statsite", async () => {
+  const statsite = await Statsite.start();
+  const statsiteAddress = `${loopback}:${statsite.port}`;
+  expect(() => startTelemetry({ statsdAddress: "no-port", statsiteAddress }, silentLogger)).toThrow("statsd_addr");
+  // A connection that the failed start had opened would arrive before this one.
+  const later = new StatsiteSink(statsiteAddress, silentLogger);
+  closers.push(() => later.close());
+  later.push("later:1|c\n");
+  await expect.poll(() => statsite.text, soon).toContain("later");
+  expect(statsite.sockets).toHaveLength(1);
+});

@@ -36,8 +36,9 @@ const runtimeCacheMs = 10_000;
 /** Also starts to measure this process. */
 export function startTelemetry({ statsdAddress, statsiteAddress }: TelemetryOptions, logger: Logger): Telemetry {
   const senders: StatsSink[] = [];
-  if (statsiteAddress !== "") senders.push(new StatsiteSink(statsiteAddress, logger));
+  // Each sink throws for an invalid address. The statsite sink connects at once, so nothing may throw after it.
   if (statsdAddress !== "") senders.push(new StatsdSink(statsdAddress, logger));
+  if (statsiteAddress !== "") senders.push(new StatsiteSink(statsiteAddress, logger));
   // A collector of many machines needs the host name to distinguish gauges. Counters and samples are added up.
   const keys = new MetricKeys("serf-agent", senders.length > 0 ? hostname() : "");
   const memory = createMemoryMetrics(keys);

@@ -107,7 +107,7 @@ export const webhookOptions = {
     default: 20,
     doc: "Requests per second from one address. Short bursts can have twice as many.",
   },
-  trace: { type: boolean(), default: false, doc: "Log each accepted request." },
+  trace: { type: boolean(), default: false, doc: "Log each request." },
 } as const;
 
 export type WebhookOptions = ResolvedOptions<typeof webhookOptions>;

@@ -17,7 +17,7 @@ const withAgentOptions = ["agent", "validate"];
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
-  "compose-deploy": "../guides/DEPLOY.md",
+  "compose-deploy": "COMPOSE.md",
   cutover: "RUNS.md#start-first",
   event: "../guides/HANDLERS.md",
   query: "../guides/HANDLERS.md",

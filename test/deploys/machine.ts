@@ -7,7 +7,7 @@ import { jsonFile, launch, sh, startDocker, until } from "../engines/programs.ts
 
 export const image = "127.0.0.1:5000/shop";
 export const projects = join(tmpdir(), "srv");
-export const guide = readFileSync("docs/guides/DEPLOY.md", "utf8");
+const guide = readFileSync("docs/guides/DEPLOY.md", "utf8");
 
 /** A web server that exits at once on SIGTERM. "/cgi-bin/slow" sends its answer in two halves. */
 const server = `trap exit TERM

@@ -1,4 +1,4 @@
-/** Where a deploy may end elsewhere than Compose. Each entry quotes the words of DEPLOY.md that list it. */
+/** Where a deploy may end elsewhere than Compose. Each entry quotes the words of COMPOSE.md or TROUBLESHOOTING.md that list it. */
 
 import type { Mode } from "./case.ts";
 import type { CaseName } from "./cases/index.ts";
@@ -53,7 +53,7 @@ export const differences: readonly Difference[] = [
   {
     cases: ["neighbours"],
     lines: /^deploy: db (fate is "kept"|Config.User is "1")/,
-    guide: "If they run, they are not pulled, built or replaced",
+    guide: "does not pull, build or replace a running Compose service without the version",
   },
   {
     cases: ["env-files"],
@@ -63,28 +63,28 @@ export const differences: readonly Difference[] = [
   {
     cases: ["neighbours"],
     lines: /^deploy: admin (fate is "kept"|\$RELEASE is "1"|Config.Image is "\S+:1")/,
-    guide: "If they run, they keep their version",
+    guide: "with the label of another service keeps its version",
   },
   {
     cases: ["neighbours", "env-files"],
     lines: /^up: (db|admin) fate is "new"/,
-    guide: "It can replace the services that were left alone",
+    guide: "It can replace the Compose services that the deploy left running",
   },
   {
     cases: ["shell"],
     lines: /^(deploy: web \$STAGE is "development"|up: web fate is "new")/,
-    guide: "They are not seen, so the file's defaults apply",
+    guide: "does not see the variables of your shell",
   },
   {
     cases: ["networks"],
     lines: /^deploy: proxy fate is "new", not "restarted"/,
-    guide: "One with `links` is replaced",
+    guide: "It replaces a proxy with `links`",
   },
   {
     cases: ["dependents"],
     before: "5",
     lines: /^deploy: ((proxy|monitor) fate is "restarted"|bystander fate is "kept"), not "new"/,
-    guide: "If they run, they are not pulled, built or replaced",
+    guide: "does not pull, build or replace a running Compose service without the version",
   },
   {
     cases: ["migrations"],
@@ -104,8 +104,6 @@ export const differences: readonly Difference[] = [
   replacedByUp(["sidecars"], "net|ipc|pid"),
 ];
 
-const startedOtherwise = "The project runs with other files, variables or another name";
-
 /** The copy that is deployed in place shows that this remedy works. */
 const inPlaceOnly = (cases: readonly CaseName[], cause: string, guide: string): Refusal => ({
   cases,
@@ -118,15 +116,15 @@ const lacksInEnv = (name: CaseName, line: string): Refusal => ({
   cases: [name],
   message: new RegExp(`Add ${line.replace("@name", "\\S+")} to \\S+/\\.env`),
   remedy: `echo ${line} >>.env`,
-  guide: startedOtherwise,
+  guide: `Add ${line.split("=")[0]}=`,
 });
 
 export const refusals: readonly Refusal[] = [
-  inPlaceOnly(["fixed"], "container_name", "A fixed host port, IP address"),
+  inPlaceOnly(["fixed"], "container_name", "a fixed host port, IP address"),
   inPlaceOnly(["fixed-mac"], "mac_address", "`mac_address`"),
   inPlaceOnly(["tunnel", "host-network"], "network_mode", "a shared `network_mode`"),
   inPlaceOnly(["pre-start"], "pre_start", "`pre_start`"),
-  inPlaceOnly(["labelled-proxy"], "Move the label", "a label on a proxy before the version"),
+  inPlaceOnly(["labelled-proxy"], "Move the label", "refuses the label `serf.service` on a proxy"),
   {
     cases: ["edited-network"],
     mode: "first",
@@ -141,7 +139,7 @@ export const refusals: readonly Refusal[] = [
     cases: ["env-flag"],
     message: /prod\.env.*\/\.env/,
     remedy: "cp prod.env .env; ln -sf .env prod.env",
-    guide: startedOtherwise,
+    guide: "was started with --env-file",
   },
   {
     cases: ["directory-flag"],

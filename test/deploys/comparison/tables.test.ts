@@ -1,5 +1,5 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { guide } from "../machine.ts";
 import { type CaseName, cases } from "./cases/index.ts";
 import { differences, refusals } from "./differences.ts";
 import { choices, serviceKeys, withoutCase } from "./keys.ts";
@@ -18,7 +18,8 @@ test("tables: a key with a case has no excuse", () => {
   expect(wordsOf(cases).filter((word) => excused.includes(word))).toEqual([]);
 });
 
-test("tables: the guide lists each difference and each refusal", () => {
-  const text = guide.replaceAll(/\s+/g, " ");
+test("tables: the manual lists each difference and each refusal", () => {
+  const pages = ["reference/COMPOSE", "guides/TROUBLESHOOTING"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
+  const text = pages.join().replaceAll(/\s+/g, " ");
   expect([...differences, ...refusals].map((one) => one.guide).filter((words) => !text.includes(words))).toEqual([]);
 });

@@ -14,7 +14,7 @@ export interface AgentNetwork {
   readonly bind: Endpoint;
   /** The configured address. If undefined, the agent advertises its bound address or chooses one of this machine. */
   readonly advertise: Endpoint | undefined;
-  /** The interface that has given the bind address, if the option `bind` has not. */
+  /** The network interface whose address is the bind address. Absent if the option `bind` sets the address. */
   readonly interfaceName?: string;
   /** Messages for the operator, one per line. */
   readonly notices: readonly string[];
@@ -37,8 +37,8 @@ export async function resolveNetwork(config: {
 }
 
 /**
- * Returns the address and port that other members get. Chooses the address if none is configured, or if it means "all
- * addresses", because other members cannot connect to that.
+ * Returns the address and port to advertise to other members. Chooses an address of this machine if none is configured,
+ * or if the configured one means "all addresses", because other members cannot connect to that.
  */
 export function decideAdvertised(
   { bind, advertise }: AgentNetwork,

@@ -20,10 +20,10 @@ export interface AgentDeps {
 
 /** The objects that an agent shares with other agents in its process. */
 export interface SharedParts {
-  /** One directory of member descriptions for all of them. */
+  /** One directory of member descriptions for all agents in the process. */
   readonly directory: Directory;
   readonly telemetry: Telemetry;
-  /** Returns the host to use, based on the one with the agent's sockets. */
+  /** Takes the host that has the agent's sockets, and returns the host that the agent should use. */
   readonly wrapHost: (host: NodeHost) => NodeHost;
   readonly servesRpc: boolean;
 }

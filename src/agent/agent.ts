@@ -63,7 +63,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly logs: LogBuffer;
   /** Resolves with the reason when the agent has shut down. */
   readonly ended: NodeEnded;
-  /** The checks of its services and of the plugin `check`. */
+  /** The health checks of the agent's services and of the plugin `check`. */
   readonly health: AgentHealth;
   /** Set after the start if the agent runs plugins. */
   plugins: AgentPlugins | undefined;
@@ -75,7 +75,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly ownTags: OwnTags;
   /** @internal */
   readonly programs: AttachedPrograms;
-  /** @internal A reload does not change it. */
+  /** @internal The option `plugin_access` at the agent's start. A reload does not change it. */
   readonly pluginAccess: PluginAccess;
 
   private config: AgentConfig;
@@ -122,7 +122,8 @@ export class Agent extends ClusterNode implements ServedAgent {
       },
     });
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
-    // Otherwise a stranger could read the key, or install one that outlasts the change.
+    // While unencrypted messages are accepted, refuse key requests. Otherwise a stranger could read the key, or install
+    // one that stays valid once encryption is enforced.
     if (this.serf.encrypted && !this.serf.demandsKey) this.serf.keysRefusal = keysRefusal;
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -177,12 +178,12 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.stopGauges = measureHealth(this, this.host);
   }
 
-  /** The address for other members, with the port that is actually bound. */
+  /** The address on which the agent listens for other members, with the port that is actually bound. */
   get bound(): Endpoint {
     return this.host.transport.bound;
   }
 
-  /** The address that other members get. If the agent has chosen it, it follows that of the machine. */
+  /** The address that other members use. If the agent has chosen it, it changes when the machine's address does. */
   get advertised(): Endpoint {
     return { address: this.serf.localMember.address, port: this.serf.localMember.port };
   }
@@ -279,7 +280,10 @@ export class Agent extends ClusterNode implements ServedAgent {
     await this.ownTags.update(set, remove);
   }
 
-  /** @internal As `updateTags`, but a full disk does not keep a failed check from taking the node out of its pools. */
+  /**
+   * @internal Like `updateTags`, but the tags apply even if they cannot be saved. So a failed check takes the node out
+   * of its pools even if the disk is full.
+   */
   async updateTagsForPlugin(set: Tags, remove: readonly string[]): Promise<void> {
     expectTexts("set", set);
     expectList("remove", remove);
@@ -303,7 +307,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { tagsFile } = this.config;
     const { dissemination, eventScripts, fastFailure, tags } = config;
     checkTagsSource({ tags, tagsFile });
-    // The agent writes its tags as at its start, even if the new configuration differs. Absent options stay.
+    // A reload does not change the tags file. Options that the new configuration lacks keep their values.
     this.config = { ...this.config, ...config, tagsFile };
     this.serf.memberlist.setFastFailure(fastFailure);
     this.scripts.setScripts(eventScripts);
@@ -323,7 +327,10 @@ export class Agent extends ClusterNode implements ServedAgent {
     };
   }
 
-  /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. A survey includes saved balancers. */
+  /**
+   * @internal Asks members whether their consumers send requests to the question's endpoints. Without `names`, it asks
+   * all members. In that case, or in a survey, the result also has the balancers known only from the data directory.
+   */
   async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly SurveyAnswer[]> {
     const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
     const unlisted = this.savedBalancers?.unlisted ?? [];

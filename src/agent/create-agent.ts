@@ -21,7 +21,7 @@ export interface CreateAgentOptions extends Partial<Omit<AgentOptions, "services
   readonly services?: readonly (string | ServiceOptions)[];
 }
 
-/** How the program receives the agent's log. */
+/** Sets how the program that embeds the agent receives the agent's log. */
 export interface CreateAgentSurroundings {
   /** Receives each log line of `logLevel` and above. Without it, lines are only kept for monitors. */
   readonly printLine?: (line: string) => void;

@@ -39,12 +39,12 @@ export function joinErrorText(outcome: JoinResult): string {
   return `${plural(failures.length, "error")} occurred:${points}\n\n`;
 }
 
-/** The same words on one line, for the log. */
+/** Returns the message of `joinErrorText` on one line, for the log. */
 export function joinErrorLine(outcome: JoinResult): string {
   return joinErrorText(outcome).replaceAll("\n\t", " ").trimEnd();
 }
 
-/** Answers a query. Its errors have the text of HashiCorp Serf, which mentions a key query for every query. */
+/** Answers a query. As in HashiCorp Serf, the error message says "key query" for every kind of query. */
 export function respondTo(query: QueryEvent, payload: Uint8Array): void {
   try {
     query.respond(payload);

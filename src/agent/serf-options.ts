@@ -92,7 +92,7 @@ function unfinishedStreamsFor(memoryBytes: number | undefined): Partial<Memberli
   return { unfinishedStreamBytesMax: Math.max(oneMessageBytes, Math.min(usual, Math.floor(memoryBytes / 8))) };
 }
 
-/** If the option is not set, the value of the profile applies. */
+/** Returns nothing if `fast_failure_dwell` is 0 (not set), so that the value of the profile applies. */
 function fastFailureDwell({
   fastFailureDwellMs,
 }: AgentConfig): Pick<MemberlistOptions, "fastFailureDwellMs"> | undefined {

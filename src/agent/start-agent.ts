@@ -13,8 +13,8 @@ import { startTelemetry } from "./telemetry/telemetry.ts";
 
 /**
  * Binds all sockets, then starts the node. If a port is in use or an option is invalid, it rejects with a SerfError
- * whose message is for the operator. Then nothing is left running, and no other member has noticed the agent.
- * The caller holds the claim on the data directory.
+ * whose message is for the operator. Then nothing is left running, and no other member has noticed the agent. The
+ * caller must already have locked the data directory with `claimDataDir`.
  */
 export async function startAgent(
   config: AgentConfig,
@@ -66,7 +66,10 @@ async function startNode(
   }
 }
 
-/** A program with the default options has both the host name and the agent's port. */
+/**
+ * Adds a hint to an "address in use" error if a program that embeds serf-ts may be the cause. With the default options,
+ * such a program takes both the host name as its node name and the agent's port.
+ */
 async function blameProgram(error: SerfError): Promise<never> {
   if (error.code !== "ADDRESS_IN_USE" || !(await isNameOfProgram())) throw error;
   const hint = `${error.hint} If it is a program with serf-ts, set the option \`agent: true\` of createSerf.`;

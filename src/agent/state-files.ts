@@ -63,7 +63,7 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   return restored;
 }
 
-/** Only reads. Throws as `restoreState` does. */
+/** Loads the keys that the agent would start with, and writes no file. Throws the same errors as `restoreState`. */
 export function restoreKeys(config: AgentConfig, logger: Logger): RestoredKeys {
   const { encryptKey, dataDir } = config;
   const path = keyringFileOf(config);
@@ -85,7 +85,7 @@ export function restoreKeys(config: AgentConfig, logger: Logger): RestoredKeys {
   }
   const keys = readKeys(readJson(path, "keyring"));
   logger.log("INFO", `agent: Restored keyring with ${keys.length} keys from ${path}`);
-  // A file that no option names may belong to another agent by now.
+  // A keyring file that only an earlier start has configured may belong to another agent by now, so it is not written.
   return path === config.keyringFile ? { keys, saveKeys: (changed) => writeKeyringFile(path, changed) } : { keys };
 }
 
@@ -106,7 +106,7 @@ function readKeys(json: unknown): readonly Uint8Array[] {
   return keys;
 }
 
-/** The messages never contain the key, even if it is invalid. */
+/** Decodes a key from base64. The error messages never contain the key, even if it is invalid. */
 function decodeKey(text: string): Uint8Array {
   const key = base64Decode(text.trim());
   if (key === undefined) throw new SerfError("INVALID_KEY", "Failed to decode key from keyring: illegal base64 data");

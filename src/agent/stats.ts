@@ -9,15 +9,15 @@ export interface AgentStatsSource {
   readonly serfStats: Readonly<Record<string, string>>;
   readonly join: JoinStatus;
   readonly isOnlySeedSearching: boolean;
-  /** The data directory shows an earlier deploy, and has never seen another machine. */
+  /** True if the data directory records an earlier deploy, and this agent has never been in a cluster. */
   readonly hasDeployedAlone: boolean;
   /** The number of user events that wait for the join. */
   readonly heldEvents: number;
   readonly scripts: readonly EventScript[];
-  /** Only while the node is in maintenance. */
+  /** The section `maintenance`. Set only while the node is in maintenance. */
   readonly maintenance?: Readonly<Record<string, string>> | undefined;
   readonly instanceMaintenance: Readonly<Record<string, string>>;
-  /** Only while a file lacks a change that has been made: the problem, for "tags" and for "instances". */
+  /** Set only while a change could not be saved to its file: the error, under the key "tags" or "instances". */
   readonly unsaved?: Readonly<Record<string, string>> | undefined;
   /** One line for each plugin instance. Empty without plugins. */
   readonly plugins: Readonly<Record<string, string>>;

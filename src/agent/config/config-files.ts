@@ -107,8 +107,8 @@ function identifyKey([outer, key]: KeyPath): string {
 }
 
 /**
- * Adds the options of `config`, an object that stands under the keys `folder`. Related options can be grouped in such
- * objects.
+ * Adds the options in the JSON object `config` to `source`. Related options can be grouped in nested objects: `folder`
+ * is the path of keys that leads to `config`, such as ["mdns"].
  */
 function addEntries(source: OptionSource, config: object, folder: readonly string[], path: string): void {
   for (const [key, value] of Object.entries(config)) {
@@ -161,7 +161,7 @@ function problemIn(path: string, problem: string): SerfError {
   return new SerfError("INVALID_CONFIG_FILE", `Error decoding '${path}': ${problem}`);
 }
 
-/** Removes what the message already contains from Node's "ENOENT: no such file or directory, open '…'". */
+/** Shortens Node's "ENOENT: no such file or directory, open '…'" to its middle part. The caller adds the path. */
 function describeFailure(error: unknown): string {
   return messageOf(error)
     .replace(/^E\w+: /, "")

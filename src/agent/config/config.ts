@@ -13,8 +13,8 @@ import { type Environment, readEnvironment } from "./environment.ts";
 import { isNotBlank, tidyValues } from "./given-values.ts";
 
 /**
- * A checked and complete configuration. The role is a tag, the node name is set, and intervals are not below their
- * minimum.
+ * A checked and complete configuration. The option `role` is copied into the tags, the node name is set, and intervals
+ * are not below their minimum.
  */
 export interface AgentConfig extends AgentOptions {
   readonly eventScripts: readonly EventScript[];
@@ -24,7 +24,7 @@ export interface LoadedConfig {
   readonly config: AgentConfig;
   /** Messages for the operator, one per line. They do not stop the agent. */
   readonly notices: readonly string[];
-  /** The next step for notices that have HashiCorp Serf's text, one per line. */
+  /** Advice for the operator, one per line. It is separate, so that the notices keep HashiCorp Serf's exact text. */
   readonly hints: readonly string[];
 }
 
@@ -89,14 +89,17 @@ export function needsRestart(started: AgentConfig, wanted: AgentConfig): readonl
   });
 }
 
-/** Only a warning, because the other seeds may work. */
+/** Returns a warning if the seed is not a valid address. That is not an error, because the other seeds may work. */
 function reviewSeed(seed: string): string[] {
   const parsed = parseJoinAddress(seed, 0);
   if (isSeedCommand(seed) || !("problem" in parsed)) return [];
   return [`Warning: An address of -retry-join cannot be used: ${parsed.problem}`];
 }
 
-/** A line for Consul can have secrets, and seeds appear in logs and reports. */
+/**
+ * Shortens an unusable seed in Consul's syntax, "provider=aws …", to its first part. The rest can contain credentials,
+ * and seeds appear in logs and reports.
+ */
 function withoutCredentials(seed: string): string {
   const [provider] = /(?<=^|\s)provider=\w*/.exec(seed) ?? [];
   return provider !== undefined && reviewSeed(seed).length > 0 ? provider : seed;

@@ -61,7 +61,8 @@ function suspectTypingError(variable: string): string[] {
 const variables = new Set(Object.values<Option<unknown>>(agentOptions).map(variableOf));
 
 /**
- * Maps what users may type after the prefix to a variable: the rest of its name ("start_join") or the flag ("join").
+ * Maps each word that users may type after "SERF_" to the variable that they mean. The words are the rest of the
+ * variable's name ("start_join") and the option's flag ("join").
  */
 const variableOfWord = new Map(
   Object.values<Option<unknown>>(agentOptions).flatMap((option) => {

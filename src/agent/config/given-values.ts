@@ -68,8 +68,8 @@ function isTexts(value: unknown): value is readonly string[] {
 }
 
 /**
- * Some editors and systems replace invalid UTF-8 with U+FFFD, so the original bytes are lost. Other bytes that are not
- * UTF-8 are only allowed in tags.
+ * Throws if a value that other members see contains U+FFFD. Some editors and systems replace invalid UTF-8 with that
+ * character, so the original bytes are lost. Raw bytes that are not UTF-8 are allowed only in tags.
  */
 function checkReadable(options: AgentOptions): void {
   for (const name of shownToMembers) {

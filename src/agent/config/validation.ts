@@ -1,4 +1,4 @@
-/** Makes the checks of an agent's start that need none of its ports and write no file. */
+/** Checks a configuration as the agent's start would, but binds none of the agent's ports and writes no file. */
 
 import { createSocket } from "node:dgram";
 import { accessSync, constants, existsSync, lstatSync, statSync } from "node:fs";
@@ -29,7 +29,7 @@ import { readCollectorAddress } from "../telemetry/stats-lines.ts";
 import type { AgentConfig } from "./config.ts";
 
 export interface Validation {
-  /** Each would keep the agent from starting. */
+  /** Each of these problems would keep the agent from starting. */
   readonly problems: readonly SerfError[];
   readonly warnings: readonly string[];
 }
@@ -71,7 +71,7 @@ export async function validateConfig(config: AgentConfig): Promise<Validation> {
   return { problems, warnings: [...warnings, ...(await reviewFiles({ ...config, tags: (restored ?? config).tags }))] };
 }
 
-/** The agent starts without these files, but a part of it does not work. */
+/** Returns warnings about the data directory and the handlers' files. The agent would start, but not work fully. */
 async function reviewFiles({ dataDir, eventScripts, tags }: AgentConfig): Promise<string[]> {
   const warnings: string[] = [];
   const unwritable = dataDir === "" ? undefined : whyNoAccess(nearestExisting(resolve(dataDir)), constants.W_OK);
@@ -81,7 +81,7 @@ async function reviewFiles({ dataDir, eventScripts, tags }: AgentConfig): Promis
     if (fault !== undefined && fault.kind !== "handler-unexamined")
       warnings.push(`A handler cannot run: ${fault.detail}`);
   }
-  // Handlers select members only by their tags.
+  // A member with nothing but tags is enough here, because handlers select members only by their tags.
   for (const { detail } of await findRefusingHandlers(eventScripts, { tags } as SerfMember))
     warnings.push(`A handler refuses all runs: ${detail}`);
   return [...new Set(warnings)];
@@ -101,7 +101,7 @@ function checkNode(config: AgentConfig, restored: RestoredState, network: AgentN
   memberlistOptionsOf(options);
 }
 
-/** One address that can be used is enough. */
+/** Throws if `-join` has a command or only invalid addresses. One valid address is enough. */
 function checkStartJoin(addresses: readonly string[]): void {
   const problems = addresses.map((address) => parseJoinAddress(address, 0)).filter((parsed) => "problem" in parsed);
   const problem = addresses.some(isSeedCommand)
@@ -129,7 +129,10 @@ async function checkRpcAddress(config: AgentConfig, network: AgentNetwork | unde
     );
 }
 
-/** Port 0 is always free. The list of interfaces would miss addresses that the system lets programs bind all the same. */
+/**
+ * Tests that this machine has the address, by binding port 0 on it, which is always free. A look at the list of
+ * interfaces would miss other addresses that the system lets programs bind.
+ */
 function checkOwnAddress(address: string, override: string): Promise<void> {
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
   return new Promise<void>((resolve, reject) => {
@@ -149,7 +152,7 @@ function checkSnapshot(config: AgentConfig): void {
     throw new SerfError("INVALID_OPTION", `Cannot write snapshot_path ${path}: illegal operation on a directory`);
 }
 
-/** The agent creates `data_dir`, but no other directory. */
+/** Throws if the path is not writable. Only `data_dir` may be missing, because the agent creates no other directory. */
 function checkWritable(option: string, path: string, { dataDir }: AgentConfig): void {
   const isDataDir = dataDir !== "" && resolve(path) === resolve(dataDir);
   const problem = whyNoAccess(isDataDir ? nearestExisting(resolve(path)) : path, constants.W_OK);

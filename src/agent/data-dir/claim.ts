@@ -15,8 +15,9 @@ const retryMs = 100;
 const noLock: DirectoryLock = { release: async () => undefined };
 
 /**
- * Call it before any state is read: in an overlapping restart, the former agent still writes. Waits for that agent to
- * end, and rejects with STATE_FILE_FAILED if it stays. If the directory cannot be locked, it only warns.
+ * Locks the data directory. Call it before any state is read: in an overlapping restart, the former agent still writes.
+ * Waits for that agent to exit, and rejects with STATE_FILE_FAILED after `waitMs`. If the directory cannot be locked,
+ * it only warns.
  */
 export async function claimDataDir(
   dataDir: string,
@@ -29,7 +30,7 @@ export async function claimDataDir(
     const lock = await tryClaim(dataDir, warn);
     if (lock !== undefined) return lock;
     if (attempt === 1) warn(`Another agent uses data_dir ${dataDir}. Waiting ${formatDuration(waitMs)} for it to end`);
-    // At random, so that two agents that start together do not meet again.
+    // The delay is random, so that two agents that start together do not collide again.
     await sleep(retryMs * (0.5 + Math.random()));
   }
   throw new SerfError("STATE_FILE_FAILED", `Another running agent uses data_dir ${dataDir}`, {
@@ -38,8 +39,9 @@ export async function claimDataDir(
 }
 
 /**
- * The image sets `data_dir`, also for a user who cannot enter that volume and keeps the snapshot elsewhere. Such an agent
- * runs without it. Any other one fails when it reads its state, because the directory may hold its keys.
+ * Drops `data_dir` from the configuration if this user cannot enter it and the snapshot is elsewhere. The Docker image
+ * sets `data_dir` even for such a user. Any other agent that cannot enter the directory fails when it reads its state,
+ * because the directory may hold its keys.
  */
 export function withoutClosedDataDir<C extends { readonly dataDir: string; readonly snapshotPath: string }>(
   config: C,

@@ -1,4 +1,4 @@
-/** What the data directory remembers of the agent's cluster. */
+/** Records in the data directory that the agent has been in a cluster, and with which members. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ import type { Serf } from "../../serf/serf.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const fileName = "joined";
-/** One that answers is enough. */
+/** The most members that are saved. One member that answers is enough to rejoin. */
 const membersMax = 8;
-/** A seed whose former members are silent for this time works as a cluster of one. They may all be switched off. */
+/** If no former member answers within this time, a seed runs as a cluster of one. They may all be switched off. */
 const patienceMs = 60_000;
 /** The shortest time between two looks at the member list, which can be long and change often. */
 const pauseMs = 1_000;
@@ -32,11 +32,12 @@ const file = {
 type Saved = v.InferOutput<typeof file.schema>;
 
 /**
- * Keeps a file once the agent has been in a cluster. The first agent of a cluster often has no seeds itself. After a
- * restart, only this file shows it that members may be looking for it.
+ * Writes a file once the agent has been in a cluster. The first agent of a cluster often has no seeds itself. After a
+ * restart, only this file shows the agent that members may be looking for it.
  *
- * A seed also saves a few members, because its seeds may lead only to itself, and not all members ping it. It uses them
- * only with the same address and seeds: a copy of the directory, or new seeds, may stand for another cluster.
+ * An agent that is a seed also saves a few members, because its own seeds may lead only to itself, and not all members
+ * ping it. It rejoins them only if its address and seeds are unchanged: a copy of the directory, or new seeds, may
+ * stand for another cluster.
  */
 export class FormerCluster {
   private readonly path: string;
@@ -49,7 +50,7 @@ export class FormerCluster {
   private isStopped = false;
   private isRecalled = false;
 
-  /** `seeds`: those of the configuration. Call it right after the node's start. */
+  /** Call it right after the node's start. `seeds` are the seeds of the configuration. */
   constructor(dataDir: string, seeds: readonly string[], serf: Serf, host: Host) {
     this.path = join(dataDir, fileName);
     this.serf = serf;
@@ -68,7 +69,7 @@ export class FormerCluster {
     return !existsSync(this.path);
   }
 
-  /** The members may have changed. */
+  /** Updates the file if needed. Call it whenever the members may have changed. */
   review(): void {
     const { state } = this.serf.joining.status;
     const hasGivenUp = state === "first" && this.isRecalled;
@@ -82,7 +83,7 @@ export class FormerCluster {
     });
   }
 
-  /** The operator takes the agent out of its cluster. */
+  /** Removes the saved members from the file. Call it when the operator makes the agent leave its cluster. */
   forgetMembers(): void {
     this.stop();
     if (this.saved?.seed !== undefined) this.write({ version: 1 });
@@ -103,7 +104,7 @@ export class FormerCluster {
   private describe(): Saved {
     const { joining, localMember, memberlist, membership } = this.serf;
     if (!memberlist.joiner.hasReachedSelf && !this.isRecalled) return { version: 1 };
-    // The saved ones come first, so that the file rarely changes.
+    // Members that are already in the file are chosen first, so that the file rarely changes.
     const kept = new Set(this.saved?.seed?.alive.map(({ name }) => name));
     const choose = (members: readonly SerfMember[]) =>
       members
@@ -112,7 +113,7 @@ export class FormerCluster {
         .map((member) => ({ name: member.name, address: formatEndpoint(member) }));
     const keptFirst = (a: SerfMember, b: SerfMember) => Number(kept.has(b.name)) - Number(kept.has(a.name));
     const alive = choose(membership.withStatus("alive").sort(keptFirst));
-    // Those that it has not met since its start may be behind a partition.
+    // Former members that the agent has not heard of since its start stay in the file: they may be behind a partition.
     const failed = [...joining.unmet, ...choose(membership.latestFailed())].slice(0, membersMax - alive.length);
     return {
       version: 1,
@@ -120,7 +121,7 @@ export class FormerCluster {
     };
   }
 
-  /** The agent can do without the members, so a damaged file does not stop it. */
+  /** A damaged file causes only a warning, because the agent can run without the saved members. */
   private read(): Saved | undefined {
     try {
       return readStateFile(this.path, file);

@@ -1,4 +1,4 @@
-/** Remembers where earlier starts kept their state, so that a removed or changed option loses none without a word. */
+/** Remembers where earlier starts kept their state, so that a removed or changed option never loses state silently. */
 
 import { statSync } from "node:fs";
 import { isAbsolute, join, relative, resolve } from "node:path";
@@ -18,15 +18,21 @@ const pathsFile = {
   hint: "Check that the configuration still has its key, and then delete the file.",
 };
 
-/** By the key of the option. A path inside the data directory is relative, so that a copy has its own. */
+/**
+ * Paths by the key of their option, such as "tags_file". A path inside the data directory is relative, so that a copy
+ * of the directory refers to its own files.
+ */
 type Paths = Readonly<Record<string, string>>;
 
 function readPaths(dataDir: string): Paths {
-  // serf-ts 0.3.0 keeps no list. This is the usual name.
+  // serf-ts 0.3.0 writes no list of paths. Without a list, assume the usual name of the keyring file.
   return readStateFile(join(dataDir, fileName), pathsFile)?.paths ?? { keyring_file: "keyring.json" };
 }
 
-/** Empty if there is none. Without any configured key, the former one counts. Throws STATE_FILE_FAILED. */
+/**
+ * Returns the path of the keyring file, or "" if there is none. If the configuration has no key at all, the keyring
+ * file of an earlier start is used. Throws STATE_FILE_FAILED.
+ */
 export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig): string {
   if (keyringFile !== "" || encryptKey !== "" || dataDir === "") return keyringFile;
   const { keyring_file: former } = readPaths(dataDir);
@@ -44,18 +50,18 @@ export function reviewPaths(config: AgentConfig): readonly string[] {
   try {
     former = readPaths(dataDir);
   } catch (error) {
-    // Only an agent without a key depends on the list.
+    // A warning is enough: only an agent without a configured key needs the list, to find its keyring file.
     warnings.push(messageOf(error));
   }
   const { paths, left } = comparePaths(former, { ...config, keyringFile });
   warnings.push(...left);
   if (isDeepStrictEqual(paths, former) || !mayWrite(dataDir)) return warnings;
-  // Every user may read it, so that one start as root does not stop the service's user.
+  // Every user may read the file, so that one start as root does not keep the service's user from starting the agent.
   const problem = writeStateFile(join(dataDir, fileName), { version: 1, paths }, 0o644);
   return problem === undefined ? warnings : [...warnings, `Failed to write to data_dir: ${problem}`];
 }
 
-/** Returns the paths to remember, and a warning for each that is left behind. */
+/** Returns the paths to remember, and a warning for each former path that still exists but is not used. */
 function comparePaths(former: Paths, config: AgentConfig): { paths: Paths; left: readonly string[] } {
   const { dataDir, encryptKey, keyringFile, pluginDir, snapshotPath, tagsFile } = config;
   const present = {
@@ -70,7 +76,8 @@ function comparePaths(former: Paths, config: AgentConfig): { paths: Paths; left:
     const before = former[option] === undefined ? "" : resolve(dataDir, former[option]);
     const isLeft = isUnused(before, option === "plugin_dir" ? path || join(dataDir, "plugins") : path);
     if (isLeft) left.push(unused(before, `${option} does not name it`));
-    // A pipe such as /dev/stdin is something else at the next start. encrypt_key replaces a keyring file for good.
+    // A pipe such as /dev/stdin is not remembered, because it is another file at the next start. An unused former path
+    // stays in the list, except for a keyring file that encrypt_key has replaced.
     if (path !== "" && !/^\/(dev\/(fd|std|null)|proc\/)/.test(path)) paths[option] = shorten(path, dataDir);
     else if (isLeft && (option !== "keyring_file" || encryptKey === "")) paths[option] = shorten(before, dataDir);
   }
@@ -82,7 +89,7 @@ function shorten(path: string, dataDir: string): string {
   return inside.startsWith("..") || isAbsolute(inside) ? resolve(path) : inside;
 }
 
-/** Also true if this user cannot find out. */
+/** Whether the path exists. Also true if that cannot be found out, such as without permission. */
 function mayExist(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined;

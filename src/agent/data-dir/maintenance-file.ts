@@ -1,4 +1,7 @@
-/** Keeps maintenance over a restart, as a file in the data directory. It lasts if `tags_file` is added or removed. */
+/**
+ * Saves the node's maintenance in the data directory, so that it survives a restart, even one that adds or removes
+ * `tags_file`.
+ */
 
 import { join, resolve } from "node:path";
 import * as v from "valibot";
@@ -11,15 +14,19 @@ type Places = Pick<AgentConfig, "dataDir" | "tagsFile">;
 const fileName = "maintenance";
 const maintenanceFile = {
   what: "maintenance file",
-  /** `tags_file` names the file that has the reason too. */
+  /** `tags_file` is the path of the tags file, if the reason for the maintenance is also saved there. */
   schema: v.object({ version: v.literal(1), reason: v.string(), tags_file: v.optional(v.string()) }),
   hint: "Delete the file to start without maintenance.",
 };
 
-/** Returns the reason, or undefined if there is none that the tags file could lack. Throws STATE_FILE_FAILED. */
+/**
+ * Returns the saved reason for the maintenance. Returns undefined if there is none, or if this file is only a copy of
+ * the reason in the current tags file. Throws STATE_FILE_FAILED.
+ */
 export function readMaintenance({ dataDir, tagsFile }: Places): string | undefined {
   const saved = readStateFile(join(dataDir, fileName), maintenanceFile);
-  // An operator, or serf-ts 0.3.0 after a rollback, may have ended maintenance in the tags file alone.
+  // The tags file wins over its copy: an operator, or serf-ts 0.3.0 after a rollback, may have ended the maintenance
+  // only there.
   return tagsFile !== "" && saved?.tags_file === resolve(tagsFile) ? undefined : saved?.reason;
 }
 
@@ -30,7 +37,10 @@ export function saveMaintenance(places: Places, reason: string | undefined): voi
     throw new SerfError("STATE_FILE_FAILED", `Failed to write the maintenance file: ${problem}`);
 }
 
-/** Makes the file agree with the tags file, which others may have changed. A failure loses only this copy. */
+/**
+ * Copies the reason from the tags file, which others may have changed, to the maintenance file. Errors are ignored,
+ * because they lose only the copy.
+ */
 export function copyMaintenance(places: Places, reason: string | undefined): void {
   if (places.dataDir !== "" && places.tagsFile !== "") write(places, reason);
 }

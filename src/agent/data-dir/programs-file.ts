@@ -1,4 +1,4 @@
-/** The instances of attached programs, so that the agent's next process begins with them. */
+/** Saves the instances of attached programs, so that the agent has them at once after a restart. */
 
 import { join } from "node:path";
 import * as v from "valibot";

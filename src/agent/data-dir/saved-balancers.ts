@@ -1,6 +1,6 @@
 /**
- * The members with a balancer, as the data directory remembers them. The member list loses one that has failed or left,
- * after a day or at a restart of this agent, but its balancer can still run.
+ * Saves the members that have a balancer in the data directory. The member list drops a failed or left member after a
+ * day, or at a restart of this agent, but that member's balancer can still be running.
  */
 
 import { join } from "node:path";
@@ -13,9 +13,12 @@ import type { Serf } from "../../serf/serf.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const membersMax = 256;
-/** A balancer that is off for less time may only be rebooting. */
+/**
+ * A balancer that is off is forgotten once its member has been down for this time. Until then, it may only be
+ * rebooting.
+ */
 const offMsMax = 24 * 3600 * 1000;
-/** The changes of a join go to the disk together. */
+/** The delay before a write, so that the many changes of one join are saved together. */
 const gatherMs = 100;
 
 const memberSchema = v.object({
@@ -23,7 +26,7 @@ const memberSchema = v.object({
   address: v.pipe(v.string(), v.ip()),
   port: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(65_535)),
   tags: v.record(v.string(), v.string()),
-  /** Since when it has failed or left. */
+  /** When the member failed or left, in milliseconds since 1970. */
   goneSinceMs: v.optional(v.number()),
 });
 const schema = v.object({ version: v.literal(1), members: v.array(memberSchema) });
@@ -43,7 +46,7 @@ export class SavedBalancers {
   private readonly members = new Map<string, SavedMember>();
   private gathering: Timer | undefined;
 
-  /** Call it before the node joins. The agent can do without the file, so a damaged one does not stop it. */
+  /** Call it before the node joins. A damaged file causes only a warning, because the agent can run without it. */
   constructor({ dataDir, reconnectTimeoutMs, tombstoneTimeoutMs }: Settings, serf: Serf, host: SavedBalancers["host"]) {
     this.path = join(dataDir, "balancers");
     this.host = host;
@@ -54,7 +57,8 @@ export class SavedBalancers {
     } catch (error) {
       host.logger.log("WARN", `agent: ${messageOf(error)}`);
     }
-    // A member that vanishes before this time was pruned.
+    // When each failed or left member is due to be reaped. A reaped member stays saved. A member that leaves the list
+    // before this time was pruned, and is forgotten.
     const reapMs = new Map<string, number>();
     serf.membership.onChange((name) => {
       const member = serf.member(name);
@@ -77,12 +81,12 @@ export class SavedBalancers {
     });
   }
 
-  /** Those that the member list lacks. */
+  /** The saved members that are not in the member list. */
   get unlisted(): SavedMember[] {
     return [...this.members.values()].filter(({ name }) => this.serf.member(name) === undefined);
   }
 
-  /** A probe has found that the member's balancer takes no connections. */
+  /** Call it when the member's balancer accepts no connections. Forgets a member that has been down for a day. */
   recordOff(name: string): void {
     const { goneSinceMs = Infinity } = this.members.get(name) ?? {};
     if (this.host.clock.wallMs() - goneSinceMs >= offMsMax) this.forget(name);
@@ -92,7 +96,7 @@ export class SavedBalancers {
     if (this.members.delete(name)) this.saveSoon();
   }
 
-  /** Saves the changes that wait. */
+  /** Writes pending changes to the file at once. */
   flush(): void {
     if (this.gathering === undefined) return;
     this.gathering.cancel();

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** Keys are letters here, and a keyring is a word. */
+/** In these tests, a letter stands for a key, and a string of letters for a keyring. */
 const keyOf = (letter: string) => new Uint8Array(16).fill(letter.charCodeAt(0));
 
 /** Starts with a key, saves each of the changes, and returns the keyring that it started with. */

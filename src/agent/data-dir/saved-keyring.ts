@@ -1,5 +1,5 @@
 /**
- * The keyring in an agent's data directory. `encrypt_key` starts it, and `serf keys` changes it.
+ * The keyring in an agent's data directory. It begins with the key of `encrypt_key`, and `serf keys` changes it.
  *
  * After a rotation, the configuration may still have any former primary key. An operator may also have put a new key
  * there, which must take effect. To tell these apart, the file has a hash of each key that was ever the primary one.

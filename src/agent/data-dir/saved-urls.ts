@@ -1,4 +1,7 @@
-/** An agent before 0.8.0 refuses a declaration that has a `url`. So files have the URLs in a field that it ignores. */
+/**
+ * Saves the URLs of instances apart from their declarations. An agent before 0.8.0 refuses a declaration that has a
+ * `url`, but ignores the separate field.
+ */
 
 import * as v from "valibot";
 

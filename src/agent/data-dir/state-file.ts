@@ -1,4 +1,7 @@
-/** The small JSON files in the data directory. Their names have no ".json": it may also be the configuration's. */
+/**
+ * Reads and writes the small JSON files in the data directory. Their names do not end in ".json", because the directory
+ * may also be a configuration directory, where all such files are read as options.
+ */
 
 import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
@@ -11,10 +14,10 @@ import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/fil
 const privateMode = 0o600;
 
 export interface StateFile<T> {
-  /** Such as "saved keyring". */
+  /** The name of the file in error messages, such as "saved keyring". */
   readonly what: string;
   readonly schema: v.GenericSchema<unknown, T>;
-  /** The next step if it is damaged. */
+  /** Advice for the operator if the file is damaged. */
   readonly hint: string;
 }
 
@@ -45,7 +48,7 @@ export function writeStateFile(path: string, content: object | undefined, mode =
       return;
     }
     const problem = writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, mode);
-    // The umask can have narrowed it.
+    // The umask may have removed permissions from `mode`.
     if (problem === undefined && mode !== privateMode) chmodSync(path, mode);
     return problem;
   } catch (error) {

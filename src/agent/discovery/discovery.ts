@@ -19,7 +19,7 @@ type DiscoveryOptions = Pick<
 export interface CreateDiscoveryDeps {
   readonly host: Host;
   readonly logger: Logger;
-  /** The address that other agents get. It is known from `start` on, and can change. */
+  /** Returns the address that this agent advertises. It is known from `start` on, and can change. */
   readonly advertised: () => Endpoint;
   readonly join: (addresses: readonly string[]) => Promise<JoinResult>;
   readonly members: () => readonly SerfMember[];

@@ -26,8 +26,8 @@ const ttlSeconds = 120;
 /** The size of every DNS header. */
 const headerBytes = 12;
 /**
- * The sizes with the shortest name, the root. A question adds type and class. A record also adds its time to live and
- * length.
+ * The smallest sizes of a question and a record, which have the shortest name, the root. A question adds type and class
+ * to the name. A record also adds its time to live and length.
  */
 const questionBytesMin = 5;
 const recordBytesMin = 11;
@@ -64,7 +64,7 @@ export function decodeMessage(bytes: Uint8Array): MdnsMessage | Rejected {
   if (bytes.length < bytesAnnounced(bytes)) return rejected("truncated", `${bytes.length} bytes for all its records`);
   try {
     const message = decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
-    // Both are zero in multicast DNS. RFC 6762, 18.3 and 18.11, requires that other messages are ignored.
+    // Opcode and response code are zero in multicast DNS. RFC 6762, 18.3 and 18.11, requires ignoring other messages.
     const { opcode, rcode } = message as unknown as { opcode: string; rcode: string };
     if (opcode !== "QUERY" || rcode !== "NOERROR") return rejected("unknown-kind", `opcode ${opcode}, rcode ${rcode}`);
     return message;
@@ -207,7 +207,7 @@ function isJoinable(address: string, isThisMachine: boolean): boolean {
 }
 
 /**
- * Unspecified, multicast and broadcast addresses, and IPv6 link-local ones, because the protocol cannot send the
- * interface they need.
+ * Addresses that cannot be joined: unspecified, multicast, broadcast and IPv6 link-local ones. A link-local address
+ * needs the name of an interface, which the protocol cannot send.
  */
 const unjoinable = new Networks(["0.0.0.0/8", "224.0.0.0/3", "::/128", "fe80::/10", "ff00::/8"]);

@@ -131,7 +131,7 @@ export class Discovery {
   }
 
   private receiveQuery(query: MdnsMessage, from: LinkSender, link: DiscoveryLink): void {
-    // The address of this node can change.
+    // The records are built for each query, because the address of this node can change.
     const answer = new ServiceRecords(this.deps).answer(query, from.port !== mdnsPort);
     if (answer !== undefined) link.answer(answer, from);
   }
@@ -154,7 +154,7 @@ export class Discovery {
     this.settleTimer ??= this.deps.timers.after(settleMs, () => void this.joinCandidates());
   }
 
-  /** Skips addresses of alive members. */
+  /** Joins the collected addresses, except those of alive members. */
   private async joinCandidates(): Promise<void> {
     this.settleTimer = undefined;
     const living = this.deps.livingMembers();

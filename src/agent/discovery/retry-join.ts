@@ -8,7 +8,10 @@ import { joinErrorLine } from "../messages.ts";
 
 type RetryOptions = Pick<AgentConfig, "retryJoin" | "retryIntervalMs" | "retryMax" | "replay">;
 
-/** The plan of -retry-join, with the words of HashiCorp Serf's log. `gaveUp` is called when -retry-max is reached. */
+/**
+ * Returns the settings of -retry-join, with a listener that logs HashiCorp Serf's messages. `gaveUp` is called when
+ * -retry-max is reached.
+ */
 export function retryJoinPlan(options: RetryOptions, logger: Logger, gaveUp: () => void): SeedPlan {
   const { retryJoin: addresses, retryIntervalMs: intervalMs, retryMax: retriesMax, replay } = options;
   let hasFailed = false;

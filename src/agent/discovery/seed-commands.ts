@@ -14,15 +14,15 @@ import { commandPrefix, isSeedCommand, parseJoinAddress } from "../../memberlist
 import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 
 const timeoutMsDefault = 30_000;
-/** A join contacts every address, and a command may list a whole fleet. */
+/** The most addresses used from one command. A join contacts every address, and a command may list a whole fleet. */
 const addressesMax = 16;
 const shownLengthMax = 200;
 
 type Found = { endpoints: readonly Endpoint[] } | { error: string };
 
 /**
- * Returns a host whose resolver runs the commands among `seeds()`, and no others. So all other code treats them like
- * host names, and an address from a member or a client cannot become a command.
+ * Returns a host whose resolver also runs seed commands, so that all other code can treat them like host names. It runs
+ * only the commands in `seeds()`, so an address from a member or a client cannot become a command.
  */
 export function withSeedCommands(
   host: NodeHost,
@@ -30,7 +30,7 @@ export function withSeedCommands(
   timeoutMs = timeoutMsDefault,
 ): NodeHost {
   const programs = new Programs({ graceMs: 1_000 });
-  /** The last run of each command. Lookups share one that has not ended. */
+  /** The last execution of each command. Lookups share an execution that has not ended yet. */
   const last = new Map<string, { readonly found: Promise<Found>; endedMs?: number }>();
   const start = (seed: string) => {
     const found = programs
@@ -59,7 +59,10 @@ export function withSeedCommands(
   return { ...host, resolver, close };
 }
 
-/** Throws unless the command has succeeded and printed something. A part of a list may hide the cluster. */
+/**
+ * Returns the addresses that the command printed. Throws if it failed, or printed nothing or too much, because an
+ * incomplete list may lack the addresses that lead to the cluster.
+ */
 function readAddresses(result: ProcessResult, timeoutMs: number): string[] {
   const { exitCode, signal, stderr, stdout, timedOut } = result;
   if (timedOut) throw new Error(`the command did not end in ${formatDuration(timeoutMs)}`);
@@ -84,7 +87,10 @@ export function parseSeedList(output: string): string[] | { readonly problem: st
   return { problem: `the command printed "${shorten(wrong)}". Let it print only HOST or HOST:PORT for each seed` };
 }
 
-/** The plain resolver runs no commands. One address that can be resolved is enough. */
+/**
+ * Resolves a random sample of the addresses, with the original resolver, which runs no commands. It succeeds if at
+ * least one address can be resolved.
+ */
 async function lookUpAll(addresses: string[], { random, resolver, transport }: NodeHost): Promise<Found> {
   shuffle(addresses, random);
   const problems: string[] = [];

@@ -19,16 +19,19 @@ const service = "doctor";
 const answersMax = 16;
 /** Enough for the names of 50,000 members. */
 const answerBytesMax = 4 * 1024 * 1024;
-/** A member may need a look-up, a connection and an answer, and the asker a connection. */
+/**
+ * The time limit of an answer, in network steps. The examined member may need a DNS lookup, a connection and an answer,
+ * and the asking agent needs a connection.
+ */
 const stepsPerAnswer = 4;
 /** Lists that differ are compared again after this time, because an update may have been on its way. */
 const settleMs = 1_000;
 /**
- * Each member connects back, and Node accepts one connection in each turn of its event loop. Without a gap between
- * members, the examination itself would overload a busy agent.
+ * The delay between the starts of two members' examinations. Each member connects back, and Node accepts one connection
+ * in each turn of its event loop. Without a delay, the examination itself would overload a busy agent.
  */
 const startGapMs = 3;
-/** The limit on the addresses whose occupants one examination looks for. Each can cost a whole member list. */
+/** The most calls of `findOccupant` in one examination. Each call can download a whole member list. */
 const occupantsMax = 16;
 
 type Failure = NonNullable<Examination["failure"]>;
@@ -53,7 +56,7 @@ export class Examiner {
     this.memberlist.channels.serve(service, { channelsMax: answersMax, accept: (channel) => this.accept(channel) });
   }
 
-  /** Examines these members at the same time. Each also tests its paths to those that follow it in the list. */
+  /** Examines these members at the same time. Each member also tests its network paths to the next few in `names`. */
   async examine(names: readonly string[]): Promise<Examination[]> {
     if (names.length > examinedMax)
       throw new SerfError("INVALID_OPTION", `at most ${examinedMax} members can be examined at once`);
@@ -101,7 +104,7 @@ export class Examiner {
       isAnswered = true;
     });
     let udp = await testUdp(this.memberlist, member, tcp);
-    // The member can tell that pings do not arrive only if some are sent while it listens.
+    // Keep pinging until the member answers. It can only report that pings are lost if some are sent while it listens.
     while (!udp.udp && !isAnswered)
       udp = await Promise.race([testUdp(this.memberlist, member, tcp), asked.then(() => udp)]);
     const [answer, loss] = await Promise.all([asked, testLoss(this.memberlist, member, udp, pathCount)]);
@@ -112,7 +115,10 @@ export class Examiner {
     return { name, path, report, ...(alive && { difference: await this.findDifference(member, alive) }) };
   }
 
-  /** Many members have the same seeds, and a seed's list can be large. So only one of them reads it. */
+  /**
+   * Adds the member lists of the seeds that are not live members. Many members have the same seeds, and a seed's list
+   * can be large, so only one member reads the list of each seed.
+   */
   private followSeeds(examinations: readonly Examination[]): Promise<Examination[]> {
     const taken = new Set<string>();
     return Promise.all(
@@ -122,7 +128,7 @@ export class Examiner {
         const allowed = own.slice(0, Math.max(0, seedsMax - taken.size));
         for (const address of own) taken.add(address);
         const first = await this.askForSeeds(examination.name, allowed);
-        // A seed that has just started may be about to join.
+        // A seed that shares no member with the cluster is read again: it may have just started, and be about to join.
         const apart = first.filter(({ shared }) => shared === 0).map(({ address }) => address);
         if (apart.length > 0) await sleep(settleMs, undefined, { ref: false });
         const lists = [...(await this.askForSeeds(examination.name, apart)), ...first.filter(({ shared }) => shared)];
@@ -178,7 +184,7 @@ export class Examiner {
   private accept(channel: Channel): ChannelHandler {
     const timer = setTimeout(() => channel.abort("no report in time"), this.answerLimitMs).unref();
     const received = async (bytes: Uint8Array) => {
-      // The work goes on if the asker closes, so the limit on channels does not bound it.
+      // The work goes on if the asking agent closes its channel. So the limit on channels is not enough to bound it.
       if (this.answering >= answersMax) return channel.abort("too many examinations at the same time");
       this.answering += 1;
       try {
@@ -216,7 +222,7 @@ export class Examiner {
     return { to: member.name, ...tcp, ...udp, ...loss, ...(isTestingToo && { heard }) };
   }
 
-  /** Returns a function that stops, and returns whether a UDP ping of that member arrived. */
+  /** Listens for UDP pings from this member. The returned function stops listening, and returns whether one came. */
   private listenTo(name: string): () => boolean {
     let heard = false;
     const stop = this.memberlist.paths.onUdpPing((source) => {
@@ -228,7 +234,7 @@ export class Examiner {
     };
   }
 
-  /** Requests have names and no addresses, so tests reach only members. */
+  /** Finds an alive or failed member. Requests contain names and no addresses, so tests can reach only members. */
   private find(name: string): SerfMember | undefined {
     const member = this.serf.member(name);
     return member?.status === "alive" || member?.status === "failed" ? member : undefined;

@@ -13,9 +13,9 @@ import type { ScriptRunner } from "../scripts/script-runner.ts";
 /** A queue counts as backed up from this length or age. */
 const backlog = { waiting: 100, waitedMs: 10_000 };
 
-/** A word in which the shell expands nothing. */
+/** Matches one word of a command line, bare or quoted, in which the shell expands nothing. */
 const word = String.raw`([\p{L}\p{N}_./+@][\p{L}\p{N}_./+@-]*|'[^']+'|"[^"$\x60\\]+")(?=[\s;|&]|$)`;
-/** Variables and `exec` can stand before the program. */
+/** Captures the program and its first argument. Variable assignments and `exec` before the program are skipped. */
 const firstWords = new RegExp(
   String.raw`^\s*(?:(?!PATH=)\w+=[\w./:,@+-]*\s+)*(?:exec\s+)?${word}(?:[ \t]+${word})?`,
   "u",
@@ -57,7 +57,10 @@ export async function findRefusingHandlers(scripts: readonly EventScript[], self
   return [...details].map((detail) => ({ kind: "handler-refuses", detail }));
 }
 
-/** Returns the first program of a command line, and its script if it is an interpreter. Empty if only a run can tell. */
+/**
+ * Returns the first program of a command line, and its script if the program is an interpreter. Returns nothing if only
+ * running the line would reveal the program.
+ */
 function filesOf(script: string): readonly string[] {
   const [, ...words] = firstWords.exec(script) ?? [];
   const files = words.flatMap((found) => found?.replace(/^["']|["']$/g, "") ?? []);
@@ -86,7 +89,7 @@ async function checkFile(path: string, isProgram: boolean): Promise<Fault | unde
   }
 }
 
-/** Only the shell knows its built-in commands. Rejects if it cannot be started. */
+/** Asks the shell whether the command exists, because only it knows its built-ins. Rejects if no shell starts. */
 function checkCommand(name: string): Promise<Fault | undefined> {
   return new Promise((resolve, reject) => {
     execFile("/bin/sh", ["-c", 'command -v -- "$1"', "sh", name], (error) => {

@@ -1,4 +1,4 @@
-/** Counts the pings that a path loses. Their number is fixed, so a bad network causes hardly any more traffic. */
+/** Measures the packet loss to a member. The number of pings is fixed, so a bad network causes little extra traffic. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Timer } from "../../base/host.ts";
@@ -6,17 +6,17 @@ import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
 
-/** Each member spreads these over its paths, and gets as many. */
+/** The pings that each member sends, divided among the paths that it tests. It receives about the same number. */
 const pingsPerMember = 30;
 const pingGapMs = 10;
-/** The time by which a packet may be overtaken. */
+/** How long to wait for answers that arrive out of order. */
 const reorderMs = 250;
-/** Longer than any test. The end of the test cancels its pings. */
+/** The timeout of a ping, which is longer than any test. The end of the test cancels its pings. */
 const pingLifeMs = 60_000;
 
 /**
- * `pathCount` is the number of paths that a member tests. A busy agent answers late, but in order. So a ping counts as
- * lost only after the answer to a later one.
+ * Counts the lost pings to `peer`. `pathCount` is the number of paths that a member tests. A busy agent answers late,
+ * but in order. So a ping counts as lost only after the answer to a later one.
  */
 export async function testLoss(
   { paths }: Memberlist,

@@ -7,13 +7,13 @@ import { type Checked, listOf, peersMax, seedList, seedsMax, selfReport } from "
 const request = v.object({
   /** The digest of the names that the asker lists as alive. */
   digest: v.string(),
-  /** The members to test besides the asker. Without it, only the lists are compared. */
+  /** The members to test besides the asking agent. Without `peers`, only the member lists are compared. */
   peers: v.exactOptional(listOf(v.string(), peersMax)),
   /** Asks for the lists of these seeds. The member ignores addresses that are not among its own seeds. */
   seeds: v.exactOptional(listOf(v.string(), seedsMax)),
 });
 const answer = v.object({
-  /** Absent if the digest is the same. */
+  /** The names that the member lists as alive. Absent if their digest equals that of the request. */
   alive: v.exactOptional(v.array(v.string())),
   report: v.exactOptional(selfReport),
   seeds: v.exactOptional(listOf(seedList, seedsMax)),

@@ -7,9 +7,9 @@ import { refusedSilently, type StreamOutcome } from "../../memberlist/sync/strea
 import type { PathFacts } from "../../rpc/examination.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 
-/** Sizes that pass most tunnels, and nearly all networks. */
+/** The packet sizes to try if a full packet is lost. The first passes most tunnels, the second nearly all networks. */
 const smallerPacketBytes = [1200, 512];
-/** A healthy path needs only one ping. */
+/** How long to wait for the answer to the first ping. A healthy path needs no further ping. */
 const firstPingWaitMs = 100;
 const closed = { tcp: "closed", detail: "the connection is closed without an answer" } as const;
 
@@ -40,7 +40,8 @@ export function describePing(outcome: StreamOutcome): TcpFacts {
 }
 
 /**
- * Call it after `testTcp`. Otherwise a member that pauses for a moment would seem to answer only over TCP.
+ * Tests whether the member answers UDP pings, and up to which packet size. Call it after `testTcp`. Otherwise a member
+ * that pauses for a moment would seem to answer only over TCP.
  *
  * Packets for a machine that is switched off fill the gossip socket while they wait for ARP. So if TCP does not reach
  * the machine, it first gets only small pings, and just one if it is listed as failed.

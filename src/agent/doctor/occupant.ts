@@ -1,4 +1,4 @@
-/** Finds out what is at an address. No message names this node, so the other side cannot join it because of a test. */
+/** Finds out what listens at an address. No message names this node, so a test cannot make the other side join it. */
 
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import { emptyBytes } from "../../base/bytes.ts";
@@ -14,24 +14,26 @@ import { encodeStateExchange } from "../../wire/state-exchange.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 import { describePing, stepLimitMs, type TcpFacts, testTcp } from "./network-tests.ts";
 
-/** An agent waits at least twice as long for the first byte. */
+/** How long `hangsUp` keeps a silent connection open. An agent waits at least twice as long for the first byte. */
 const idleMs = 500;
 
-/** Any node with the same keys and label answers this ping. */
+/** Sends a TCP ping without a node name, which any node with the same keys and label answers. */
 export async function pingAnyNode(memberlist: Memberlist, to: Endpoint): Promise<TcpFacts> {
   const noSource = { sourceAddress: "", sourcePort: 0, sourceNode: "" };
   const ping = encodeMessage({ kind: "ping", sequence: streamSequence, node: "", ...noSource });
   return describePing(await ask(memberlist, to, ping));
 }
 
-/** Returns the live members that the node at this address lists. It learns nothing from the empty push/pull. */
+/**
+ * Returns the live members that the node at this address lists. The push/pull is empty, so that node learns nothing.
+ */
 export async function readList(memberlist: Memberlist, to: Endpoint): Promise<NodeStateRecord[] | undefined> {
   const outcome = await ask(memberlist, to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }));
   if (outcome.kind !== "reply" || outcome.message.kind !== "push-pull") return undefined;
   return outcome.message.nodes.filter(({ state }) => !isGone(state));
 }
 
-/** For a member whose address has closed the connection of a ping with its name. */
+/** Finds out what listens at a member's address, after a TCP ping with the member's name was closed without answer. */
 export async function findOccupant(
   { agent, host }: ExaminedParts,
   member: Endpoint & { readonly name: string },

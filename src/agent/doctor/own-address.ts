@@ -36,7 +36,10 @@ function isChosenByAgent({ config, host }: ExaminedParts): boolean {
   return isAnyAddress(host.transport.bound.address) && config().advertise === "";
 }
 
-/** Node lists only interfaces that are up and have a carrier. A configured address may belong to a NAT router. */
+/**
+ * Returns why the agent has no network, or undefined if it has one. Node lists only interfaces that are up and have a
+ * carrier. A configured `advertise` address is not looked for, because it may belong to a NAT router.
+ */
 function whyOffline(parts: ExaminedParts, { interfaces }: Machine): string | undefined {
   const { address } = isChosenByAgent(parts) ? parts.agent.serf.localMember : parts.host.transport.bound;
   if (!isAnyAddress(address) && !isLoopback(address) && locate(address, interfaces) === undefined)
@@ -58,7 +61,8 @@ async function findBetter(parts: ExaminedParts, machine: Machine): Promise<Surro
   const isConfigured = !isChosenByAgent(parts);
   const choice = chooseAddress(machine, situation);
   const isElsewhere = locate(choice.address, machine.interfaces)?.interfaceName !== place.interfaceName;
-  // A floating address is a network of its own, so no route starts there.
+  // A floating address is a network of its own (/32), so it is never the source of a route. Another source address on
+  // the same interface is therefore no reason to replace a floating one.
   if (choice.reason === "route" && (isElsewhere || isStable(place, machine)))
     return { address: choice.address, reason: "route", isConfigured };
   if (isStable(place, machine)) return undefined;

@@ -1,4 +1,4 @@
-/** What the plugins of an agent report, as facts for `serf doctor`. */
+/** Collects the problems that an agent's plugins report, for `serf doctor`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Fault } from "../../rpc/examination.ts";
@@ -10,7 +10,7 @@ type Instance = PluginActionOutput<"list">["plugins"][number];
 const lookMs = 100;
 const keptNamesMax = 8;
 
-/** Right after a restart of the agent, it waits up to `patienceMs` to learn whether the plugins start. */
+/** Returns the faults of the plugins. Waits up to `patienceMs` for those that still start, as after a restart. */
 export async function findPluginFaults(
   plugins: Pick<AgentPlugins, "perform"> | undefined,
   isTrusted: boolean,
@@ -37,7 +37,9 @@ export function hasProblem({ state, problem }: Instance): boolean {
   return state === "failed" || (state !== "disabled" && problem !== "");
 }
 
-/** The plugin `check` works, and reports a failing check as its problem. */
+/**
+ * Whether this is a running plugin `check`. Its `problem` then describes a failing check, not a fault of the plugin.
+ */
 export function reportsCheck({ plugin, state }: Pick<Instance, "plugin" | "state">): boolean {
   return plugin === "check" && state === "running";
 }

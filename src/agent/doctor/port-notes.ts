@@ -6,7 +6,7 @@ import { listContainers } from "../services/containers.ts";
 
 const namedMax = 8;
 
-/** An engine that fails or is slow gives no note. That is its plugin's problem, which the doctor reports. */
+/** Returns no note if Docker fails or is slow. The doctor reports that as a problem of the plugin `docker`. */
 export async function findPortNotes(plugins: AgentPlugins | undefined, limitMs: number): Promise<Fault[]> {
   const { containers } = await listContainers(plugins, AbortSignal.timeout(limitMs));
   const sites = [...new Set(containers.flatMap(({ any_port, services }) => (any_port ? services[0] : [])))].sort();

@@ -1,4 +1,4 @@
-/** Tests an agent's seeds without joining them. Those that are live members have their own tests. */
+/** Tests an agent's seeds without joining them. Seeds that are live members are skipped: they are tested as members. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
@@ -16,7 +16,7 @@ export interface SeedFacts extends Pick<Surroundings, "outsideSeeds" | "hasMembe
 const seedFaults: Partial<Record<TcpResult, string>> = { closed: "seed-label", rejected: "seed-key" };
 const hangsUpText = "connections are closed at once. Either a proxy has no agent behind it, or the agent is overloaded";
 const stillRuns = "the command has not ended yet";
-/** So a second examination has the output of a slow command. */
+/** How long the output of a seed command is reused, so that a second examination gets that of a slow command. */
 const outputAgeMsMax = 60_000;
 
 export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
@@ -52,8 +52,8 @@ export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
 }
 
 /**
- * Compares the member lists of the seeds at these addresses with this agent's. A load balancer or a second address of a
- * member leads to the same cluster.
+ * Compares the member lists of the seeds at these addresses with this agent's. A seed that is not a member's address
+ * can still lead to the same cluster: it may be a load balancer, or a second address of a member.
  */
 export async function readSeedLists(parts: ExaminedParts, addresses: readonly string[]): Promise<SeedList[]> {
   const { memberlist } = parts.agent.serf;

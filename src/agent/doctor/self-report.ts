@@ -22,7 +22,7 @@ import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
-/** Further instances with the same state are only counted, so that a report stays small. */
+/** The most instances that a report names for each check state. The rest are only counted, to keep it small. */
 const namedInstancesMax = 32;
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
@@ -109,7 +109,10 @@ function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: A
   return [{ kind: "plugins-open", detail: `listens on ${rpcAddress}, with plugin_access=anyone and without rpc_auth` }];
 }
 
-/** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
+/**
+ * Returns the faults of checks and plugins. The plugin `check` also reports a failing check as its own problem, and
+ * that duplicate is left out.
+ */
 async function checkAndPluginFaults(
   { health, plugins, serf }: ExaminedParts["agent"],
   isTrusted: boolean,

@@ -24,7 +24,7 @@ export async function describeSurroundings(
   };
 }
 
-/** All members choose the same ones, so that their reports can be compared. */
+/** Returns the first `namesMax` members by name. So all agents report the same ones, and reports can be compared. */
 function firstByName(members: readonly NamedAddress[]): NamedAddress[] {
   return [...members].sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, namesMax);
 }

@@ -14,7 +14,7 @@ export interface AgentLogOptions {
   readonly level: LogLevel;
   /** The format of printed lines. Monitors always get text. */
   readonly format?: LogFormat;
-  /** Also sends the printed lines to syslog, without waiting for `release`. */
+  /** If set, the printed lines also go to syslog under this facility, without waiting for `release`. */
   readonly syslogFacility?: SyslogFacility | undefined;
   /** Receives a line without its line feed. */
   readonly print: (line: string) => void;

@@ -17,7 +17,7 @@ const tag = "serf";
 /** Longer lines are cut, as most daemons do. */
 const lineLengthMax = 8_000;
 
-/** The mapping of HashiCorp Serf, one step less severe than the names suggest. */
+/** The syslog severity of each log level, as in HashiCorp Serf: DEBUG is "info", and INFO is "notice". */
 const severities: Readonly<Record<LogLevel, { readonly number: number; readonly name: string }>> = {
   TRACE: { number: 7, name: "debug" },
   DEBUG: { number: 6, name: "info" },

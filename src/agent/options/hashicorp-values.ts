@@ -1,8 +1,8 @@
-/** Numbers outside the range of an option that HashiCorp Serf accepts. Its users' files have them. */
+/** Accepts numbers outside an option's range, because HashiCorp Serf accepts them and its users' files contain them. */
 
 import type { Option, OptionType } from "../../base/options/options.ts";
 
-/** 0 and less mean the default. */
+/** Returns the option's type, changed so that 0 and negative numbers mean the default. */
 export function zeroAsDefault({ type, default: usual }: Option<number>): OptionType<number> {
   return translated(type, (value) => (value > 0 ? value : usual));
 }

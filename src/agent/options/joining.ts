@@ -153,7 +153,10 @@ export const joiningOptions = {
   },
 } as const satisfies OptionDeclarations;
 
-/** In a variable, a command extends to the end of its line, because it may have commas. */
+/**
+ * The type of `retry_join`. In an environment variable, commas separate seeds. But `exec=COMMAND` extends to the end of
+ * its line, because the command may contain commas.
+ */
 function seeds(): OptionType<readonly string[]> {
   const list = texts();
   const command = new RegExp(`(^|,)\\s*(?=${commandPrefix})`);

@@ -84,8 +84,8 @@ export const memberOptions = {
 } as const satisfies OptionDeclarations;
 
 /**
- * Rejects flags as names. After an empty shell variable, the next flag, perhaps one with a key, would become the name
- * that all members see.
+ * Rejects a name that looks like a flag. With `-node $EMPTY`, the next flag would become the name that all members see,
+ * and that flag may contain a key.
  */
 function nodeName(): OptionType<string> {
   const type = text(255);

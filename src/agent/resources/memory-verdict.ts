@@ -1,6 +1,6 @@
 import type { Usage } from "../../host/processes/process-limits.ts";
 
-/** The memory that the kernel counts, and the part of it that is in use. */
+/** The memory usage as the kernel counts it, and the part of it that holds objects. */
 export interface MemoryUsage extends Usage {
   /**
    * The bytes of objects that are referenced or not yet collected. Free memory that the allocator keeps is not
@@ -9,7 +9,7 @@ export interface MemoryUsage extends Usage {
   readonly held: number;
 }
 
-/** Memory becomes short at the first share of the limit, and is sufficient again below the second one. */
+/** Memory counts as short from the share `shortFrom` of its limit, until the usage falls below `enoughBelow`. */
 const shortFrom = 0.85;
 const enoughBelow = 0.75;
 /** At this share, the process may be killed at any moment, even if most of its memory is free. */

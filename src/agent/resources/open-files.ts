@@ -12,7 +12,7 @@ export interface ConnectionLimits {
 
 /** The upper limits, if the number of open files allows them. HashiCorp Serf has no limits: see docs/reference/DIFFERENCES.md. */
 const upperLimits: ConnectionLimits = { clients: 4_096, unauthenticated: 64, streams: 1_024 };
-/** Files for the runtime, listening sockets and the log. */
+/** The number of open files that are set aside for the runtime, listening sockets and the log. */
 const ownFiles = 32;
 
 /**

@@ -22,7 +22,7 @@ class World {
     shed: (short) => void this.calls.push([...short]),
   });
 
-  /** The effect of a garbage collection on the memory. */
+  /** Called at each garbage collection, so that a test can simulate its effect on the memory. */
   effect: () => void = () => undefined;
 
   constructor() {

@@ -36,17 +36,20 @@ export interface ResourceWatchOptions {
   readonly shed: (short: ReadonlySet<Resource>) => void;
 }
 
-/** Counting open files reads a directory of the kernel, which is cheap but not free. */
+/** The time between two checks. Counting open files reads a directory of the kernel, which is cheap but not free. */
 const intervalMs = 5_000;
 /**
  * The delay from a check that finds memory short to the collection, and from there to the next check. Closing
  * connections and freeing memory take a moment.
  */
 const settleMs = 500;
-/** A collection stops all other work, so collections take at most 1% of the time. */
+/**
+ * A garbage collection stops all other work. So collections are 2 seconds or more apart, and take at most 1% of the
+ * time.
+ */
 const collectionRestMs = 2_000;
 const collectionShare = 0.01;
-/** Open files become short at the first share of the limit, and are sufficient again below the second one. */
+/** Open files count as short from the share `shortFrom` of their limit, until the usage falls below `enoughBelow`. */
 const shortFrom = 0.85;
 const enoughBelow = 0.75;
 const mebibyte = 2 ** 20;
@@ -85,7 +88,7 @@ export class ResourceWatch {
     if (this.short.has("memory")) this.collectSoon();
   }
 
-  /** The memory of closed clients counts as used until it is collected. */
+  /** Schedules a garbage collection, because the memory of closed clients counts as used until then. */
   private collectSoon(): void {
     const dueMs = Math.max(settleMs, this.collectAtMs - performance.now());
     this.settling ??= setTimeout(() => this.collect(), dueMs).unref();

@@ -8,7 +8,7 @@ import { isLoopback } from "../../host/network/advertised-address.ts";
 import { findSocketUser } from "../../host/network/socket-user.ts";
 import type { AgentConfig } from "../config/config.ts";
 
-/** Only the owner has the key, or can open the Unix socket. */
+/** Whether every client is the owner. That is so if clients need the key, or must open the Unix socket. */
 export function admitsOnlyOwner(rpcAddress: string, authKey: string): boolean {
   return authKey !== "" || rpcAddress.startsWith("unix://");
 }
@@ -19,8 +19,8 @@ export function opensPluginsToStrangers({ pluginAccess, rpcAddress, rpcAuthKey }
 }
 
 /**
- * For a TCP connection. Resolves to undefined for the owner. Otherwise it resolves to the reason, such as "it runs as
- * user 1000". It refuses in doubt, and never rejects.
+ * Checks whether the client of a TCP connection is the owner, and resolves to undefined if so. Otherwise it resolves to
+ * the reason, such as "it runs as user 1000". In doubt, the client is not the owner. Never rejects.
  */
 export async function whyNotOwner(socket: Socket, findUser = findSocketUser): Promise<string | undefined> {
   const gone = "it has disconnected";
@@ -30,7 +30,7 @@ export async function whyNotOwner(socket: Socket, findUser = findSocketUser): Pr
   try {
     if (!isOnThisMachine(client, server)) return "it is on another machine, or in another container";
     const user = await findUser(client, server);
-    // After a reset, the addresses can belong to the connection of another user.
+    // If the connection was reset meanwhile, its addresses may belong to another user's connection by now.
     if (!(await isConnected(socket))) return gone;
     if (user === "not-listed") return "its user is unknown";
     return user === "unsupported" || user === 0 || user === process.geteuid?.() ? undefined : `it runs as user ${user}`;
@@ -49,7 +49,7 @@ function isOnThisMachine({ address }: Endpoint, server: Endpoint): boolean {
   return Object.values(networkInterfaces()).some((all) => all?.some((own) => canonicalIp(own.address) === address));
 }
 
-/** Node does not notice a reset while it reads nothing. An empty write does. */
+/** Tests the connection with an empty write, because Node does not notice a reset while it reads nothing. */
 function isConnected(socket: Socket): Promise<boolean> {
   return new Promise((resolve) => socket.write("", (error) => resolve(!error)));
 }

@@ -1,4 +1,4 @@
-/** The RPC commands that change the instances of this node. `apply` has the policy that they share. */
+/** The RPC commands that change the instances of this node. `apply` checks permissions, logs and answers for all. */
 
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
@@ -14,19 +14,22 @@ import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from
 interface ChangingClient extends PluginCaller {
   readonly agent: ServedAgent;
   readonly logger: Logger;
-  /** Such as "ipc.client: 127.0.0.1:50000". */
+  /** The client's name in log lines, such as "ipc.client: 127.0.0.1:50000". */
   readonly name: string;
 }
 
 interface Change {
   /** Throws if the request is invalid. */
   edit(sources: Sources): Sources;
-  /** For the log, such as "deregistered shop/blue". */
+  /** Describes the change for the log, such as "deregistered shop/blue". */
   readonly done: string;
-  /** A check can be a command, and an address leads the cluster's requests elsewhere. */
+  /**
+   * Whether only the agent's owner may make the change. An instance's check can run a command, and its address can
+   * redirect the cluster's requests.
+   */
   readonly needsOwner: boolean;
   readonly choosesCommand?: boolean;
-  /** The answer comes after the gossip, because the client may stop the instance next. */
+  /** Whether the answer waits until the change has been gossiped, because the client may stop the instance next. */
   readonly awaitsGossip: boolean;
 }
 
@@ -38,7 +41,7 @@ const commandRefusal =
 /** @internal */
 export const instanceHandlers = {
   register(client: ChangingClient, { Services }: RequestOf<"register">) {
-    // `withRegistered` refuses the whole request if it has more instances, or an invalid one.
+    // Surplus and invalid instances can be skipped here, because `withRegistered` then refuses the whole request.
     const declared = Services.slice(0, instancesMax)
       .map(readService)
       .flatMap((read) => ("value" in read ? read.value : []));
@@ -75,7 +78,7 @@ export const instanceHandlers = {
   },
 };
 
-/** @internal Without a reason, the maintenance has ended. */
+/** @internal Describes a change of maintenance for the log. An undefined `reason` means that it has ended. */
 export function describeMaintenance(subject: string, reason: string | undefined): string {
   if (reason === undefined) return `ended the maintenance of ${subject}`;
   return `began the maintenance of ${subject}${reason && `: ${reason}`}`;

@@ -10,7 +10,7 @@ interface PendingQuery {
   readonly timer: NodeJS.Timeout;
 }
 
-/** The queries that one client received and can still answer, by the numbers that it got. */
+/** The queries that one client has received and can still answer, by the ID that was sent to the client with each. */
 export class PendingQueries {
   private readonly pending = new Map<number, PendingQuery>();
   private lastId = 0;

@@ -35,7 +35,7 @@ export type Sequence = number | bigint;
 export interface Answer {
   /** Empty for success. */
   readonly error: string;
-  /** The response body, which can also follow an error. Bytes are an encoded body. */
+  /** The response body, which can also follow an error. A `Uint8Array` is a body that is already encoded. */
   readonly body?: Body | Uint8Array;
   /** Called after the answer is written, so that it arrives before the records of a stream. */
   readonly afterwards?: () => void;
@@ -47,7 +47,7 @@ export interface RpcClient extends PluginCaller {
   readonly logger: Logger;
   /** The client's name in log lines, such as "ipc.client: 127.0.0.1:50000". */
   readonly name: string;
-  /** 0 before the handshake. */
+  /** The version of the RPC protocol, or 0 before the handshake. */
   version: number;
   authenticated: boolean;
   isAuthKey(key: string): boolean;

@@ -8,7 +8,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { formatUnixAddress, parseRpcAddress, type RpcAddress } from "../../rpc/address.ts";
 
-/** Only the owner can write, because a client can control the agent. */
+/** Only the agent's user can open the socket, because a client can control the agent. */
 const socketMode = 0o600;
 
 /**
@@ -29,7 +29,7 @@ export async function listenForClients(server: Server, address: string): Promise
   return formatUnixAddress(path);
 }
 
-/** Throws the message of HashiCorp Serf: "listen tcp: address nowhere: missing port in address". */
+/** Parses the address. Errors have HashiCorp Serf's text: "listen tcp: address nowhere: missing port in address". */
 export function addressToListen(address: string): RpcAddress {
   try {
     return parseRpcAddress(address);
@@ -98,7 +98,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   }
 }
 
-/** Rejects if it cannot find out. */
+/** Resolves to whether a server listens on this Unix socket. Rejects if it cannot find out. */
 function answers(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect({ path }, () => {

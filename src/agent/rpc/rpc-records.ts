@@ -41,7 +41,10 @@ export function membersBody(members: readonly SerfMember[], suspects: readonly S
   };
 }
 
-/** Leaves out the members that the client has already. A digest covers the whole record, so it misses no change. */
+/**
+ * Returns a digest for each member, and the records of only those members whose digest the client does not know. A
+ * digest covers the whole record, so it misses no change.
+ */
 export function changedMembersBody(records: readonly MemberRecord[], known: ReadonlySet<string>): Body {
   const Digests = records.map((one) => createHash("sha256").update(JSON.stringify(one)).digest("base64").slice(0, 16));
   return { Digests, Members: records.filter((_, index) => !known.has(Digests[index]!)) };
@@ -60,7 +63,7 @@ export function coordinateBody(coordinate: Coordinate | undefined): Body {
   return { Coord: found ? encodeCoordinate(coordinate) : noCoordinate, Ok: found };
 }
 
-/** `Keys` is nil for a change of keys. */
+/** `lists` is true for a listing of keys. After a change of keys, `Keys` is nil. */
 export function keyReportBody(
   { messages, keys, primaryKeys, errorCount, nodeCount, responseCount, unsaved }: KeyReport,
   lists: boolean,

@@ -24,11 +24,14 @@ export interface SessionOptions {
   readonly agent: ServedAgent;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** All sessions of a server share it. */
+  /** The cache of the encoded member list, which all sessions of a server share. */
   readonly memberList: MemberListEncoder;
   /** Checks a client's key. Undefined if no key is needed. */
   readonly isAuthKey: ((key: string) => boolean) | undefined;
-  /** Called at most once, and only for a request that needs the owner. */
+  /**
+   * Resolves to why the client is not the agent's owner, or to undefined if it is. Called at most once, and only for a
+   * request that needs the owner.
+   */
   whyNotOwner(): Promise<string | undefined>;
   readonly frameBytesMaxBeforeAuth: number;
   readonly frameBytesMax: number;
@@ -45,7 +48,7 @@ interface PendingRequest {
   readonly sequence: Sequence;
 }
 
-/** Far above the size of usual requests. */
+/** A session that buffers more than this counts as costly. Usual requests are far smaller. */
 const costlyBytes = 64 * 1024;
 /** How long a client can take to read its last answers before the connection is destroyed. */
 const lingerMs = 1_000;

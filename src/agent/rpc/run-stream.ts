@@ -3,7 +3,7 @@ import { type RunRequest, runPayloadBytesMax } from "../../rpc/runs.ts";
 import type { AgentRuns } from "../runs/run-caller.ts";
 import type { ClientStream, RecordSink } from "./streams.ts";
 
-/** The payload for the runs of one client. It arrives in parts, and once for all targets. */
+/** The payload for the runs of one client. The client sends it in parts, and only once for all targets. */
 export class RunPayload {
   private parts: Uint8Array[] = [];
   private length = 0;
@@ -25,8 +25,8 @@ export class RunPayload {
 }
 
 /**
- * Streams the records of a run. None is dropped: for a slow client, the member and then its script wait. Returns
- * undefined if the result was sent at once.
+ * Streams the records of a run. No record is dropped: a slow client pauses the target's output, and then its script.
+ * Returns undefined if the result was sent at once.
  */
 export function streamRun(
   runs: AgentRuns,

@@ -29,7 +29,7 @@ export interface PluginCaller {
 /** The values of the option `plugin_access`. It decides which clients can choose a command for the agent to run. */
 export type PluginAccess = "owner" | "anyone" | "files";
 
-/** Resolves to undefined if the caller has the owner's rights. */
+/** Resolves to the reason why the caller lacks the owner's rights, or to undefined if it has them. */
 export async function whyRestricted(access: PluginAccess, caller: PluginCaller | undefined) {
   return access === "anyone" ? undefined : caller?.whyNotOwner();
 }
@@ -107,6 +107,9 @@ export interface ServedAgent {
 }
 
 export interface AgentExaminer {
-  /** The server only writes the results as JSON. Their type would add its schemas to the packed declarations. */
+  /**
+   * The results are plain objects here, because the server only writes them as JSON. Their real type would pull its
+   * schemas into the package's type declarations.
+   */
   examine(names: readonly string[]): Promise<readonly object[]>;
 }

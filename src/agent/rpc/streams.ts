@@ -16,7 +16,8 @@ import type { ServedAgent } from "./served-agent.ts";
 /** The number of records that HashiCorp Serf keeps for a slow client. */
 export const queuedRecordsMax = 512;
 /**
- * The limit is higher for events. A burst that the cluster has accepted must reach a reader that pauses for a moment.
+ * The number of events that are kept for a slow client. It is higher, because a burst that the cluster has accepted
+ * must reach a client that pauses for a moment.
  */
 export const queuedEventsMax = 16_384;
 
@@ -77,7 +78,7 @@ export interface ClientStream {
   stop(): void;
 }
 
-/** Takes the place of lost events. */
+/** The record that a client gets in place of the events that it has lost. */
 interface Missed {
   readonly kind: "missed";
   readonly count: number;

@@ -1,4 +1,4 @@
-/** Whether a run may use a handler on this node. Pure. */
+/** Pure functions that decide whether a run may use a handler on this node. */
 
 import { nearestWord } from "../../base/text/nearest-word.ts";
 import { describeCaller } from "../../rpc/runs.ts";
@@ -37,9 +37,9 @@ export interface Claim {
   readonly id: string;
   readonly name: string;
   readonly concurrency: number;
-  /** Of a deploy. */
+  /** The service, if the run is a deploy. */
   readonly service?: string | undefined;
-  /** Since when the run has held the handler, and the present, by this node's wall clock. */
+  /** When the run began to hold the handler, and the current time. Both are by this node's wall clock. */
   readonly sinceMs: number;
   readonly nowMs: number;
 }
@@ -70,7 +70,8 @@ function findRival(claim: Claim, runs: readonly StoredRun[], reservations: reado
     if (busy.length > 0 || first === undefined) return `busy with run ${named.join(", ")}`;
     return `held by the rolling run ${first.id} of ${describeCaller({ From: first.from, Signer: first.signer, User: first.user })}`;
   }
-  // The reservation had lapsed meanwhile. To go on would put an older version over a newer one.
+  // Another run may have started its script while this run's reservation had lapsed. To go on would then put an older
+  // version over a newer one.
   const later = runs.find((run) => run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
   return later === undefined || claim.concurrency > 1 ? undefined : `overtaken by run ${later.id}`;
 }

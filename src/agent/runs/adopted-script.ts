@@ -1,4 +1,4 @@
-/** A lasting script that a former process of the agent has started. */
+/** Follows a script that was started before the agent restarted, and has outlived it. See `lasting-script`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { endSession, isRunning, type ProcessFacts } from "../../host/processes/processes.ts";
@@ -6,7 +6,7 @@ import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
 import { describeExit, type ScriptResult, stopGraceMsDefault } from "../scripts/script-process.ts";
 
 const pollMs = 100;
-/** The keeper writes its file when the script's output has closed. */
+/** How long to wait for the keeper (see `lasting-script`). It writes its file when the script's output has closed. */
 const keeperMs = 200;
 
 export type ScriptEnding = Pick<ScriptResult, "exitCode" | "problem" | "survives" | "session">;
@@ -15,12 +15,12 @@ export interface FollowedScript {
   /** Resolves to undefined if the script is gone without an exit code. */
   readonly ended: Promise<ScriptEnding | undefined>;
   resume(): void;
-  /** Returns false if it had already ended. */
+  /** Stops the script. Returns false if it had already ended. */
   stop(): boolean;
   unref(): void;
 }
 
-/** `leader`: the script's parent, if it may still run. */
+/** Polls until the script has ended. `leader` is the script's parent shell, or undefined if that cannot be running. */
 export function adoptScript(files: LastingFiles | undefined, leader: ProcessFacts | undefined): FollowedScript {
   const left = new AbortController();
   const runs = (): boolean => leader !== undefined && isRunning(leader);

@@ -51,7 +51,7 @@ export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Lo
       if (cutover !== undefined) drains.restore(id, scopeOfCutover(cutover));
       else if (plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service));
     } catch {
-      // The configuration has more tags now, and no room for maintenance.
+      // The drain cannot be restored: the configured tags have grown, and leave no space for its maintenance tag.
     }
   }
   return records;
@@ -127,8 +127,8 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
 }
 
 /**
- * Returns a function that pings the cluster soon, so that dashboards list the runs anew. Agents of every version pass a
- * ping on, and start no handler for it.
+ * Returns a function that sends a ping query to the cluster soon, which makes dashboards reload their list of runs.
+ * Agents of every version forward a ping, and start no handler for it.
  */
 function pingAfterChanges(serf: Serf): () => void {
   let isDue = false;
@@ -137,7 +137,7 @@ function pingAfterChanges(serf: Serf): () => void {
     try {
       serf.query(pingQueryName, emptyBytes, {}, {});
     } catch {
-      // The node has stopped, or has too many queries. Lists also expire.
+      // The node has stopped, or has too many queries. No harm is done, because a dashboard's list also expires.
     }
   };
   return () => {

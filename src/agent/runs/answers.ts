@@ -1,4 +1,6 @@
-/** What a target is asked, and what it answers. `wire-answers` translates these to and from the released records. */
+/**
+ * The steps that a target is asked for, and its answers. `wire-answers` translates them to and from the wire format.
+ */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
@@ -6,10 +8,13 @@ import type { UrlVisit } from "../../rpc/url-visits.ts";
 import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
-/** A request, with the member that has sent it. It keeps the form of the RPC, which a signature covers. */
+/** A request, with the member that has sent it. Its fields keep their RPC form, because a signature covers them. */
 export type ReceivedRequest = RunRequest & { readonly from: string };
 
-/** The steps of a run in their order, and then the requests of onlookers. "try" changes nothing. */
+/**
+ * The steps of a run in their order. From "stop" on, they are requests that others than the caller can send too. "try"
+ * is a dry run, and changes nothing.
+ */
 export type Step =
   | "try"
   | "reserve"
@@ -28,7 +33,7 @@ export type Step =
 /** Why a target does not take a step. */
 export interface Refusal {
   readonly kind: "refused";
-  /** The whole message. */
+  /** The complete message for the operator. */
   readonly reason: string;
   /** Another run has taken the handler while the reservation of this run had lapsed, so the caller must stop. */
   readonly stopsCaller?: boolean;
@@ -39,10 +44,13 @@ export interface Refusal {
 /** The answers that keep a script from starting. */
 export type Rejection = Refusal | { readonly kind: "cancelled"; readonly by: string };
 
-/** What the caller of a deploy learns in advance: the version that runs, and whether a new one survives a restart. */
+/**
+ * What the caller of a deploy learns before the script: the version that the target runs, and whether the target would
+ * remember a new version after a restart (`isSaved`).
+ */
 export interface FormerVersion {
   readonly version: string;
-  /** See `Deployed`. */
+  /** The pools that are not known to have taken the member back after its last deploy. See `Deployed`. */
   readonly formerPools: readonly FormerPool[];
   readonly isSaved: boolean;
   /** The deploy needs no drain before its script. */
@@ -53,7 +61,7 @@ export type Answer =
   | Rejection
   /** The answer to "try". */
   | { readonly kind: "tried"; readonly hasVersion: boolean; readonly former: FormerVersion | undefined }
-  /** With `hasVersion`, the deploy is over on this target, which still keeps its handler for the run. */
+  /** With `hasVersion`, the target already runs the version and needs no script. Its handler stays reserved. */
   | {
       readonly kind: "reserved";
       readonly nonce: string;
@@ -65,7 +73,7 @@ export type Answer =
   | { readonly kind: "undrained" }
   | { readonly kind: "visited"; readonly visits: readonly UrlVisit[] }
   | { readonly kind: "released" }
-  /** A run whose turn has not come. */
+  /** A run that has reserved the handler, but has not started its script on this target yet. */
   | { readonly kind: "reservation"; readonly reservation: Reservation; readonly phase: "waiting" | "draining" }
   /** A run that has a record, under way or over. */
   | { readonly kind: "run"; readonly run: StoredRun; readonly isHeld: boolean; readonly output?: Uint8Array }

@@ -12,14 +12,17 @@ interface Line {
 
 export class CachedChannels {
   readonly serf: Serf;
-  /** By member: a function that takes its idle channel. */
+  /** For each member's name, a function that removes its idle channel from this cache and returns it. */
   private readonly idle = new Map<string, () => Line>();
 
   constructor(serf: Serf) {
     this.serf = serf;
   }
 
-  /** A cached channel can be dead without a sign, so only a request that is repeated anyway may use it. */
+  /**
+   * Opens a channel, or with `mayReuse` takes a cached one. A cached channel can be broken without any sign, so set
+   * `mayReuse` only for a request that is repeated anyway.
+   */
   open(peer: ChannelPeer, mayReuse: boolean, handler: ChannelHandler): Line {
     const cached = mayReuse ? this.idle.get(peer.name)?.() : undefined;
     if (cached !== undefined) return Object.assign(cached, { handler });

@@ -1,10 +1,10 @@
-/** Frees the targets that an RPC client holds when its connection ends, so that the next run need not wait for a lapse. */
+/** Releases an RPC client's reservations when it disconnects, so that the next run need not wait for them to lapse. */
 
 import { forEachLimited } from "../../host/for-each-limited.ts";
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
 
-/** Further reservations lapse by themselves. */
+/** The most reservations that are tracked. Further ones are not released, and lapse by themselves. */
 const reservationsMax = 65_536;
 const releasesAtOnce = 64;
 
@@ -16,7 +16,7 @@ export class ClientReservations {
     this.send = send;
   }
 
-  /** Takes each request with its result. A release can come over another connection. */
+  /** Call it with each request and its result. A release counts even if another client has sent it. */
   record(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
     const { Nonce } = result;
     const key = JSON.stringify([ID, Node]);

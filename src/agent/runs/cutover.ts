@@ -1,6 +1,6 @@
 /**
- * The agent's part of a start-first deploy: which instances are new, and which are out of their pools. The command in
- * the script does the waiting, and asks for each step. All state is in the run's record.
+ * The agent's part of a start-first deploy: which instances are new, and which are out of their pools. The command
+ * `serf cutover` in the deploy's script does the waiting, and asks for each step. All state is in the run's record.
  */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
@@ -32,7 +32,10 @@ export interface CutoverDeps {
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
   readonly urls: Pick<DeployUrls, "visitFormer">;
-  /** Reads the containers anew. Resolves to their problems and those of programs that can concern the service, or to "". */
+  /**
+   * Reads the containers anew. Resolves to the problems of containers and programs that may affect the service, or to
+   * "".
+   */
   readSources(service: string): Promise<string>;
 }
 
@@ -87,7 +90,7 @@ export class Cutover {
   private readonly service: string;
   private readonly state: State;
   private readonly deps: CutoverDeps;
-  /** The former process of the agent has begun the cutover. */
+  /** True if the cutover began before the agent restarted. */
   private readonly isTakenOver: boolean;
   private hasRead = false;
   /**
@@ -95,7 +98,10 @@ export class Cutover {
    */
   private isRecalled = false;
 
-  /** In a deploy that replaces its instances in place, a script can only look at those that it names. */
+  /**
+   * A deploy that replaces its instances in place has no cutover state. It gets a stand-in that is not saved, with
+   * which its script can only query the instances that it names.
+   */
   constructor(record: StoredRun, deps: CutoverDeps) {
     this.record = record;
     this.service = record.deploy!.service;
@@ -111,7 +117,8 @@ export class Cutover {
   }
 
   /**
-   * Makes the cutover go back, because the version has failed on another member. It needs an old instance that works.
+   * Makes the cutover go back to the old instances, because the new version has failed on another member. Does nothing
+   * unless an old instance is still available.
    */
   recall(): void {
     const { record, state } = this;
@@ -119,7 +126,10 @@ export class Cutover {
     if (record.cutover !== undefined && state.phase !== "done" && hasOld) this.isRecalled = true;
   }
 
-  /** Takes a step. Each can be repeated, because the script cannot know whether an agent that restarts has taken it. */
+  /**
+   * Performs one step of the cutover. Each step can be repeated, because the script cannot know whether the agent
+   * performed it before a restart.
+   */
   async take(request: RequestOf<"cutover">): Promise<CutoverStatus> {
     const { record, service, state } = this;
     const { instances, readSources, records, serf, versions } = this.deps;
@@ -179,7 +189,10 @@ export class Cutover {
     return this.instances.filter(({ id }) => isNew(this.state, id));
   }
 
-  /** A repeated script may find its instances running, and start none. Those of the earlier attempt are then the new. */
+  /**
+   * Decides which instances are new. A script that is run again may find its instances running, and start none. The
+   * instances of the earlier attempt then count as new.
+   */
   private chooseNew({ NewIDs, Services }: RequestOf<"cutover">): void {
     const { state } = this;
     if (NewIDs.length > 0) {
@@ -191,7 +204,10 @@ export class Cutover {
     }
   }
 
-  /** The old instances have been drained, and still run. So this is the last moment at which a failure does no harm. */
+  /**
+   * Checks that the URLs that worked before still work with the new instances. The old instances are drained, but still
+   * run. So this is the last moment at which a failure does no harm.
+   */
   private async visitUrls(): Promise<ReturnType<typeof judgeFormerUrls>> {
     const { record, state } = this;
     if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;

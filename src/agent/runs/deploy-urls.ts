@@ -1,4 +1,4 @@
-/** A target's part in the look at the site: which URLs worked before a deploy, and whether they still do. */
+/** Checks a service's URLs on a target: which ones worked before a deploy, and whether they still do. */
 
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import type { UrlVisit } from "../../rpc/url-visits.ts";
@@ -25,7 +25,10 @@ export class DeployUrls {
     this.deps = deps;
   }
 
-  /** Resolves to the URLs that pass now. One whose failure counts already gets no time, so a repair is not held up. */
+  /**
+   * Resolves to the URLs that pass now. A URL that is already marked as failing gets one request and no retries, so
+   * that a deploy that repairs it is not delayed.
+   */
   async findPassing(service: string): Promise<string[]> {
     const { urls } = this.deps;
     const found = this.withUrls(service).map(async (one) => {
@@ -36,18 +39,21 @@ export class DeployUrls {
     return (await Promise.all(found)).flat();
   }
 
-  /** Stands in for `findPassing` if this process has not seen the start of the deploy. */
+  /** Returns the URLs whose last result passed. Replaces `findPassing` if the agent has missed the deploy's start. */
   lastPassing(service: string): string[] {
     return this.withUrls(service).flatMap((one) => (passes(this.deps.urls.resultOf(one)) ? one.url! : []));
   }
 
-  /** Requests the URLs of the new instances that worked before. */
+  /** Requests those URLs of the new instances that worked before the deploy. */
   visitFormer(deploy: Deploy, isNew: (id: string) => boolean = () => true): Promise<UrlVisit[]> {
     const former = new Set(this.deps.versions.formerUrlsOf(deploy));
     return this.visit(this.withUrls(deploy.service, isNew).filter(({ url }) => former.has(url!)));
   }
 
-  /** As `visitFormer`, for a member that is back in its pools. If all pass, a repeat of the deploy owes them nothing. */
+  /**
+   * Like `visitFormer`, for a member that is back in its pools. If all URLs pass, their saved list is deleted, so that
+   * a repeat of the deploy does not inherit it.
+   */
   async proveFormer(deploy: Deploy): Promise<UrlVisit[]> {
     const visits = await this.visitFormer(deploy);
     if (visits.every(({ result }) => passes(result))) this.deps.versions.forget(deploy.service, "formerUrls");

@@ -1,6 +1,6 @@
 /**
- * One run on this node, from the end of its drain's wait to its result. Its record has all that the next process of the
- * agent needs to take it over.
+ * One run on this node, from the end of its drain to its result. The run's record has all that the agent needs to take
+ * the run over after a restart.
  *
  *     running ──► restarting ──► checking ──► done
  */
@@ -45,10 +45,10 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
 
 type Start =
   | ({ readonly kind: "new"; readonly former?: Former } & ScriptRequest)
-  /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
+  /** The script was started before the agent restarted. `isReady` resolves when the agent has all its checks. */
   | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
-/** After a failed script, a drained node waits this long for fresh verdicts. */
+/** After a failed script, a drained node waits this long for fresh results of its checks. */
 const verdictMs = 5_000;
 /** The time in which the old instances must be gone after the script of a start-first deploy. */
 const removalMsMax = 5_000;
@@ -63,7 +63,7 @@ export class LocalRun {
   private readonly script: RunScript;
   /** Fires when the run is cancelled, or the agent stops. */
   private readonly interruption = new AbortController();
-  /** The next process of the agent would find this run. */
+  /** Whether the agent would find this run again after a restart. */
   private isSaved = false;
   private isAbandoned = false;
 
@@ -79,7 +79,7 @@ export class LocalRun {
     return this.script.outputSoFar;
   }
 
-  /** The steps of a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
+  /** Performs a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
   async perform(start: Start): Promise<void> {
     const { record } = this;
     const { drains, instances, versions } = this.deps;
@@ -90,7 +90,7 @@ export class LocalRun {
     // From here on, the instances stay out of their pools even if the caller is lost.
     if (isDrained) drains.keep(record.id);
 
-    // Before the script: save the record, and make the version unknown.
+    // Before the script: save the record, and mark the service's version as unknown.
     let outcome = start.kind === "new" ? await this.saveFirstRecord() : ok;
     if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare(start.former));
 
@@ -100,14 +100,14 @@ export class LocalRun {
     // After the script, also if it has failed: the instances must prove their health.
     if (hasStarted(outcome) && record.cutover) outcome = await this.concludeCutover(outcome);
     if (hasStarted(outcome)) outcome = await this.checkAnew(outcome);
-    // A program that crashes again and again passes its checks after each restart.
+    // Checks alone would miss a crash loop, because the program passes them after each of its restarts.
     if (outcome === ok && record.cutover?.crashedId)
       outcome = {
         status: "failed",
         reason: `the new instance ${record.cutover.crashedId} has crashed after the cutover`,
       };
 
-    // Back into the pools, with the new version. An instance that has not passed stays out by its check.
+    // Return the instances to their pools, and record the new version. An instance whose check fails stays out.
     drains.end(record.id);
     expectHealth?.();
     if (outcome === ok) outcome = this.confirmVersion();
@@ -122,13 +122,13 @@ export class LocalRun {
     this.script.resume();
   }
 
-  /** Stops the script, and ends all waits. The caller must first put the canceller into the record. */
+  /** Stops the script, and ends all waits. Set `record.cancelledBy` before you call it. */
   cancel(): void {
     this.interruption.abort();
     if (this.record.phase === "running") this.script.stop();
   }
 
-  /** Allows the agent to exit. The script continues. Returns whether the next process gets its result. */
+  /** Allows the agent to exit. The script continues. Returns whether the restarted agent can take the run over. */
   abandon(): boolean {
     this.isAbandoned = true;
     this.interruption.abort();
@@ -144,7 +144,7 @@ export class LocalRun {
     const { host, records } = this.deps;
     record.boot = records.hasFolder ? bootIdentity() : "";
     record.scriptMs = host.clock.wallMs();
-    // A full disk must not keep out the script that frees it.
+    // The script starts even if the record cannot be saved: it may be the one that frees a full disk.
     const isOnDisk = await records.saveFirst(record);
     if (!isOnDisk && record.plan.restartMs > 0)
       return { status: "refused", reason: "-wait-restart needs a record in data_dir, which cannot be written" };
@@ -200,7 +200,10 @@ export class LocalRun {
     return this.cancellation("failed") ?? (ofScript === ok ? missed : ofScript);
   }
 
-  /** A successful script must have cut over, and removed the old instances. Otherwise they would get its version. */
+  /**
+   * Fails a successful script unless it has cut over and removed the old instances. Old instances that remain would be
+   * labelled with the new version.
+   */
   private async concludeCutover(ofScript: Outcome): Promise<Outcome> {
     const { record } = this;
     const { readSources, versions } = this.deps;
@@ -233,7 +236,7 @@ export class LocalRun {
     return waits ? this.awaitHealth(ofScript) : ofScript;
   }
 
-  /** Enters the phase "checking". The caller is not told after a failed script, whose result follows in a moment. */
+  /** Enters the phase "checking". After a failed script, this is not reported, because the result follows soon. */
   private beginChecking(ofScript: Outcome): void {
     this.record.phase = "checking";
     if (ofScript === ok) this.tell("checking");
@@ -297,7 +300,7 @@ export class LocalRun {
   }
 
   private async announce(): Promise<void> {
-    // After a timeout, the node has the tags and continues to send them.
+    // A timeout is ignored, because the node has set the tags and continues to gossip them.
     if (this.deps.serf.state === "alive") await this.deps.announce().catch(() => undefined);
   }
 
@@ -316,7 +319,7 @@ export class LocalRun {
     return cancelledBy === "" ? undefined : { status, reason: runReasons.cancelledBy + cancelledBy };
   }
 
-  /** Stays pending if the agent stops, because its next process then decides the result. */
+  /** Resolves at once, or never if the agent is stopping. The restarted agent then decides the run's result. */
   private unlessStopping(): Promise<void> {
     const { phase } = this.record;
     const isPastScript = phase === "checking" || phase === "restarting";
@@ -355,7 +358,7 @@ function hasStarted({ status }: Outcome): boolean {
   return status !== "refused" && status !== "skipped";
 }
 
-/** Takes a step, and turns its error into a refusal. */
+/** Calls `step`. Returns `ok`, or a refusal with the message of the error that it throws. */
 function attempt(step: () => void): Outcome {
   try {
     step();

@@ -1,4 +1,7 @@
-/** Decides whether a target takes a request now: its handler, its caller, the node's means and the signature. */
+/**
+ * Decides whether a target accepts a request now. Checks the handler, the caller, the signature, and that the node has
+ * what the request needs.
+ */
 
 import { messageOf } from "../../base/errors.ts";
 import { runReasons } from "../../rpc/runs.ts";
@@ -36,7 +39,7 @@ export class RequestCheck {
     this.reservations = reservations;
   }
 
-  /** Makes the checks that take time. Another run or a reload can come meanwhile, so call `handlerFor` afterwards. */
+  /** Makes the asynchronous checks. Another run or a reload can come meanwhile, so call `handlerFor` afterwards. */
   async admit(request: ReceivedRequest): Promise<Admitted | Rejection> {
     const found = this.handlerFor(request);
     if (found.kind !== "usable") return found;
@@ -44,12 +47,13 @@ export class RequestCheck {
     if (lack !== undefined) return refused(lack);
     const step = stepOf(request);
     const { signers } = found.handler;
-    // The caller needs the nonces of all targets before it can sign.
+    // A first "try" or "reserve" may be unsigned, because the caller needs the nonces of all targets before it can
+    // sign.
     const willBeSigned = (step === "try" || step === "reserve") && request.Signs && request.Signature === "";
     if (signers === undefined || willBeSigned) return { kind: "admitted", signer: "" };
     const verified = await verifySignature(signers, signedText(request), request.Signature);
     if ("problem" in verified) return refused(verified.problem);
-    // A request without tickets can start nothing.
+    // A ticket binds a signature to one target's nonce. A "try" without tickets only tests the key, and starts nothing.
     const onlyTriesKey = step === "try" && request.Tickets.length === 0;
     if (!onlyTriesKey && !this.hasUnusedTicket(request)) return refused(runReasons.noTicket);
     return { kind: "admitted", signer: verified.signer };
@@ -92,7 +96,7 @@ export class RequestCheck {
     return { kind: "admitted", signer: verified.signer };
   }
 
-  /** Only the caller of a run knows its nonce. A run that this node does not know is anybody's. */
+  /** Whether the request comes from the run's caller, who alone knows its nonce. Always true for an unknown run. */
   isOfCaller({ ID, Name, Nonce }: ReceivedRequest): boolean {
     const known = this.deps.records.get(ID) ?? this.reservations.get(ID);
     return known === undefined || (known.nonce === Nonce && known.name === Name);

@@ -1,6 +1,6 @@
 /**
- * The handlers that rolling runs have reserved on this node. It is no lock of the cluster: each target decides for
- * itself. A reservation lapses unless its caller renews it.
+ * The handlers that rolling runs have reserved on this node. A reservation is not a cluster-wide lock: each target
+ * decides for itself. A reservation lapses unless its caller renews it.
  */
 
 import { runReservationMs } from "../../rpc/runs.ts";
@@ -18,16 +18,17 @@ export interface Reservation {
   readonly deploy?: StoredRun["deploy"];
   /** The secret that proves the caller of the run. */
   readonly nonce: string;
-  /** In milliseconds since 1970. */
+  /** When the reservation was made, in milliseconds since 1970. */
   readonly sinceMs: number;
   signer: string;
   /**
-   * Whether it keeps other runs out. For a handler with signers that needs a signature, or any member could block it.
+   * Whether the reservation keeps other runs out. If the handler has signers, only a signed reservation does, because
+   * otherwise any member could block the handler.
    */
   blocks: boolean;
-  /** This process has made the nonce, and no signed request has used it. */
+  /** Whether a signed request may use the nonce: this process has made it, and no signed request has used it yet. */
   takesSignedRequest: boolean;
-  /** The URLs that passed at the start of the deploy. Later, its script on another member may have broken them. */
+  /** The URLs that passed at the start of the deploy. Later, the deploy's script on another member may break them. */
   passingUrls?: readonly string[];
 }
 
@@ -36,7 +37,7 @@ export class Reservations {
   /** By the ID of the run, least recently renewed first. */
   private readonly reservations = new Map<string, { readonly reservation: Reservation; readonly untilMs: number }>();
 
-  /** The clock is monotonic. */
+  /** `nowMs` must be a monotonic clock. */
   constructor(nowMs: () => number) {
     this.nowMs = nowMs;
   }

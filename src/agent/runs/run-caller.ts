@@ -25,9 +25,9 @@ export interface AgentRuns {
   isFromScript(request: RequestOf<"cutover">): boolean;
   /** Takes a step for the script of a deploy on this node. Resolves to undefined if that script does not run. */
   cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStatus | undefined>;
-  /** The connection of this client has ended. */
+  /** Releases the reservations of a client. Call it when the client's connection has ended. */
   release(client: object): void;
-  /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */
+  /** Call it when the agent has all its checks, also those of plugins. Runs from before a restart wait for that. */
   markReady(): void;
   /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
   stop(): Promise<void>;

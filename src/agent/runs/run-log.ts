@@ -24,7 +24,7 @@ export class RunLog {
     this.line(level, `Run ${id} of '${name}'${what} by ${caller}: ${message}`);
   }
 
-  /** Renewals repeat, and an unsigned try changes nothing, so their refusals are not logged. */
+  /** Logs a refused request. It skips renewals, which repeat, and an unsigned "try", which changes nothing. */
   refusal(request: ReceivedRequest, { reason }: Refusal): void {
     const { ID, Name, Signature, User, from } = request;
     const step = stepOf(request);

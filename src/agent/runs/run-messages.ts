@@ -15,9 +15,9 @@ import type { BodyReader } from "../../rpc/commands.ts";
 import { decodeFrame, FrameReader } from "../../rpc/framing.ts";
 
 export const runService = "run";
-/** The most output in one record, and what an agent remembers of each run. */
+/** The most bytes of output in one record, and also the most that an agent keeps of each run. */
 export const recordOutputBytesMax = 64 * 1024;
-/** The limit of a request and of a record. */
+/** The size limit of a request and of a record. */
 export const runMessageBytesMax = 2 * recordOutputBytesMax;
 
 /** Returns undefined if the message is invalid. */

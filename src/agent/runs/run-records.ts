@@ -1,6 +1,6 @@
 /**
- * A target's records of its runs. With a data directory, each has up to four files in its folder `runs`: the record,
- * the end of the output, and those of a lasting script. The payload can be a secret, and is not kept.
+ * A target's records of its runs. With a data directory, each run has up to four files in the folder `runs`: the
+ * record, the end of the output, and the two files of `LastingFiles`. The payload can be a secret, and is not kept.
  *
  * On a full disk, a script still runs and is taken over, but a restart makes its result "unknown".
  */
@@ -31,13 +31,13 @@ const schema = v.object({
   version: v.literal(1),
   id: text,
   name: text,
-  /** `user` and `from` are claims of the caller. */
+  /** `user` and `from` are what the caller claims, and are not verified. */
   user: text,
   from: text,
   signer: text,
   /** The secret that proves the caller of the run. Empty if the run held no handler. */
   nonce: text,
-  /** Only for a deploy: see `run-token`. */
+  /** The hash of the script's token, only for a deploy. See `run-token`. */
   tokenHash: v.optional(text),
   targets: number,
   payloadBytes: number,
@@ -48,9 +48,9 @@ const schema = v.object({
   plan: v.object({ drainMs: number, timeoutMs: number, restartMs: number, healthMs: number }),
   boot: text,
   wasInMaintenance: v.boolean(),
-  /** The services of containers and programs that must be back after a restart. They can come later than the agent. */
+  /** The services of containers and programs that must be back after a restart. They may start later than the agent. */
   returning: v.optional(texts),
-  /** An agent has ended in an orderly way since the script's start. */
+  /** True if the agent has shut down gracefully since the script's start. */
   wasHandedOver: v.boolean(),
   /** The script is being stopped at its time limit. */
   isLate: v.boolean(),
@@ -61,17 +61,20 @@ const schema = v.object({
   exitCode: number,
   durationMs: number,
   outputBytes: number,
-  /** The end of the output that no agent has sent live. */
+  /** The number of bytes at the end of the output that were printed while no agent read them. */
   lateBytes: number,
-  /** What the caller found wrong with the whole run. */
+  /** The problem that the caller has reported for the run as a whole, across all targets. */
   problem: text,
-  /** The caller of a deploy has reported that all targets were ok. That stays true when some of them are retired. */
+  /** The caller of a deploy has reported that all targets were ok. That stays true if some later leave the cluster. */
   hasRunSucceeded: v.optional(v.boolean()),
   /** `former`: the last version that is known to have run before. */
   deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
   /** The node did not have the service before this deploy. */
   isFirst: v.optional(v.boolean()),
-  /** The caller of the deploy will ask for the URLs. An older command does not, and an older agent does not pass it on. */
+  /**
+   * True if the caller will ask for a check of the service's URLs after the script. A command before 0.8.0 does not
+   * ask, and a caller's agent before 0.8.0 does not forward this flag.
+   */
   isVisited: v.optional(v.boolean()),
   /** Only for a deploy that starts its instances beside the old ones. */
   cutover: v.optional(
@@ -85,14 +88,14 @@ const schema = v.object({
       /** The instances that existed before the script. All others are new, unless the script names the new ones. */
       oldIds: texts,
       newIds: v.optional(texts),
-      /** What the result of a successful deploy says about its drain. */
+      /** A remark about the drain, which is added to the result of a successful deploy. */
       remark: text,
       /** The last new instance, if it has crashed when the old ones could no longer take over. */
       crashedId: v.optional(text),
       fronts: v.optional(v.array(v.object({ member: text, port: number }))),
     }),
   ),
-  /** What still runs of a stopped script. */
+  /** The processes of a stopped script that still run: their session ID and their names. */
   survivors: v.optional(v.object({ session: number, names: text })),
 });
 
@@ -182,19 +185,19 @@ export class RunRecords {
     });
   }
 
-  /** Like `save`, and makes room for the notes of the script. */
+  /** Like `save`, but first reserves disk space for the file in which the script's process and exit code are noted. */
   async saveFirst(run: StoredRun): Promise<boolean> {
     return (await this.write(() => writeFile(this.path(run.id, "notes"), emptyNotes, { mode }))) && this.save(run);
   }
 
-  /** Undefined without a data directory, and where scripts cannot outlive the agent. */
+  /** Returns the files that let a run's script outlive the agent. Undefined without a data directory, or off Linux. */
   lastingFiles(run: StoredRun): LastingFiles | undefined {
     if (!this.hasFolder || process.platform !== "linux") return undefined;
     const label = JSON.stringify({ folder: this.identity(), run });
     return { notes: this.path(run.id, "notes"), rest: this.path(run.id, "rest"), label };
   }
 
-  /** The parent of a script that was running when this process started. */
+  /** Returns the parent shell of the run's script, if that was already running when this process started. */
   leaderOf(id: string): ProcessFacts | undefined {
     return this.leaders.get(id);
   }
@@ -203,7 +206,7 @@ export class RunRecords {
     return this.outputs.get(id) ?? this.read(id, "output");
   }
 
-  /** The output that the keeper of a lasting script has read. */
+  /** Returns the output that the script printed while no agent read it. See `lasting-script`. */
   rest(id: string): Uint8Array {
     return this.read(id, "rest");
   }
@@ -218,7 +221,7 @@ export class RunRecords {
     await this.writing;
   }
 
-  /** Writes one change at a time, so that no older content wins. */
+  /** Writes one change at a time, so that older content cannot overwrite newer content. */
   private write(change: () => Promise<unknown>): Promise<boolean> {
     const { folder } = this;
     if (folder === undefined) return Promise.resolve(false);
@@ -244,7 +247,7 @@ export class RunRecords {
     }
   }
 
-  /** The caller chooses the ID, so it is not part of the name. */
+  /** The file name has a hash of the run's ID, because the caller can choose any string as the ID. */
   private path(id: string, extension: (typeof extensions)[number]): string {
     return join(this.folder!, `${hashOf(utf8Encode(id)).slice(0, 24)}.${extension}`);
   }
@@ -265,7 +268,10 @@ export class RunRecords {
     }
   }
 
-  /** A full disk or a damaged file can leave a running script without its record. No second one may start beside it. */
+  /**
+   * Finds the scripts that still run, and adds their runs if a full disk or a damaged file has lost the record.
+   * Otherwise a second script could start beside one of them.
+   */
   private addUnsaved(): void {
     const labelled = v.pipe(v.string(), v.parseJson(), v.object({ folder: v.literal(this.identity()), run: schema }));
     for (const { label, leader } of findLasting()) {
@@ -277,7 +283,10 @@ export class RunRecords {
     }
   }
 
-  /** Identifies the data directory. Its path does not: an agent in a container on this machine may have the same. */
+  /**
+   * Identifies the data directory by device and inode. The path is not enough: an agent in a container on this machine
+   * may use the same path.
+   */
   private identity(): string {
     try {
       const { dev, ino } = statSync(dirname(this.folder!));

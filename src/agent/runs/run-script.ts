@@ -80,7 +80,9 @@ export class RunScript {
     return this.follow(this.deps.startScript(command, trigger, serf.localMember, options));
   }
 
-  /** Resolves when the script of the former process has ended, and to undefined if nobody has seen how. */
+  /**
+   * Waits for a script from before the agent's restart. Resolves to how it ended, or to undefined if that is unknown.
+   */
   async adopt(): Promise<ScriptEnding | undefined> {
     const { record } = this;
     const { records } = this.deps;
@@ -89,7 +91,7 @@ export class RunScript {
     const hasBooted = record.boot !== bootIdentity();
     this.output.append(records.output(record.id));
     const noted = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
-    // Where scripts leave no notes, the former process may have seen the exit.
+    // Without the script's notes, as on other systems than Linux, the record may still have its exit code.
     const ending = noted ?? (record.exitCode === 0 ? { exitCode: 0, problem: undefined } : undefined);
     const hasRebootedAsPlanned = record.plan.restartMs > 0 && leader !== undefined && hasBooted && record.wasHandedOver;
     // A script that reboots its machine or container is ended by that reboot, and has succeeded.
@@ -101,7 +103,7 @@ export class RunScript {
     const { record } = this;
     if (record.lateBytes > 0) return;
     const rest = this.maskToken(this.deps.records.rest(record.id));
-    // The record on the disk can be older than the output there.
+    // The saved record can be older than the saved output, so its count of bytes may be too low.
     record.outputBytes = Math.max(record.outputBytes, this.output.totalBytes);
     for (const chunk of record.wasHandedOver ? [rest] : [gapMark, rest]) {
       this.addOutput(chunk);

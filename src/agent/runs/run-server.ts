@@ -31,7 +31,10 @@ export class RunServer implements ChannelService {
     let isOpen = true;
     /** The caller may send its next renewal on this channel. */
     let staysOpen = false;
-    /** The caller warns of these services. Only the first record after a request names them. */
+    /**
+     * The services that this run would replace without a deploy, so that the caller can warn of them. They are sent
+     * once, in the first record after the request other than "ready".
+     */
     let replaced: string[] = [];
     // Without a caller, the output is discarded and the script continues.
     const send = (record: RunRecord): boolean => {

@@ -45,7 +45,7 @@ interface Started {
   readonly result: Promise<Answer>;
 }
 
-/** The longest text of a caller that a record keeps. */
+/** Strings from a caller are cut to this length before they go into a record. */
 const textLengthMax = 500;
 
 export class RunTarget {
@@ -112,8 +112,8 @@ export class RunTarget {
   }
 
   /**
-   * Extends the reservation and the drain. After a restart of the agent it makes a new reservation, which takes no
-   * signed request.
+   * Extends the reservation and the drain. After a restart of the agent, it makes a new reservation, whose nonce is not
+   * valid for a signed request.
    */
   renew(request: ReceivedRequest): Answer {
     const { drains, records } = this.deps;
@@ -131,9 +131,9 @@ export class RunTarget {
     const admitted = await this.admit(request);
     const renewed = admitted.kind === "admitted" ? this.renew(request) : admitted;
     if (renewed.kind !== "renewed") return renewed;
-    // A caller before 0.6.0 drains every target.
+    // A start-first deploy needs no drain. A caller before 0.6.0 asks for one anyway, so report it as complete.
     if (this.startsFirst(request)) return { kind: "draining", lastedMs: request.DrainMs };
-    // Instances that are down have left their pools already, so their repair need not wait.
+    // If all instances are down, they have left their pools already. So the drain counts as complete at once.
     const replaced = request.Deploy ? this.deps.instances.of(request.Deploy.Service) : [];
     const creditMs = replaced.length > 0 && replaced.every(({ verdict }) => verdict === "down") ? request.DrainMs : 0;
     try {
@@ -145,7 +145,7 @@ export class RunTarget {
     return { kind: "draining", lastedMs: drains.lastedMs(request.ID) };
   }
 
-  /** During the script of a start-first deploy, it makes the cutover go back. */
+  /** Undoes the drain. During the script of a start-first deploy, it makes the cutover go back to the old instances. */
   undrain(request: ReceivedRequest): Answer {
     if (!this.check.isOfCaller(request)) return { kind: "undrained" };
     this.deps.drains.undo(request.ID);
@@ -205,7 +205,10 @@ export class RunTarget {
     return { kind: "visited", visits };
   }
 
-  /** Frees the handler. The caller's verdict goes into the record, so that nobody finds a success that it has taken back. */
+  /**
+   * Frees the handler, and saves the caller's verdict in the run's record. So the record does not show a success if the
+   * caller has found a failure afterwards.
+   */
   release(request: ReceivedRequest): Answer {
     const { drains, records, versions } = this.deps;
     if (!this.check.isOfCaller(request) || request.Nonce === "") return otherCaller;
@@ -231,7 +234,7 @@ export class RunTarget {
     return { kind: "released" };
   }
 
-  /** Takes the steps "cancel" and "stop". Resolves when the script is dead. "stop" spares a script that has begun. */
+  /** Handles "cancel" and "stop". Resolves when the script has ended. "stop" lets a started script continue. */
   async cancel(request: ReceivedRequest): Promise<Answer> {
     const { drains, records } = this.deps;
     const known = records.get(request.ID) ?? this.reservations.get(request.ID);
@@ -310,7 +313,7 @@ export class RunTarget {
     return { version, formerPools, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
   }
 
-  /** Just after the agent's start, the containers may not be known yet. */
+  /** Finds the service's URLs that pass now. Just after the agent's start, it must first read the containers. */
   private async findPassingUrls(service: string): Promise<string[]> {
     const { instances, readSources, urls } = this.deps;
     const isMissing = instances.of(service).length > 0 && instances.declaredOf(service).length === 0;
@@ -397,8 +400,9 @@ function cut(text: string): string {
 }
 
 /**
- * Keeps `record.survivors` up to date: the processes that a stopped script has left, such as those behind `sudo`. They keep
- * its handler busy. The number of a session is used again once it is empty, so this cannot wait for a caller.
+ * Keeps `record.survivors` up to date: the processes that a stopped script has left, such as those behind `sudo`. They
+ * keep the script's handler busy. The system reuses the ID of an empty session, so this polls, and cannot wait until a
+ * caller asks.
  */
 function watchSurvivors(record: StoredRun, records: RunRecords, stopped: AbortSignal): void {
   const { boot, survivors } = record;

@@ -1,6 +1,6 @@
 /**
- * The secret by which the script of a deploy proves itself after it has changed to another user. Only the script's
- * environment has it. The record has its hash, for the next process of the agent.
+ * The token with which a deploy's script authenticates itself, even after it has changed to another user. Only the
+ * script's environment has the token. The run's record has its hash, so that it stays valid if the agent restarts.
  */
 
 import { randomBytes } from "node:crypto";
@@ -19,12 +19,18 @@ export function issueToken(record: StoredRun): string {
   return token;
 }
 
-/** A script that 0.6.0 has started has no token. Its deploy stays open, so that an upgrade does not fail it. */
+/**
+ * Whether the token is that of the run's script. A script that serf-ts 0.6.0 has started has none. Any token is
+ * accepted while such a script runs, so that an upgrade of the agent does not fail its deploy.
+ */
 export function acceptsToken({ phase, tokenHash }: StoredRun, token: string): boolean {
   return tokenHash === undefined ? phase === "running" : tokenHash === hashOf(utf8Encode(token));
 }
 
-/** Returns a filter for the chunks of one output. All clients can read that, and a script may print its environment. */
+/**
+ * Returns a function that masks tokens in the successive chunks of a script's output. All clients can read the output,
+ * and a script may print its environment.
+ */
 export function createTokenMask(): (chunk: Uint8Array) => Uint8Array {
   let text = "";
   return (chunk) => {

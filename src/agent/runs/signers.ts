@@ -1,8 +1,8 @@
 /**
  * Verifies the signature of a request against a file of allowed signers, as git does.
  *
- * `ssh-keygen` judges a file of signers, with a sample key. A parser of our own could disagree with the installed
- * OpenSSH.
+ * To find out whether a file of signers is usable, `ssh-keygen` is run on it with a sample key. A parser in serf-ts
+ * could disagree with the installed OpenSSH.
  */
 
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -17,7 +17,7 @@ import { sshKeygen } from "../../rpc/ssh-keygen.ts";
 export type Verification = { readonly signer: string } | { readonly problem: string };
 
 const keygenMs = 10_000;
-/** A line of authorized_keys, which lacks the name in front. */
+/** Matches a line in the format of authorized_keys, which lacks the signer's name before the key. */
 const bareKey = /^[ \t]*(ssh-|ecdsa-|sk-)\S+[ \t]+AAAA/m;
 const noMatch = /(\. )?No principal matched\.?/;
 /** A key and its signature of the empty text, which is not a request. Its private half was discarded. */
@@ -25,7 +25,7 @@ const sampleKey =
   "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBAEvdgRv+KhGyfG5hdOLSdkPIigBSMlrQmEMQwFCGR3M0G4p8QFeL7V+vHWnNatkhe+a2Fax6AbZOxG8ypHhzCI=";
 const sampleSignature =
   "-----BEGIN SSH SIGNATURE-----\nU1NIU0lHAAAAAQAAAGgAAAATZWNkc2Etc2hhMi1uaXN0cDI1NgAAAAhuaXN0cDI1NgAAAE\nEEAS92BG/4qEbJ8bmF04tJ2Q8iKAFIyWtCYQxDAUIZHczQbinxAV4vtX68dac1q2SF75rY\nVrHoBtk7EbzKkeHMIgAAAAhzZXJmLXJ1bgAAAAAAAAAGc2hhNTEyAAAAYwAAABNlY2RzYS\n1zaGEyLW5pc3RwMjU2AAAASAAAACBvE8u1Co/RwtD2B05LRQK6cXiWBggxArgbcYInQ6qt\nLQAAACAWrUxB4sArVM+g0lSG5c5YSUvs9ecegay+6N7MCElKNQ==\n-----END SSH SIGNATURE-----\n";
-/** Each key takes several processes. A file with more keys passes. */
+/** The most keys that `whyNoSigner` tests, because each takes several processes. A file with more counts as usable. */
 const triedKeysMax = 16;
 
 /** Never rejects. It reads the file each time, so a change takes effect at once. */
@@ -46,14 +46,17 @@ export async function verifySignature(
   }
 }
 
-/** Returns why no signature can pass. ssh-keygen itself judges the file, with the sample in the place of each key. */
+/**
+ * Returns why this file of signers would refuse every signature, or undefined if it is usable. ssh-keygen itself judges
+ * the file, with the sample key in the place of each key in turn.
+ */
 export async function whyNoSigner(path: string): Promise<string | undefined> {
   const problemWith = (text: string) =>
     verifyWith(text, "", sampleSignature).then((result) => ("problem" in result ? result.problem : ""));
   try {
     const read = readTextFile(path);
     if ("problem" in read) return `${path}: ${read.problem}`;
-    // The sample is not a certificate.
+    // Remove the option cert-authority, because the sample key is not a certificate and would never match such a line.
     const text = read.text.replace(/,cert-authority|(?<=\s)cert-authority[,\s]/gi, "");
     let problem = await problemWith(text);
     if (!noMatch.test(problem)) return problem || undefined;
@@ -79,7 +82,7 @@ function hintFor(text: string): string {
 async function verifyWith(text: string, signedText: string, signature: string): Promise<Verification> {
   let folder: string | undefined;
   try {
-    // In memory if possible, so that a full disk does not lock the operator out.
+    // The temporary files are in memory if possible, so that a full disk does not lock the operator out.
     folder = await mkdtemp("/dev/shm/serf-ts-").catch(() => mkdtemp(join(tmpdir(), "serf-ts-")));
     const signers = join(folder, "signers");
     const signatureFile = join(folder, "signature");

@@ -1,6 +1,7 @@
 /**
- * Translates a target's steps and answers to and from the released records. These have one status for several states:
- * "skipped" also means reserved, renewed, draining and released. Callers of every version tell them apart by the reason.
+ * Translates a target's steps and answers to and from the wire format, which released versions depend on. It has one
+ * status for several states: "skipped" also means reserved, renewed, draining and released. Callers of every version
+ * tell them apart by the reason.
  */
 
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
@@ -78,7 +79,7 @@ function reservationRecord({ reservation, phase }: Extract<Answer, { kind: "rese
   return resultRecord("unknown", reason, { Run, Targets: reservation.targets });
 }
 
-/** Callers of 0.3.0 know a run under way as "unknown". */
+/** A run that is under way gets the status "unknown", which callers of serf-ts 0.3.0 expect. */
 function recordOfRun({ run, isHeld, output }: Extract<Answer, { kind: "run" }>): RunRecord {
   const common = {
     Cancelled: run.cancelledBy !== "",

@@ -21,15 +21,17 @@ export interface EventScript {
   readonly filter: EventFilter;
   /** The command line for the shell. */
   readonly script: string;
-  /** Without limits, a script can run for any time, and it shares the queue of all scripts for events. */
+  /**
+   * The handler's limits. Without them, the script has no time limit, and waits in the queue that all scripts share.
+   */
   readonly limits?: ScriptLimits;
   /** The path of OpenSSH's file of allowed signers. Runs must be signed by one of them. */
   readonly signers?: string;
   /** The services whose new instances a deploy starts beside the old ones. */
   readonly startFirst?: readonly string[];
   /**
-   * Selects members. A member event must be about one of them. For user events, queries and runs, this node must be
-   * one of them.
+   * Selects members by their tags. A member event must be about a selected member. For user events, queries and runs,
+   * this node must be selected.
    */
   readonly members?: {
     /** Whether the member is selected. */
@@ -56,7 +58,7 @@ export interface InvalidScript {
 }
 
 const keys = ["events", "script", "timeout", "concurrency", "tags", "signers", "start_first"] as const;
-/** Each running script is a shell with its own open files. */
+/** The highest `concurrency`. It is limited, because each running script is a shell with its own open files. */
 const concurrencyMax = 64;
 /** 24 hours, within the longest delay of Node's timers (24.8 days). */
 const timeoutMsMax = 24 * 3600 * 1000;
@@ -67,7 +69,10 @@ export function parseEventHandler(text: string): readonly EventScript[] | Invali
   return "problem" in parsed ? { ...parsed, problem: `Invalid event script: ${parsed.problem}` } : parsed;
 }
 
-/** False for an empty script, as after `run:deploy=$UNSET`, and for mere comments. The shell would exit with 0. */
+/**
+ * Whether the script has a command. It has none if it is empty, as after `run:deploy=$UNSET`, or only has comments. The
+ * shell would then do nothing and exit with 0.
+ */
 export function hasCommand({ script }: EventScript): boolean {
   return script.split("\n").some((line) => /^\s*[^\s#]/.test(line));
 }
@@ -115,12 +120,15 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
   return ofRuns.startFirst ? { problem: '"start_first" works only with "events" like "run:deploy"' } : scripts;
 }
 
-/** An entry of `start_first` such as "site-*" stands for all services that begin so. */
+/** Whether the handler's `start_first` lists the service. An entry such as "site-*" matches names by their prefix. */
 export function startsFirst({ startFirst = [] }: Pick<EventScript, "startFirst">, service: string): boolean {
   return startFirst.some((name) => (name.endsWith("*") ? service.startsWith(name.slice(0, -1)) : name === service));
 }
 
-/** A lone "*" is refused, because it would start a database twice too. A name cannot end in a dash, so a letter is added. */
+/**
+ * Whether the entry is a prefix such as "site-*". A lone "*" is refused, because it would also start a second copy of a
+ * database. The "x" makes the prefix a valid service name, which cannot end in a dash.
+ */
 function isServicePrefix(entry: string): boolean {
   return entry.length > 1 && entry.endsWith("*") && isServiceName(`${entry.slice(0, -1)}x`);
 }

@@ -2,10 +2,13 @@
 
 import { parseEventFilters } from "./event-filter.ts";
 
-/** Each comma that is neither quoted nor escaped for the shell, and what has to be skipped to find it. */
+/** Matches commas, and also the shell's escapes and quoted strings, so that the commas inside those are skipped. */
 const commas = /\\.|'[^']*'|"(?:\\.|[^"\\])*"|,/g;
 
-/** In a text of one line, a comma separates after a script without arguments, and before `filters=` or the same program. */
+/**
+ * Splits at line feeds. A text of one line is split at a comma only if the comma follows a script without arguments, or
+ * if `filters=` or the same program again follows the comma.
+ */
 export function splitHandlers(text: string): readonly string[] {
   const parts = text.includes("\n") || /^\s*\{\s*"/.test(text) ? text.split("\n") : splitAtCommas(text);
   return parts.map((part) => part.trim()).filter((part) => part !== "");

@@ -1,6 +1,7 @@
 /**
- * Lets a script outlive its agent on Linux, with two shells. The parent of the script notes its own process and the
- * exit code in a file. The keeper holds the output's pipe open, and reads it once the agent is gone.
+ * Lets a script outlive its agent on Linux, with two shells. The first is the script's parent, and writes its own
+ * process data and the script's exit code to a file, the notes. The second, the keeper, holds the output's pipe open,
+ * and reads it once the agent has exited.
  *
  * The script's parent is a shell, and not the agent. SIGINT and SIGPIPE show as the exit codes 130 and 141.
  */
@@ -13,15 +14,17 @@ import type { OpenableStdio } from "../../host/processes/openable-stdio.ts";
 import { listProcesses, type ProcessFacts, parseProcess, readOfProcess } from "../../host/processes/processes.ts";
 
 export interface LastingFiles {
-  /** Must hold `emptyNotes`. */
+  /**
+   * The path of the file for the parent's process data and the exit code. It must contain `emptyNotes` at the start.
+   */
   readonly notes: string;
-  /** Gets the end of the output that no agent has read. */
+  /** The path of the file that gets the end of the output that no agent has read. */
   readonly rest: string;
-  /** Stays in the environment of the script's parent, where `findLasting` reads it. That needs no disk. */
+  /** Identifies the script without any file. It is in the environment of the parent, where `findLasting` reads it. */
   readonly label: string;
 }
 
-/** The shell writes over these spaces, which works on a full disk too. */
+/** The first content of the notes file. The shell writes over these spaces, which works even on a full disk. */
 export const emptyNotes = " ".repeat(1_024);
 export const lastingOutputBytesMax = 64 * 1024;
 
@@ -35,17 +38,20 @@ const parentScript = [
   '(exec /bin/sh -c "$1" 2>&1); code=$?',
   'echo "exit $code" >&2; exit $code',
 ].join("\n");
-/** The agent sends a line when it has read all output. */
+/**
+ * The keeper waits for a line that the agent sends when it has read all output. If its input ends without one, it saves
+ * the end of the remaining output in the file $1. If that fails, it discards the output.
+ */
 const keeperScript = `exec 4</dev/fd/3 3>&-; read -r _ || tail -c ${lastingOutputBytesMax} <&4 >"$1" || cat <&4`;
 
 /** Returns the arguments of /bin/sh. */
 export function lastingArguments(command: string, { notes }: LastingFiles): string[] {
-  // A handler such as `kill -HUP $PPID` means the agent.
+  // A handler such as `kill -HUP $PPID` means the agent, not the parent shell. So PPID is set to the agent's ID.
   const line = command.includes("PPID") ? `command eval PPID=${process.pid} 2>/dev/null; ${command}` : command;
   return ["-c", parentScript, "serf-run", line, notes];
 }
 
-/** The keeper takes over when this process closes the output before its end, or dies. */
+/** Starts the keeper, which reads the script's output if this process exits, or closes the output before its end. */
 export function startKeeper(
   { descriptors, output }: OpenableStdio,
   { rest }: LastingFiles,
@@ -70,7 +76,10 @@ export interface ScriptNotes {
   readonly ending: { readonly code: number | null; readonly signal: NodeJS.Signals | null } | undefined;
 }
 
-/** A shell gives the code 128 + N for the signal N, but then it also prints the signal's name, except for INT and PIPE. */
+/**
+ * Parses the notes file. A shell reports the signal N as the exit code 128 + N, and also prints a line with its name.
+ * That line tells a signal from a plain exit code. It is not printed for SIGINT and SIGPIPE.
+ */
 export function parseNotes(text: string): ScriptNotes {
   const [stat = "", ...lines] = text.split("\n").slice(0, -1);
   const leader = parseProcess(stat);

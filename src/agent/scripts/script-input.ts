@@ -12,11 +12,11 @@ export type ScriptTrigger =
       readonly name: string;
       readonly id: string;
       readonly from: string;
-      /** The verified name of a signed order. */
+      /** The verified name of the signer, if the request was signed. */
       readonly signer?: string;
-      /** As the caller claims. */
+      /** The user who has started the run, as the caller claims. It is not verified. */
       readonly user?: string;
-      /** Of a deploy. */
+      /** The service, if the run is a deploy. */
       readonly service?: string | undefined;
       readonly token?: string | undefined;
       readonly payload: Uint8Array;

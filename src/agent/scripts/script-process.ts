@@ -31,7 +31,7 @@ export interface ScriptResult {
   readonly problem: string | undefined;
   /** Set if `stop` could not end all its processes. */
   readonly survives?: true;
-  /** The session of those processes. */
+  /** The session ID of the processes that survive. */
   readonly session?: number | undefined;
 }
 
@@ -67,7 +67,7 @@ export interface ScriptOptions {
   readonly stopGraceMs?: number;
   /** A directory in memory for the script's input and output. Linux only. */
   readonly memoryFolder?: string;
-  /** Keeps its output open and its exit code if this process ends. Linux only. */
+  /** Lets the script outlive this process: its output stays open, and its exit code is saved. Linux only. */
   readonly lasting?: LastingFiles | undefined;
   /** How much of the end of the output is kept. */
   readonly outputBytesMax?: number;
@@ -80,7 +80,10 @@ export interface ScriptOptions {
  * output open.
  */
 const outputGraceMs = 100;
-/** More than an ended script can have left in its pipe. This much is read even if `onOutput` has no room. */
+/**
+ * After the script's exit, this many more bytes are read even if `onOutput` asks for a pause. It is more than the
+ * script can have left in its pipe.
+ */
 const unreadBytesMax = 2 * 1024 * 1024;
 /** The limit on ended scripts whose output is still open. Each uses a file descriptor. */
 const leftOpenMax = 64;
@@ -149,7 +152,7 @@ function untilOutputEnds(shell: ShellProcess, closed: Promise<unknown>): Promise
       leaveOpen(shell, closed);
       resolve();
     };
-    // If this process was paused, timers come before the waiting output. `setImmediate` comes after it.
+    // If this process was paused, the timer fires before the waiting output is read. `setImmediate` runs after that.
     const late = setTimeout(() => setImmediate(letGo), outputGraceMs).unref();
     void closed.then(() => {
       clearTimeout(late);
@@ -158,7 +161,7 @@ function untilOutputEnds(shell: ShellProcess, closed: Promise<unknown>): Promise
   });
 }
 
-/** Reads what this process already has, and leaves further output to the keeper. */
+/** Reads the output that is already buffered, and leaves further output to the keeper (see `lasting-script`). */
 function handOver({ outputs }: ShellProcess): void {
   for (const stream of outputs) {
     stream.pause().read();

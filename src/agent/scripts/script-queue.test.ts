@@ -88,7 +88,7 @@ test("a member list that scripts keep from joins and leaves ends up correct, how
           queue.push(task);
           if ("members" in task.event) apply(truth, next.kind, task.event.members);
         }
-        // At most one task for each script and member, and the tasks that waited before the queue was full.
+        // The queue has at most one task for each script and member, plus the tasks that waited before it was full.
         expect(queue.length).toBeLessThanOrEqual(2 * lengthMax + 8);
       }
       while (runNext());

@@ -1,8 +1,8 @@
 /**
  * Runs event handler scripts.
  *
- * Scripts on events share one queue, queries have their own. With a queue for each script, a slow leave script removes
- * a member from a load balancer after the join script has added it again.
+ * Scripts for events share one queue, and queries have their own queues. With a queue for each script, a slow leave
+ * script could remove a member from a load balancer after the join script has added it again.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -40,7 +40,7 @@ export interface ScriptRunnerOptions {
 
 /** A queue with waiting tasks. */
 export interface Backlog {
-  /** The script that they wait for. */
+  /** The running script that the tasks wait for. */
   readonly script: string;
   readonly waiting: number;
   /** How long the oldest task has waited. */
@@ -49,7 +49,7 @@ export interface Backlog {
 
 interface TimedTask extends Task {
   readonly queuedMs: number;
-  /** The time after which its answer is too late, on the clock of `performance.now`. */
+  /** The time after which the answer to a query is too late, on the clock of `performance.now`. */
   readonly expiresMs: number;
   /** Called with the script's output if it succeeded. Called with empty output if it failed or did not run. */
   readonly settle: (output: Uint8Array) => void;
@@ -65,7 +65,10 @@ interface Lane {
   lastStarted: string;
 }
 
-/** Above the largest limit for a response. So output that was cut is refused, and never sent as the answer. */
+/**
+ * The output that is kept for a query's answer. It exceeds the largest limit for a response, so output that was cut is
+ * refused, and never sent as the answer.
+ */
 const answerBytesMax = 64 * 1024;
 const nothing = new Uint8Array(0);
 /** How often `stop` checks whether all waiting scripts have started. */
@@ -204,7 +207,7 @@ export class ScriptRunner {
     this.dropped.clear();
   }
 
-  /** Leaves out the payload, which can be a secret. */
+  /** Logs a task that was dropped at shutdown, without the event's payload, which can be a secret. */
   private logNotRun({ handler: { script }, event }: Task): void {
     const which = "members" in event ? event.members.map(({ name }) => name).join(", ") : `LTime ${event.lamportTime}`;
     const what = escapeUnprintable(`${describeEvent(event)} (${which})`);

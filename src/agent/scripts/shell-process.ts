@@ -11,7 +11,7 @@ export interface ShellOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Starts the shell in its own process group. */
   readonly detached: boolean;
-  /** A directory in memory. Linux only. */
+  /** A directory in memory for the command's input and output. Linux only. */
   readonly memoryFolder?: string | undefined;
   /** Lets the command outlive this process. Linux only. */
   readonly lasting?: LastingFiles | undefined;
@@ -56,13 +56,15 @@ export function startShell(command: string, input: Uint8Array | string, options:
 const pipeBytesMin = 4_096;
 
 /**
- * On Linux, puts a step before the arguments of /bin/sh that copies standard input into a pipe. The process stays the
- * same. Node cannot create such a pipe, and a named one would block `cat /dev/stdin` after its writer has finished.
- * So it comes from a here-document. Bash before 5.1 uses a file for that, and the input then stays as it is.
+ * On Linux, wraps the arguments of /bin/sh in a script that copies standard input into a pipe, and then runs the
+ * command in the same process. Node cannot create an anonymous pipe, and a named one would block `cat /dev/stdin` after
+ * its writer has finished. So the pipe is that of a here-document. Bash before 5.1 uses a file for a here-document, and
+ * the input then stays as it is.
  */
 function withPipedInput(args: string[], input: Uint8Array | string): string[] {
   if (process.platform !== "linux") return args;
-  // A large input is copied while the script runs. That needs no agent, and ends when the pipe has no reader.
+  // A large input is copied in the background while the script runs. The copy goes on without the agent, and ends when
+  // the pipe has no reader.
   const background = Buffer.byteLength(input) > pipeBytesMin ? "&" : "";
   const script = `if { command exec 3<<END
 one line

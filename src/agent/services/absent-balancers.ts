@@ -1,4 +1,4 @@
-/** Finds out whether a balancer still takes clients while its agent or its plugin is away. */
+/** Finds out whether a balancer still accepts connections while its agent or its plugin is not running. */
 
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { isProgram } from "../../base/cluster/services.ts";
@@ -11,14 +11,21 @@ import { isLocalAddress } from "../../services/instance-list.ts";
 
 type Cluster = Pick<Serf, "localMember" | "member" | "members">;
 
-/** Long enough for one lost packet. */
+/** The time limit of a probe's connection. It is long enough for TCP to repeat one lost packet. */
 const connectMsMax = 1_500;
-/** A deploy asks many times, and must not wait for a dead machine each time. */
+/** How long a dead machine is not probed again. A deploy asks many times, and must not wait for it each time. */
 const deadMsMin = 15_000;
-/** By the record of a member, which each change of its status replaces: when its machine was last found dead. */
+/**
+ * When each member's machine was last found dead. The key is the member's object, which is replaced at each change of
+ * its status, so such a change discards the entry.
+ */
 const foundDeadMs = new WeakMap<Endpoint, number>();
 
-/** Adds `balancer` to the absent members that announce one. Only this agent may know the `unlisted` ones. Never rejects. */
+/**
+ * Probes the balancer of each absent member that announces one, and adds its state to that member's answer as
+ * `balancer`. `unlisted` are saved members that the member list lacks, and that only this agent may know. Never
+ * rejects.
+ */
 export function probeAbsentBalancers(
   answers: readonly MemberRoutes[],
   cluster: Cluster,
@@ -49,7 +56,10 @@ export function probeAbsentBalancers(
   );
 }
 
-/** Returns the places of the balancers whose agents run. A floating address counts only on the machine that holds it. */
+/**
+ * Returns the addresses (see `placeOf`) of the balancers whose agents run. A floating address counts only on the
+ * machine that holds it.
+ */
 function findManagedPlaces(present: readonly SerfMember[], answers: readonly MemberRoutes[]): Set<string> {
   const standbys = new Map(
     answers.map((one) => [one.member, "readers" in one ? one.readers.map((it) => it.standbyAt) : []]),
@@ -62,9 +72,9 @@ function findManagedPlaces(present: readonly SerfMember[], answers: readonly Mem
 }
 
 /**
- * The balancer's own port decides. If that is unknown or hidden from this node, the balancer may run as long as its
- * machine does, which then accepts or refuses a connection to the gossip port. With `isReplaced`, another agent has
- * that address and port, so it shows nothing.
+ * Whether the balancer may still be running. A probe of its own port decides. If that port is unknown or unreachable
+ * from this node, the balancer may run as long as its machine does. A running machine accepts or refuses a connection
+ * to the gossip port. With `isReplaced`, another agent has that address and port, so this second probe is skipped.
  */
 export async function mayRun(
   balancer: AnnouncedBalancer,
@@ -87,7 +97,10 @@ function frontendOf({ frontend }: AnnouncedBalancer, { address }: Endpoint): End
   return parseEndpoint(isAnyAddress ? formatEndpoint({ address, port: Number(frontend.slice(1)) }) : frontend);
 }
 
-/** Two members have the same place if they share a floating address, or if one is the other under a new name. */
+/**
+ * Returns the address that identifies a balancer: its frontend, or its member's address if the frontend is local or
+ * unknown. Two members get the same result if they share a floating address, or if one is the other under a new name.
+ */
 function placeOf(balancer: AnnouncedBalancer, member: Endpoint): string {
   const frontend = frontendOf(balancer, member);
   const isShared = frontend !== undefined && !isLocalAddress(frontend.address);

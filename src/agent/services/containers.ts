@@ -1,4 +1,4 @@
-/** What a deploy and the doctor learn from the plugin `docker`. */
+/** Reads the list of containers from the plugin `docker`, for deploys and `serf doctor`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
@@ -6,7 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
 
-/** The plugin gives the engine 5 seconds for each of its requests. */
+/** The time limit for the plugin's answer. The plugin itself allows Docker 5 seconds for each of its requests. */
 const answerMsMax = 15_000;
 const pollMs = 50;
 const namedMax = 3;
@@ -15,13 +15,13 @@ interface ListedContainer {
   readonly name: string;
   readonly services: readonly string[];
   readonly problems: readonly string[];
-  /** Docker chooses its port among all free ones. */
+  /** True if Docker chooses the container's port among all free ones. */
   readonly any_port?: boolean;
 }
 
 /**
- * Reads the containers anew, because Docker's events can lag behind a script. Without an answer, the known ones count.
- * Resolves to the problems that can concern the service, or to "". Never rejects.
+ * Makes the plugin read the containers anew, because Docker's events can lag behind a script. If it does not answer,
+ * the known containers stay in use. Resolves to the problems that can concern the service, or to "". Never rejects.
  */
 export async function readContainers(
   plugins: AgentPlugins | undefined,
@@ -55,7 +55,7 @@ export async function listContainers(plugins: AgentPlugins | undefined, signal: 
   return { containers, failures };
 }
 
-/** After a crash of the agent, the containers are unknown until the plugin runs. */
+/** Whether the plugin is still starting, as after a crash of the agent. The containers are unknown until it runs. */
 async function isStarting(plugins: AgentPlugins, name: string): Promise<boolean> {
   const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
   return listed.plugins.some(

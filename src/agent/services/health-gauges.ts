@@ -27,7 +27,7 @@ export function measureHealth(agent: Measured, { metrics }: Pick<Host, "metrics"
     metrics.gauge("agent.checks.down", states.filter((state) => state === "down").length);
     metrics.gauge("agent.checks.warning", states.filter((state) => state === "warning").length);
   };
-  // Plugins refuse while the agent stops.
+  // Errors are ignored, because the plugins refuse requests while the agent stops.
   const timer = setInterval(() => measure().catch(() => undefined), everyMs).unref();
   return () => clearInterval(timer);
 }

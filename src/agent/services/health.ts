@@ -20,16 +20,16 @@ export interface HealthVerdict {
   readonly passed: boolean;
   /** The number of checks. With 0, nothing was tested. */
   readonly checks: number;
-  /** Empty if all have passed. */
+  /** Why the node is not healthy. Empty if all checks have passed. */
   readonly problem: string;
 }
 
 interface Check extends CheckView {
-  /** When the last check began. Undefined if it has failed. */
+  /** When the latest execution of the check began, if it has passed. Otherwise undefined. */
   readonly passedMs: number | undefined;
   /** The instance of the plugin `check` that runs it. */
   readonly instance?: string;
-  /** Only for the check of a service: the passes since the script, and how many it needs. */
+  /** Only for the check of a service: its passes in a row since the run's script, and how many it needs. */
   readonly passes?: { readonly inRow: number; readonly needed: number };
 }
 
@@ -40,9 +40,12 @@ interface CheckedAgent {
 }
 
 const pollMs = 100;
-/** A look at one service asks no plugin. */
+/** The poll interval when waiting for one service. It is shorter, because such a poll asks no plugin. */
 const pollServiceMs = 20;
-/** Programs and the plugin `check` are asked again after this time if a check has not passed yet, so that a long interval delays no run. */
+/**
+ * While a check has not passed, programs and the plugin `check` are asked at this interval to run it again. So a long
+ * check interval delays no run.
+ */
 const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
 const resultLengthMax = 1_000;
@@ -83,11 +86,11 @@ export class AgentHealth {
     const { plugins, serf } = this.agent;
     if (service !== undefined) await readContainers(plugins, service, signal);
     const sinceMs = Date.now();
-    // Times have whole milliseconds, and a check must begin in a later one.
+    // Times are in whole milliseconds, so wait until a new check gets a later time than `sinceMs`.
     await sleep(2);
     for (const [, check] of this.instances.judgedChecks(service)) check.recount();
     for (let askMs = 0; ; ) {
-      // Read before the checks, so that these include each service that is back.
+      // Look for missing services before collecting the checks, so that the checks cover each service that is back.
       const absences = returning.flatMap((one) => this.instances.whyNotServing(one) || []);
       const checks = await this.collect(service);
       const open = checks.filter((check) => problemOf(check, sinceMs) !== undefined);

@@ -1,4 +1,4 @@
-/** Keeps an agent's tags, maintenance and instances over a restart, and knows which changes the disk has refused. */
+/** Saves an agent's tags, maintenance and instances for a restart, and tracks the changes that could not be saved. */
 
 import { maintenanceOf, maintenanceTag } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -17,7 +17,7 @@ const savedSources = ["registered", "maintenance", "deployed", "crashed"] as con
 export class OwnFiles {
   /** For each part whose file lacks the latest change: the reason. */
   readonly unsaved = new Map<Part, string>();
-  /** The agent writes its files as at its start, even if a later configuration differs. */
+  /** The configuration at the agent's start. A reload does not change which files are written. */
   private readonly config: AgentConfig;
   private readonly log: (level: LogLevel, message: string) => void;
 
@@ -49,7 +49,7 @@ export class OwnFiles {
     if (savedSources.some((key) => next.sources[key] !== before.sources[key])) this.saveInstances(next, mustSave);
   }
 
-  /** The disk may have room again for changes that it has refused. */
+  /** Tries again to save the changes that could not be saved, because the disk may have free space again. */
   saveAgain(state: OwnState): void {
     if (this.unsaved.has("tags")) this.saveTags(state.tags, maintenanceOf(state), false);
     if (this.unsaved.has("instances")) this.saveInstances(state, false);

@@ -55,19 +55,19 @@ export class OwnTags {
     });
   }
 
-  /** The section of `serf info`, or undefined if the node is not in maintenance. */
+  /** The section `maintenance` of `serf info`, or undefined if the node is not in maintenance. */
   get maintenance(): Section | undefined {
     const reason = maintenanceOf(this.instances.state);
     return reason === undefined ? undefined : { reason, saved: String(this.files.isSaved("tags")) };
   }
 
-  /** The section of `serf info` with the reasons, by "SERVICE/ID". The ID "*" stands for all. */
+  /** The section `instance_maintenance` of `serf info`: the reasons by "SERVICE/ID". The ID "*" means all instances. */
   get instanceMaintenance(): Section {
     const { maintenance } = this.instances.state.sources;
     return Object.fromEntries(maintenance.map((one) => [`${one.service}/${one.id || "*"}`, one.reason]));
   }
 
-  /** The section of `serf info`, or undefined if no change has failed to be saved. */
+  /** The section `unsaved` of `serf info`, or undefined if no change has failed to be saved. */
   get unsaved(): Section | undefined {
     return this.files.unsaved.size > 0 ? Object.fromEntries(this.files.unsaved) : undefined;
   }
@@ -108,8 +108,8 @@ export class OwnTags {
   }
 
   /**
-   * Returns whether the change survives a restart. If it throws, nothing has changed. A full disk must not keep an
-   * instance in its pools, so it refuses only a new instance.
+   * Returns whether the change survives a restart. If it throws, nothing has changed. Only a new instance is refused if
+   * it cannot be saved, because a full disk must not keep an instance in its pools.
    */
   changeInstances(edit: (sources: Sources) => Sources): boolean {
     const before = this.instances.state.sources;
@@ -119,7 +119,7 @@ export class OwnTags {
     return this.files.isSaved("instances");
   }
 
-  /** See `withPlugin`. Throws TAGS_TOO_LARGE. */
+  /** Replaces the instances of a plugin. Returns a problem for each, or "" if it is accepted. Throws TAGS_TOO_LARGE. */
   setPluginInstances(plugin: string, given: readonly PluginInstance[]): readonly string[] {
     const { sources, problems, renames } = withPlugin(this.instances.state.sources, plugin, given);
     this.instances.change({ sources }, { renames });
@@ -127,12 +127,12 @@ export class OwnTags {
     return problems;
   }
 
-  /** Throws INVALID_OPTION for tags that follow from the instances. */
+  /** Throws INVALID_OPTION if one of the tags is one that the agent derives from its instances. */
   private expectEditable(touched: Tags): void {
     const { tags, sources } = this.instances.state;
     const touchedServices = serviceNamesIn(touched);
     const servicesByHand = serviceNamesIn(tags);
-    // A tag that was set by hand is an instance of its own, beside declared ones with other IDs.
+    // A service tag that was set by hand is an instance of its own. It stays editable beside instances with other IDs.
     const ownsTag = ({ service, id }: Declaration) => id === service || !servicesByHand.includes(service);
     const owner = declaredIn(sources).find((one) => touchedServices.includes(one.service) && ownsTag(one));
     if (owner !== undefined) {

@@ -1,4 +1,4 @@
-/** The plugins of this agent that send requests to instances, and what they do with some endpoints. */
+/** Finds this agent's plugins that are consumers, and asks them whether they send requests to given endpoints. */
 
 import { untilAborted } from "../../api/abort.ts";
 import { type Endpoint, parseEndpoint } from "../../base/address.ts";
@@ -24,13 +24,13 @@ const consumingPlugins = [...balancerPlugins, "dns", "template"];
 
 interface OwnBalancers {
   readonly self: Endpoint;
-  /** By the instance of their plugin. */
+  /** The balancers that this node announces, by the name of their plugin instance. */
   readonly balancers: ReadonlyMap<string, AnnouncedBalancer>;
   /** The instances of plugins that are neither disabled nor failed. */
   readonly running: readonly string[];
 }
 
-/** See `OwnConsumers.find`. */
+/** Resolves to a function that asks this node's consumers, or to undefined if it has none. See `OwnConsumers.find`. */
 export async function findPluginConsumers(
   plugins: AgentPlugins | undefined,
   given: Omit<OwnBalancers, "running">,
@@ -49,7 +49,8 @@ export async function findPluginConsumers(
     const { frontend = "" } = own.balancers.get(one.instance) ?? {};
     const identity = { name: one.instance, isBalancer: balancerPlugins.includes(one.plugin) };
     const consumer = { ...answer, ...identity, ...(isElsewhere(frontend) && { standbyAt: frontend }) };
-    // A stale file counts beside the running balancer, as a template's does.
+    // A balancer's file that differs from what the running balancer has counts as a second consumer, like a template's
+    // file. A reload would bring its servers back.
     return staleFile
       ? [consumer, { ...identity, state: "known", problem: answer.problem, routes: [], files: staleFile }]
       : [consumer];
@@ -79,7 +80,10 @@ async function hasLeftServers(own: OwnBalancers, name: string, { services }: Rou
   return !frontendsInUse(own).includes(frontend) && mayRun(announced, own.self, own.self);
 }
 
-/** Whether no program seems to read the files of a disabled template. One can still listen at a port that they lack. */
+/**
+ * Whether no program seems to read the files of a disabled template, because the ports in those files are closed. That
+ * is not certain: a program may listen on a port that the files do not name.
+ */
 async function seemsUnused(own: OwnBalancers, { ports }: AnnouncedBalancer): Promise<boolean> {
   const isFree = (port: number) => !frontendsInUse(own).some((frontend) => frontend.endsWith(`:${port}`));
   return ports !== undefined && areOwnPortsClosed(ports.filter(isFree));
@@ -89,7 +93,10 @@ function frontendsInUse({ balancers, running }: OwnBalancers): string[] {
   return running.flatMap((name) => balancers.get(name)?.frontend || []);
 }
 
-/** A "silent" consumer stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
+/**
+ * Asks one plugin for its routes. A plugin without an answer is reported as "silent", which stops a deploy. Only if it
+ * cannot lose requests is it reported as "blind", which does not.
+ */
 async function askPlugin(
   plugins: AgentPlugins,
   own: OwnBalancers,

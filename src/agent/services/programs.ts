@@ -1,4 +1,4 @@
-/** Gives the attached programs the agent's machine and its data directory. */
+/** Connects the registry of attached programs to the agent's addresses and its data directory. */
 
 import type { Host } from "../../base/host.ts";
 import { isOwnAddress } from "../../host/network/machine-addresses.ts";
@@ -7,7 +7,7 @@ import type { OwnInstances } from "../../services/own/own-instances.ts";
 import { AttachedPrograms } from "../../services/programs/attached-programs.ts";
 import { readPrograms, savePrograms } from "../data-dir/programs-file.ts";
 
-/** Call it before the tags are first announced. */
+/** Restores the saved instances of attached programs. Call it before the tags are first announced. */
 export function restorePrograms(dataDir: string, instances: OwnInstances, host: Host, serf: () => Serf | undefined) {
   const { clock, logger, timers, transport } = host;
   const programs = new AttachedPrograms(readPrograms(dataDir), {

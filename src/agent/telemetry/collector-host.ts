@@ -1,7 +1,7 @@
 import { promises as dns, type LookupAddress } from "node:dns";
 import { isIP } from "node:net";
 
-/** Tests replace these. */
+/** Options that only tests set. */
 export interface CollectorHostOptions {
   readonly lookup?: (name: string) => Promise<readonly LookupAddress[]>;
   /** How long addresses are used before the name is resolved again. */

@@ -22,7 +22,7 @@ export interface InMemoryMetricsOptions {
 /** The number of measurements that are added up at once. */
 const pendingMax = 256;
 
-/** The last value of a gauge, or the sum of all values. */
+/** The total of one metric since the start. `value` is the last value for a gauge, and otherwise the sum. */
 interface Total {
   count: number;
   value: number;

@@ -25,10 +25,10 @@ export interface Telemetry {
   close(): Promise<void>;
 }
 
-/** The interval of runtime metrics that are sent to a collector. It is the same as in HashiCorp Serf. */
+/** How often the runtime is measured if metrics are sent to a collector. It is the same as in HashiCorp Serf. */
 const runtimeSentMs = 1_000;
 /**
- * The interval of runtime metrics that stay in memory. Only the last value of each interval is kept, and each
+ * How often the runtime is measured without a collector. Memory keeps only the last value of each 10 seconds, and each
  * measurement wakes the agent and reads a file.
  */
 const runtimeCacheMs = 10_000;

@@ -1,4 +1,7 @@
-/** Node warns of more than ten listeners on a signal, and takes longer for each. So all waiters share one. */
+/**
+ * The callbacks that wait for each signal. They share one listener, `fire`, because Node warns if a signal has more
+ * than ten listeners, and gets slower with each listener.
+ */
 const waitersOf = new WeakMap<AbortSignal, { readonly all: Set<() => void>; readonly fire: () => void }>();
 
 const noEffect = (): void => undefined;

@@ -11,7 +11,7 @@ export function payloadBytes(payload: Uint8Array | string | undefined): Uint8Arr
   return isBytes(payload) ? copyBytes(payload) : viewOfPayload(payload);
 }
 
-/** Does the same without the copy, for callers that encode the bytes at once. */
+/** Like `payloadBytes`, but does not copy the bytes. For callers that encode them at once. */
 export function viewOfPayload(payload: Uint8Array | string | undefined): Uint8Array {
   if (payload === undefined) return emptyBytes;
   if (typeof payload === "string") return utf8Encode(payload);
@@ -22,7 +22,10 @@ export function viewOfPayload(payload: Uint8Array | string | undefined): Uint8Ar
   );
 }
 
-/** Returns a key in base64. Throws INVALID_KEY for bytes of the wrong length. The members check strings. */
+/**
+ * Returns an encryption key in base64. Throws INVALID_KEY for bytes of the wrong length. A string is returned
+ * unchecked, because the members that receive the key check it.
+ */
 export function keyText(key: Uint8Array | string): string {
   if (typeof key === "string") return key;
   if (!isBytes(key))

@@ -16,14 +16,14 @@ interface Registration<E> {
   end(): void;
 }
 
-/** When a listener is removed, other than by the function that `add` returns. */
+/** Options of `add` that remove a listener automatically: when `signal` fires, or after one event. */
 export interface Listen {
   readonly signal?: AbortSignal | undefined;
   /** Removes the listener after its first event. */
   readonly isOnce?: boolean;
 }
 
-/** Calls functions for events of a kind. */
+/** A set of event listeners. Each is called for the events of the `kind` that it was added for. */
 export class Listeners<E extends { readonly kind: string }> {
   private readonly all = new Set<Registration<E>>();
   private readonly countChanged: (count: number) => void;

@@ -1,15 +1,17 @@
 import { AsyncResource } from "node:async_hooks";
 
-/** Runs a function in the `AsyncLocalStorage` stores of another place. */
+/** Runs `action` with the `AsyncLocalStorage` stores that were active when `captureContext` was called. */
 export type Context = (action: () => void) => void;
 
 /**
- * Captures the present stores. Sockets and timers are shared between the requests of a program, so a callback would
- * otherwise see the store of the request that happened to open or start them.
+ * Captures the current `AsyncLocalStorage` stores, so that callbacks can run with them later. The requests of a program
+ * share sockets and timers. Without this, a callback would see the store of the request that happened to open the
+ * socket or start the timer.
  */
 export function captureContext(): Context {
   const captured = new AsyncResource("serf-ts");
-  // `enterWith` changes the present resource, so each action gets its own.
+  // Each action runs in a new AsyncResource. Otherwise an action that calls `AsyncLocalStorage.enterWith` would change
+  // the stores of `captured`, and later actions would see that change.
   return (action) => captured.runInAsyncScope(createResource).runInAsyncScope(action);
 }
 

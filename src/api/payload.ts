@@ -10,7 +10,10 @@ export function toBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Payloa
   return Buffer.from(buffer, byteOffset, byteLength) as Payload;
 }
 
-/** Does the same, but copies a small part of a large buffer. A program that keeps it would keep all of that. */
+/**
+ * Like `toBuffer`, but copies the bytes if they fill less than half of their underlying ArrayBuffer. Otherwise a
+ * program that keeps the small payload would keep the whole ArrayBuffer in memory.
+ */
 export function toOwnBuffer(bytes: Uint8Array): Payload {
   return 2 * bytes.length < bytes.buffer.byteLength ? (Buffer.from(bytes) as Payload) : toBuffer(bytes);
 }

@@ -3,7 +3,7 @@ import { onAbort } from "./abort.ts";
 /** Takes the place of events that were lost because their reader was too slow. Read the member list again. */
 export interface MissedEvents {
   readonly kind: "missed";
-  /** The number of lost events. If `reconnected` is set, the number is unknown: `count` is 1, and there may be none. */
+  /** The number of lost events. If `reconnected` is set, the real number is unknown and may be 0, but `count` is 1. */
   readonly count: number;
   /** The client lost its agent and has connected again. It does not know which events it missed. */
   readonly reconnected?: true;
@@ -13,13 +13,13 @@ export interface MissedEvents {
 export interface SubscriptionSource<T> {
   /** The number of records that can wait for a slow reader. At least 1. */
   readonly waitingMax: number;
-  /** The reader has stopped. Not called after `end`. */
+  /** Called when the reader stops the subscription. Not called if the source has already called `end`. */
   stop(): void | Promise<void>;
   /** Stops the subscription when it fires. It must not have fired yet. */
   readonly signal?: AbortSignal | undefined;
   /** Creates the record that takes the place of lost ones. Without it, lost records are only counted. */
   missed?(count: number): T;
-  /** Called for the first lost record after the reader had read all that waited. */
+  /** Called when a record is lost. Not called again until the reader has caught up and read all waiting records. */
   losing?(): void;
 }
 
@@ -28,7 +28,7 @@ interface Taker<T> {
   reject(error: Error): void;
 }
 
-/** Read records are removed from the list when there are more than this, and more than those that wait. */
+/** Records that were read are removed from `waiting` once they outnumber both this limit and the unread records. */
 const takenMax = 1_024;
 
 /**
@@ -138,7 +138,8 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   }
 
   /**
-   * Advances an index, because `waiting.shift()` moves all records behind it. That is slow when tens of thousands wait.
+   * Takes the oldest unread record by advancing the index `taken`. `waiting.shift()` would move all other records,
+   * which is slow when tens of thousands wait.
    */
   private shift(): T | undefined {
     if (this.taken === this.waiting.length) {

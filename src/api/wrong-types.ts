@@ -1,13 +1,13 @@
 /**
- * Warns of options whose wrong type makes them lose their effect. A refusal would stop programs that run with them.
- * The warning is Node's, because most nodes have no logger.
+ * Warns of options that have no effect because their type is wrong. Throwing an error would break programs that pass
+ * such options and otherwise work. The warning uses `process.emitWarning`, because most nodes have no logger.
  */
 
 const records = new Set(["tags", "filterTags", "memberlist"]);
 const switches = new Set(["coalesce", "prune", "replay", "requestAck"]);
 const warned = new Set<string>();
 
-/** A Map or a promise is an object too, but its contents are not properties. */
+/** Whether the value is an object that holds its data in properties. False for a Map or a promise, for example. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   const type = Object.prototype.toString.call(value);
   return type === "[object Object]" || type === "[object Module]";
@@ -28,7 +28,7 @@ export function warnUnlessRecord(name: string, value: unknown): void {
   if (!isRecord(value)) warn(name, "a plain object", value);
 }
 
-/** It does not repeat the value, which can be a key. */
+/** Emits each warning once. It shows only the type of the value, because the value can be an encryption key. */
 function warn(name: string, wanted: string, value: unknown): void {
   if (value === undefined || value === null) return;
   const type = Object.prototype.toString.call(value).slice("[object ".length, -1);

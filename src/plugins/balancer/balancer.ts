@@ -25,7 +25,7 @@ import {
 } from "./routes.ts";
 import { type Report, Updater } from "./updater.ts";
 
-/** How often to look for what others have done to the program and its certificates. */
+/** How often to check for outside changes: a renewed certificate, or a load balancer that was stopped or restarted. */
 const watchMs = 2_000;
 /** How often to check whether the leaving servers still have connections. */
 const sweepMs = 250;
@@ -36,7 +36,10 @@ const healthyMs = 60_000;
 /** How long to wait for unfinished work when the plugin stops. A plugin has ten seconds in total. */
 const settleMsMax = 2_000;
 const connectMsMax = 2_000;
-/** A reload that fails can take much longer. The agent then learns the cause, before it stops waiting for an answer. */
+/**
+ * How long `findRoutes` waits for an update under way. A reload that fails can take much longer. With this limit, the
+ * agent gets an error with the cause before it stops waiting for the answer.
+ */
 const turnMsMax = 3_000;
 
 export class Balancer<O extends CommonOptions> {
@@ -153,7 +156,7 @@ export class Balancer<O extends CommonOptions> {
     const model = renderer.model(applied.options);
     const gone = [...before].filter(([key, endpoint]) => model.servers.get(key) !== endpoint).map(([key]) => key);
     const hasNew = model.servers.size > before.size - gone.length;
-    // The servers that replace others must come at the same time.
+    // A full update is needed if the program cannot drain, or if new servers replace others: both must change together.
     if (gone.length > 0 && (hasNew || program.drain === undefined)) return this.update();
     const addsNow = hasNew && program.drain !== undefined && model.pools.some(({ service }) => service !== "");
     this.isFileBehind ||= addsNow || gone.length > 0;
@@ -164,7 +167,7 @@ export class Balancer<O extends CommonOptions> {
     reconciler.whyReload ??= why;
     this.show({ model });
     this.sweepLater();
-    // The agent may end before the member list is quiet, and the program's next start reads the file.
+    // A leaving agent may exit before the delayed update. So write the file now: the program's next start reads it.
     if (this.known.self().status !== "alive" && !program.process.isChild) await this.update();
   }
 
@@ -205,7 +208,7 @@ export class Balancer<O extends CommonOptions> {
     const { applied } = reconciler.state;
     const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, this.appliedOptions));
     const fixed = applied ? await renderer.renderFixed(applied) : "";
-    // A deploy must learn whether the file can follow, before it relies on the servers of the running program.
+    // Update the file first. A deploy must learn whether that fails, before it relies on the running program's servers.
     void this.inTurn(async () => this.isFileBehind && this.update());
     // An update under way may have been rendered from an earlier member list, and could still add a server.
     const isLate = Promise.race([this.turn.then(() => false), sleep(turnMsMax, true, { ref: false })]);
@@ -229,7 +232,10 @@ export class Balancer<O extends CommonOptions> {
     return { found: { state: found.kind, problem, routes, ...(staleFile && { staleFile }) }, servers: found.servers };
   }
 
-  /** Returns undefined unless the file lacks a change of these endpoints that the program has taken over its socket. */
+  /**
+   * After a failed update, the file can lack changes that the program has received over its socket. Returns the routes
+   * of these endpoints according to the file, or undefined if no such change concerns them.
+   */
   private async findInStaleFile(endpoints: ReadonlySet<string>, isDrain: boolean): Promise<Route[] | undefined> {
     const { kind, report, updater } = this;
     if (report.failure === undefined || kind.program.drain === undefined) return undefined;

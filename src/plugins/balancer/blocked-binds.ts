@@ -3,8 +3,9 @@
  * neither program could start with its file. So after a refused reload, the plugin remembers which addresses were
  * blocked, and looks at them before the next one.
  *
- * It cannot look before the first reload: the program may have an address itself, or open it in a way that the agent
- * cannot. For the same reason, it tries again as soon as anything about these addresses has changed.
+ * The plugin cannot test the addresses before the first reload: the program itself may listen on one, or open it in a
+ * way that the agent cannot. For the same reason, the plugin tries a reload again as soon as anything about the blocked
+ * addresses has changed.
  */
 
 import { connect, createServer } from "node:net";
@@ -22,9 +23,12 @@ export type Bind = v.InferOutput<typeof bindSchema>;
 
 export interface Reload {
   readonly wanted: readonly Bind[];
-  /** Those that the program has, as far as that is known. */
+  /** The addresses on which the running program already listens, as far as that is known. */
   readonly open: readonly Bind[];
-  /** Identifies the running configuration. While it stays the same, the state file knows better than `open`. */
+  /**
+   * The process id of the worker, which changes with each successful reload. While it stays the same, an address that
+   * was saved as blocked does not count as open, even if `open` lists it.
+   */
   readonly worker?: number | undefined;
 }
 
@@ -96,7 +100,7 @@ async function whyBlocked({ address }: Bind): Promise<string | undefined> {
     server.listen(place, () => server.close(() => resolve(undefined)));
   });
   if (code === "EADDRNOTAVAIL") return `it cannot open ${address}, because this machine does not have that address`;
-  // HAProxy may open a low port that the agent's user may not.
+  // EACCES alone proves nothing, because HAProxy may have the right to open a low port. So test for a listener.
   const answers = () => opened(connect(place), "connect", connectMsMax, () => true).catch(() => false);
   const isInUse = code === "EADDRINUSE" || (code === "EACCES" && (await answers()));
   return isInUse ? `it cannot open ${address}, because that port is in use` : undefined;

@@ -21,7 +21,7 @@ export interface ChildOptions {
   /** Returns the error messages among the last lines of output, joined into one line. */
   explain(lines: readonly string[]): string;
   log(line: string): void;
-  /** Called when the program ends without a request. */
+  /** Called when the program exits although the plugin has not stopped it. */
   ended(why: string): void;
 }
 

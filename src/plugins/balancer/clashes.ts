@@ -35,7 +35,7 @@ export async function findRivalClash(
   return undefined;
 }
 
-/** An operator's template can route in its own way. */
+/** Returns the routes that the pools claim. With an operator's template there are none, as its routing is unknown. */
 function claimsOf(options: CommonOptions, instance: string): Route[] {
   return options.template === "" ? poolsOf(options, instance).flatMap(routesOf) : [];
 }

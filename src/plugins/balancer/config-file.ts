@@ -13,8 +13,8 @@ export function readConfigFile({ config }: ConfigFile): Promise<string | undefin
 }
 
 /**
- * Gives the file the rights that its text needs, although no write is due. `digest` is the hash of the plugin's last text:
- * any other file stays as it is. Resolves to a warning, or undefined.
+ * Sets the mode and owner that the file's text needs, even if the text does not change. `digest` is the hash of the
+ * text that the plugin wrote last: a file with another text stays as it is. Resolves to a warning, or undefined.
  */
 export async function protectConfigFile(file: ConfigFile, digest: string | undefined): Promise<string | undefined> {
   const content = file.rightsFor && (await readConfigFile(file));
@@ -28,7 +28,10 @@ export async function protectConfigFile(file: ConfigFile, digest: string | undef
   }
 }
 
-/** See `Surroundings.write`. With `hasWorked`, a complaint that the live file gets too is about the other files. */
+/**
+ * Implements `Surroundings.write`. `hasWorked` means that this configuration has worked before. An error of the check
+ * is then ignored if the current file gets the same error, because its cause is in the operator's other files.
+ */
 export async function writeConfigFile(
   { program, config, rightsFor, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,
   content: string,

@@ -2,8 +2,9 @@
  * Finds out which inputs a load balancer has loaded if the file of saved-state.ts is missing. That happens after an upgrade,
  * and without a data folder.
  *
- * A starting plugin without saved members keeps the servers in its file, if it uses the built-in template. A new
- * `service` or `tag` then waits for the join. So does a new `bind` that comes with one of those, or at the first start.
+ * A starting plugin without saved members keeps the servers in its file, if it uses the built-in template. A changed
+ * option `service` or `tag` then takes effect only after the agent has joined. A changed `bind` waits for the join too,
+ * if `service` or `tag` changes with it, or at the first start.
  */
 
 import * as v from "valibot";

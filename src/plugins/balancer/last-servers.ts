@@ -32,8 +32,8 @@ export class LastServers<O extends CommonOptions> {
   }
 
   /**
-   * Returns this member as if it were alive, while its agent leaves. Not at a shutdown of the machine: after the boot, a
-   * container's port can belong to another site.
+   * While the agent leaves, returns its own member as if it were alive. Returns undefined if the machine shuts down,
+   * because after the boot a container's port can belong to another site.
    */
   leavingSelf(): PluginMember | undefined {
     const self = this.known.self();
@@ -42,7 +42,7 @@ export class LastServers<O extends CommonOptions> {
     return this.isShutdown ? undefined : { ...(self.inPools ?? self), status: "alive" };
   }
 
-  /** Delays the first update, while that would empty a pool only because this machine's instances have no verdict yet. */
+  /** Delays the first update while it would empty a pool only because this machine's instances are not checked yet. */
   async awaitFirstChecks(model: () => PoolsModel, signal: AbortSignal): Promise<void> {
     const { kind, known } = this;
     const writtenMs = (await stat(kind.config).catch(() => undefined))?.mtimeMs ?? 0;
@@ -61,7 +61,7 @@ export class LastServers<O extends CommonOptions> {
   }
 }
 
-/** False without systemd. */
+/** Asks systemd whether the machine is shutting down. Returns false without systemd. */
 function isSystemStopping(): boolean {
   const { stdout } = spawnSync("systemctl", ["is-system-running"], { encoding: "utf8", timeout: systemdMsMax });
   return stdout?.trim() === "stopping";

@@ -1,7 +1,7 @@
 /**
  * Chooses each step that brings a load balancer up to date. An update has three candidates for the file:
  *
- * - `wanted` is rendered from today's options and template.
+ * - `wanted` is rendered from the current options and template.
  * - `applied` is rendered from the inputs that worked last. It lets servers follow the members while `wanted` fails.
  * - `former` is the file as it was. It is the last resort, because its servers are fixed.
  */
@@ -17,20 +17,24 @@ export interface Inputs<O = object> {
 /** The facts that one update has learnt about a candidate. */
 export interface Candidate<O = object> {
   readonly inputs?: Inputs<O> | undefined;
-  /** An operator has just asked for it, and waits for the result. */
+  /** Whether an operator's command has just asked for this candidate, and waits for the result. */
   readonly isOrdered?: boolean;
   text?: string;
-  /** "stopped": it has not reached the file. "refused": the program keeps what it had. "unheard": a reload has failed. */
+  /**
+   * - "stopped": the candidate has failed before it was written to the file.
+   * - "refused": the program has rejected it, and keeps its old configuration.
+   * - "unheard": the reload itself has failed, for example because the reload command returned an error.
+   */
   outcome?: "loaded" | "stopped" | "refused" | "unheard" | undefined;
   error?: unknown;
-  /** Whether the program has taken the servers alone. Undefined if that was not tried. */
+  /** Whether the running program has accepted the candidate's servers without a reload. Undefined if not tried. */
   hasServersSet?: boolean | undefined;
 }
 
 export interface Facts<O = object> {
   readonly runs: boolean;
   readonly file: string | undefined;
-  /** The file has a text that is not known to work, from other inputs than the applied ones. */
+  /** Set while the file has a text from new inputs, which the program is not known to have loaded. */
   readonly trial: { readonly mayStay: boolean } | undefined;
   readonly wanted: Candidate<O>;
   /** The same object as `wanted` if their inputs are equal. */
@@ -48,7 +52,8 @@ export type Step<O = object> = readonly ["render" | "write" | "load" | "set-serv
  * - The applied inputs are not loaded: set their servers over the socket.
  * - The wanted inputs do not render, or the check refuses them: touch nothing.
  * - Their reload fails: write the applied inputs, or else the former file. If the check refuses both, keep the new file.
- * - The program has not heard of a fully checked file, or is stopped when an operator changes it: keep that file.
+ * - The reload of a fully checked file does not reach the program, or an operator changes the file while the program is
+ *   stopped: keep the new file.
  * - A child is down: start it with the first that works of wanted, applied and former file.
  */
 export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Facts<O>): Step<O> | undefined {

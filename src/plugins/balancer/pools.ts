@@ -69,7 +69,7 @@ export interface PoolServer {
   /** For example "10.0.0.1:80" or "[fd00::1]:80". */
   readonly endpoint: string;
   readonly weight: number;
-  /** Those of the instance, if the pool has a service. */
+  /** The ID and the tags of the instance. Both are set only if the pool has a service. */
   readonly id?: string;
   readonly tags?: Readonly<Record<string, string>>;
   readonly member: PluginMember;
@@ -149,13 +149,13 @@ export interface PoolsModel<P extends PoolChoice = PoolChoice> {
   readonly servers: ReadonlyMap<string, string>;
 }
 
-/** By the name of a pool. */
+/** Sources of servers besides the healthy members. `former` and `failOpen` are looked up by the name of a pool. */
 export interface FurtherServers {
-  /** They count only if no member has their name. */
+  /** The servers that were read from the existing file. Each is used only while its member is unknown. */
   readonly former?: ReadonlyMap<string, readonly PoolServer[]>;
-  /** Failed members, as they were alive. */
+  /** Returns the failed members that stay in a pool because their service still answers, with the status "alive". */
   readonly failOpen?: (pool: string) => readonly PluginMember[] | undefined;
-  /** Its servers fill the pools that would be empty. */
+  /** The member whose servers fill the pools that would otherwise be empty. */
   readonly lastResort?: PluginMember | undefined;
 }
 
@@ -217,8 +217,9 @@ function serversOfMember(
 }
 
 /**
- * Whether a pool by tag must leave out an endpoint because of the instances there. A deploy may restart their common
- * program. But an operator's maintenance of one service must not take out the others that share the port.
+ * Whether a pool that selects members by tag must leave out an endpoint. It must if a deploy drains any instance at
+ * that endpoint, because the deploy may restart the program that the instances share. An operator's maintenance counts
+ * only if it covers all instances there, so that one service does not take out the others on its port.
  */
 function isOutOfService(member: PluginMember, endpoint: Endpoint): boolean {
   const there = (member.instances ?? []).filter(({ address = member.address, port }) =>
@@ -267,7 +268,7 @@ export function line(): OptionType<string> {
   return withoutControls(text(4096), "must be one line, without control characters");
 }
 
-/** A list of such strings. JSON can also have one string. */
+/** A list of strings without control characters. In JSON, a single string can stand for the list. */
 export function lines(): OptionType<readonly string[]> {
   const type = withoutControls(texts(undefined), "must be lines without control characters");
   return { ...type, check: (value) => type.check(typeof value === "string" ? [value].filter(Boolean) : value) };

@@ -16,7 +16,7 @@ export interface CommonOptions extends PoolsOptions, Pace {
   readonly keepSilent: boolean;
 }
 
-/** Without `mode` and `owner`, the file keeps its own, and a new file has 0644. */
+/** Permissions for the configuration file. If they are absent, an existing file keeps its own. A new one gets 0644. */
 export interface ConfigRights extends Pick<CheckedFile, "mode" | "owner"> {
   /** Says why the file cannot have the rights that it should have. */
   readonly warning?: string;
@@ -35,7 +35,7 @@ export interface BalancerKind<O> {
   model(members: readonly PluginMember[], options: O, further?: FurtherServers): PoolsModel;
   /** Returns the variables of the template besides the pools. With `isShown`, they must not contain secrets. */
   variables(options: O, isShown: boolean, template: string): object | Promise<object>;
-  /** Removes the files that only this run needed. */
+  /** Removes the plugin's temporary files when it stops. */
   remove(): Promise<void>;
 }
 
@@ -43,7 +43,7 @@ export interface BalancerKind<O> {
 export interface Verdict {
   readonly problem?: string | undefined;
   readonly isComplete?: boolean;
-  /** No running program is in sight that could judge the rest. */
+  /** Set if the check is incomplete, and no running program was found whose reload could test the rest. */
   readonly isStopped?: boolean;
 }
 
@@ -60,14 +60,20 @@ export interface BalancerProcess {
 
 /** Decides about the open connections of servers that are out of their pools. */
 export interface Departures {
-  /** "alive": it has only failed a check, is in maintenance, or has other tags. "failed" also if it is unknown. */
+  /**
+   * Returns the status of the server's member, or "failed" if the member is unknown. With "alive", the server is out
+   * only because of a failed check, maintenance, or changed tags.
+   */
   statusOf(server: string): "alive" | "left" | "failed";
   answers(address: string, port: number): Promise<boolean>;
-  /** The port of its agent does not refuse connections. So a member that has left may run again, and not have joined. */
+  /**
+   * Whether the agent's port on the server's member does not refuse connections. A member that has left may then be
+   * running again, without having joined yet.
+   */
   mayBeBack(server: string): Promise<boolean>;
 }
 
-/** A server of the plugin's file in the running program. It counts all workers together, also old ones. */
+/** The state of one of the plugin's servers in the running program, combined over all workers, including old ones. */
 export interface RunningServer {
   /** The name of its backend or upstream. */
   readonly pool: string;
@@ -77,9 +83,12 @@ export interface RunningServer {
   readonly state: "routed" | "doubtful" | "out";
   /** Set if the program's own check keeps new requests from the server. */
   readonly isDown?: boolean;
-  /** Set if that check tests this endpoint, and has not failed last. It is "awaited" before its first result, and while it runs. */
+  /**
+   * Set if the program's own check tests this endpoint, and its last result is not a failure. The result is "awaited"
+   * before the first check has ended, and while a check runs.
+   */
   readonly ownCheck?: { readonly result: "passed" | "awaited"; readonly intervalMs: number } | undefined;
-  /** See `Route`. */
+  /** This field and the next three mean the same as in `Route` of services/consumers/routes.ts. */
   readonly checkMs?: number;
   readonly isChecking?: boolean;
   readonly isFixed?: boolean;
@@ -88,7 +97,7 @@ export interface RunningServer {
   readonly requests?: number;
 }
 
-/** See `ConsumerState`. `why` says what the operator can set. */
+/** The result of `findServers`. `ConsumerState` explains the kinds. `why` gives the cause and the operator's remedy. */
 export type RunningServers =
   | { readonly kind: "known"; readonly servers: readonly RunningServer[] }
   | { readonly kind: "partial"; readonly servers: readonly RunningServer[]; readonly why: string }
@@ -109,25 +118,28 @@ export interface BalancerProgram {
   /** Returns why the text would take requests away from another part of the configuration. */
   findClash?(text: string): Promise<string | undefined>;
   /**
-   * Changes the servers without a reload, or returns why it needs one. `running` is the text that it serves. With
-   * `isUrgent`, no reload is possible. Never rejects.
+   * Changes the servers to those of `text` without a reload, or returns why a reload is needed. `running` is the text
+   * that the program serves. `isUrgent` means that the caller cannot fall back on a reload. Never rejects.
    */
   setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined>;
   /** Starts the program, or makes it read its file, which has `text`. Rejects with a NotApplied if it refuses. */
   reload(text: string, running: string, why: string): Promise<void>;
-  /** Returns why that change would be refused again: see blocked-binds.ts. */
+  /** Returns why a reload with `text` would be refused again, because an address is blocked. See blocked-binds.ts. */
   whyBlocked(text: string, running: string): Promise<string | undefined>;
-  /** Returns undefined unless the program is known not to serve the text. Never rejects. */
+  /** Returns the reason if the program is known not to serve the text `running`, or else undefined. Never rejects. */
   whyNotServing(running: string): Promise<string | undefined>;
   /**
-   * Asks the running program what it does with these endpoints. `running` is the text that the plugin believes it to
-   * serve, which is no proof. `fixed` is that text without any member.
+   * Asks the running program whether it routes to these endpoints. `running` is the text that the plugin believes it to
+   * serve, which can be wrong. `fixed` is that text rendered without members, so it has only the hard-coded servers.
    * Rejects if the program runs, but does not answer.
    */
   findServers?(endpoints: ReadonlySet<string>, running: string, fixed: string): Promise<RunningServers>;
   /** Returns a number that changes with each reload, or undefined. Never rejects. */
   findWorker?(): Promise<number | undefined>;
-  /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */
+  /**
+   * Whether the program was restarted or reloaded from outside, and has read its servers' states from a state file.
+   * These states can be out of date, so an update is needed. Never rejects.
+   */
   hasLoadedOldState?(running: string): Promise<boolean>;
   /** Stops new connections to servers immediately. Returns the reason if the next update needs a reload. */
   drain?(servers: readonly string[], running: string): Promise<string | undefined>;

@@ -31,7 +31,7 @@ class Machine {
     this.kind = kind;
   }
 
-  /** Ends early at a crash. The next call is then that of a new process. */
+  /** Runs one update, and resolves early at a simulated crash. The next call then acts as a restarted agent. */
   update(template: string, isOrdered = false) {
     this.reconciler ??= new Reconciler(this.surroundings(), this.note, this.file);
     const crash = new Promise<void>((resolve) => (this.crashed = resolve));
@@ -117,7 +117,7 @@ describe.each(["service with a socket", "service without a socket", "child"])("a
     };
     const { steps } = await change(0);
     expect(steps).toBeGreaterThan(7);
-    // Afterwards the operator insists or gives up, and the members stay, change again, or change back.
+    // The next update has the new or the old template, and the members stay, change again, or change back.
     const sequels = [wanted, "old"].flatMap((next) => [1, 2, 3].map((members) => ({ next, members })));
     for (let at = 0; at <= steps; at++)
       for (const { next, members } of sequels) {
@@ -132,7 +132,7 @@ describe.each(["service with a socket", "service without a socket", "child"])("a
           template,
           undefined,
         ]);
-        // No address ever has the servers of other options.
+        // Every text that the program has loaded has the servers of its own template, never those of another.
         expect(history.filter((one) => !/^(\w+) \1:/.test(one))).toEqual([]);
       }
   });

@@ -97,7 +97,7 @@ export class Reconciler<O> {
     return text !== undefined;
   }
 
-  /** The pending change, unless it only renders the applied inputs again. */
+  /** The pending change, if it tries new inputs. Undefined if it has the inputs that are already applied. */
   private get trial(): Pending<O> | undefined {
     return isSame(this.state.pending?.inputs, this.state.applied) ? undefined : this.state.pending;
   }

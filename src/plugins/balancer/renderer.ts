@@ -17,10 +17,13 @@ import { isSame } from "./reconciler.ts";
 import { isSite, type Site } from "./site-options.ts";
 import { mayServeOtherClients, readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
-/** `SilentMembers` judges the applied pools beside the wanted ones. No pool's name has a colon. */
+/**
+ * `SilentMembers` tracks the pools of both the applied and the current options. This prefix marks the names of the
+ * applied ones. It cannot clash, because no pool's name has a colon.
+ */
 const appliedMark = "applied:";
 
-/** Options that a template from before them would ignore, and the variables of which it must use one. */
+/** Options that an operator's older template would ignore. A template supports one if it uses any of `variables`. */
 const templateNeeds = [
   { what: "the options of sites", isUsedBy: isSite, variables: "blocks|frontends|host|certificate|forwarded" },
   {
@@ -38,14 +41,14 @@ const templateNeeds = [
 export class Renderer<O extends CommonOptions> {
   readonly silent: SilentMembers;
   readonly last: LastServers<O>;
-  /** The servers of the existing file, while the saved members cannot replace them. */
+  /** The servers read from the existing file. Set while the agent waits to join and the saved members may lack some. */
   written: WrittenServers | undefined;
-  /** Undefined if they are today's options, or unknown. */
+  /** The options that the program runs with. Undefined if they equal the current options, or are unknown. */
   private applied: O | undefined;
   private readonly kind: BalancerKind<O>;
   private readonly context: PluginContext<O>;
   private readonly known: KnownMembers;
-  /** The built-in templates by their text. The applied one can be that of another version. */
+  /** The compiled built-in templates, by text. The applied inputs can have the template of another serf-ts version. */
   private readonly compiled = new Map<string, CompiledTemplate>();
 
   constructor(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
@@ -63,7 +66,7 @@ export class Renderer<O extends CommonOptions> {
     ]);
   }
 
-  /** For the status. Empty if the servers are just those of the members. */
+  /** A remark for the plugin's status if the pools keep former servers or failed members. Otherwise empty. */
   get note(): string {
     const { known, silent, written } = this;
     return written ? `with the servers from before the start: ${known.reasonToWait}` : silent.note || known.note;
@@ -75,7 +78,7 @@ export class Renderer<O extends CommonOptions> {
     if (this.applied !== before) await this.silent.settle();
   }
 
-  /** Returns today's inputs. Rejects if the template cannot be read, or would ignore options. */
+  /** Returns the current inputs. Rejects if the template cannot be read, or would ignore options. */
   async readInputs(): Promise<Inputs<O>> {
     const { options, instance } = this.context;
     const template = options.template === "" ? this.kind.template : await readText(options.template);
@@ -86,7 +89,10 @@ export class Renderer<O extends CommonOptions> {
     return { options, template, certificates: await this.readCertificates() };
   }
 
-  /** A renewal stays unnoticed in a folder that only root can enter. */
+  /**
+   * Returns the change times of the certificates and keys as one string, so that a renewal changes it. A renewal stays
+   * unnoticed in a folder that only root can enter.
+   */
   async readCertificates(): Promise<string> {
     const paths = poolsOf(this.context.options, "").flatMap((pool) => [pool.certificate, pool.certificateKey]);
     const found = await Promise.all(paths.filter(Boolean).map((path) => stat(path).catch(() => undefined)));
@@ -109,7 +115,7 @@ export class Renderer<O extends CommonOptions> {
     return this.renderWith({ options, template }, pools, this.known.list(), isShown);
   }
 
-  /** Returns what the operator's template gives without any member. Its servers are fixed. Never rejects. */
+  /** Renders the operator's template without members, which leaves only its hard-coded servers. Never rejects. */
   async renderFixed({ options, template }: Inputs<O>): Promise<string> {
     if (options.template === "") return "";
     const { pools } = this.kind.model([], options);
@@ -132,13 +138,19 @@ export class Renderer<O extends CommonOptions> {
     }
   }
 
-  /** This saves the thread of the plugin `template`. An operator's template needs that plugin's options, such as `env`. */
+  /**
+   * Renders a built-in template directly, so that the plugin `template` needs no thread for it. An operator's template
+   * must go through that plugin, because it needs that plugin's options, such as `env`.
+   */
   private renderBuiltIn(text: string, data: Readonly<Record<string, unknown>>): string {
     if (!this.compiled.has(text)) this.compiled.set(text, compileTemplate(text));
     return this.compiled.get(text)!.render(templateVariables(this.known, [], data));
   }
 
-  /** Takes over servers that only the file's text knows. Returns false if there may be some that it cannot take. */
+  /**
+   * Keeps the servers of the existing file in `written`, if the known members may lack some of them. Returns false if
+   * the file may have servers that cannot be kept in this way.
+   */
   takeServersOf(text: string, applied: O | undefined): boolean {
     const { config, model } = this.kind;
     const { options } = this.context;
@@ -149,7 +161,8 @@ export class Renderer<O extends CommonOptions> {
     const written = readWrittenServers(text);
     if (!written?.size) return written !== undefined;
     this.written = written;
-    // A new pool in the place of a former one may be the same. The file does not show that, and it would be empty.
+    // If a pool of the file is missing now and another one is empty, the pool may only have been renamed. The file does
+    // not show that, so the renamed pool would lose its servers.
     const { pools } = this.model(options);
     const isGone = (name: string) => pools.every((pool) => pool.name !== name);
     return !([...written.keys()].some(isGone) && pools.some(({ servers }) => servers.length === 0));

@@ -23,10 +23,10 @@ export const routeActions = {
   reach: { usage, doc: "Shows the routes, and tests whether the servers accept a connection.", open: true },
 } as const;
 
-/** One lost packet must not make a server count as unreachable. */
+/** The time limit for a test connection. It is long enough that one lost packet does not make a server unreachable. */
 const connectMsMax = 2_500;
 const testsAtOnceMax = 128;
-/** A test that began later could end after the agent has stopped waiting for the answer. */
+/** No connection test starts after this time. It could end after the agent has stopped waiting for the answer. */
 const lastTestMs = 750;
 
 /** Returns the endpoints that the words name. A member stands for its servers, unless another member has them too. */
@@ -52,8 +52,8 @@ export function asIfServing(member: PluginMember): PluginMember {
 }
 
 /**
- * Compares the running servers with the `wanted` ones. An operator's template can leave servers out or rename pools,
- * so only with the built-in one is a server known to be missing.
+ * Turns the running servers into routes, and adds a "missing" route for each `wanted` server that gets no requests.
+ * An operator's template can leave servers out or rename pools, so only the built-in template gives "missing" routes.
  */
 export function routesOf(
   endpoints: ReadonlySet<string>,
@@ -84,7 +84,7 @@ export function routesOf(
   return [...routes.values()];
 }
 
-/** Connects from the balancer's machine, and only to servers that the balancer routes to anyway. */
+/** Sets `isReachable` by test connections from the balancer's machine, only to servers that it routes to anyway. */
 export async function withReachability(
   routes: readonly Route[],
   { pools }: PluginContext<object>,
@@ -125,14 +125,15 @@ export function withOwnChecks(routes: readonly Route[], running: readonly Runnin
 }
 
 /**
- * Whether a survey must connect to the servers of a pool. HAProxy checks them itself, unless the operator wants no
- * checks. certbot listens only during a renewal.
+ * Whether a survey (`reach` for all servers) must test connections to the servers of a pool. HAProxy's pools, which
+ * have the option `check`, need no tests: HAProxy checks them itself, unless the operator wants no checks. A pool for
+ * ACME challenges gets none either, because certbot listens only during a renewal.
  */
 export function needsProbes(pool: PoolChoice): boolean {
   return !("check" in pool) && !pool.path.startsWith("/.well-known/acme-challenge");
 }
 
-/** Adds where each pool takes its clients, and the weights of the servers. */
+/** Adds to each route the listening port and the host names of its pool, and the weight of its server. */
 export function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
   const frontends = new Map<string, Pick<Route, "front" | "host">>();
   const weights = new Map<string, number>();
@@ -150,8 +151,9 @@ export function withSettings(routes: readonly Route[], { pools }: PoolsModel): R
 }
 
 /**
- * `ifHealthy` has the same pools as `wanted`, with all members as if they served. A server without a route counts as
- * unlisted also if the operator's template has it under another name.
+ * Counts for each pool its members, and its servers that `routes` does not list. `ifHealthy` has the same pools as
+ * `wanted`, as if all members were healthy. A server also counts as unlisted if the operator's template has it under
+ * another name.
  */
 export function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
   const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
@@ -163,7 +165,10 @@ export function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifH
   }));
 }
 
-/** A child that no other member can probe announces nothing, because it normally ends with its agent. */
+/**
+ * Returns the address and the services that this balancer announces to the cluster. Returns undefined for a child
+ * process without an address that other members can probe, because a child normally ends with its agent.
+ */
 export function announcementOf(
   pools: readonly PoolChoice[],
   { hasOwnTemplate, isChild }: Readonly<Record<"hasOwnTemplate" | "isChild", boolean>>,
@@ -175,7 +180,10 @@ export function announcementOf(
   return { frontend: open ?? frontends[0] ?? "", services: hasOwnTemplate || services.has("") ? [] : [...services] };
 }
 
-/** Returns nothing for a host name or a Unix socket. A port at all IPv6 addresses may be closed at the member's own. */
+/**
+ * Returns the address of a `bind` entry as ":PORT" or "ADDRESS:PORT". Returns nothing for a host name or a Unix socket.
+ * Nor does it for the IPv6 wildcard "::", because that port may be closed at the member's own address.
+ */
 function frontendOf(bind: string): string[] {
   const [address = ""] = bind.split(/[\s,]/);
   const [, port] = /^(?:\*:|0\.0\.0\.0:|:)?(\d+)$/.exec(address) ?? [];

@@ -1,4 +1,7 @@
-/** The one state file about what a load balancer has loaded. It describes the program, and so outlasts the instance. */
+/**
+ * The state file that records what a load balancer has loaded. It describes the program, so it stays when the plugin's
+ * instance is removed.
+ */
 
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
@@ -7,7 +10,7 @@ import { digestOf } from "../members/known-members.ts";
 import type { State } from "./reconciler.ts";
 
 /**
- * After a downgrade, 0.4.0 replaces a state file of this name, so that it cannot be out of date at the next upgrade.
+ * serf-ts 0.4.0 uses this name too. After a downgrade it overwrites the file, so the next upgrade finds no stale state.
  */
 export const stateFileName = "pools.json";
 
@@ -24,7 +27,10 @@ export function savedOptions(declarations: OptionDeclarations) {
   );
 }
 
-/** Returns undefined if there is none for this file. It is empty if another program has written `text` since. */
+/**
+ * Returns the saved state for the file `config`, or undefined if there is none. The state is empty if another program
+ * has changed the file since. `text` is the file's current content.
+ */
 export async function readBalancerState<O>(
   folder: StateFolder,
   config: string,

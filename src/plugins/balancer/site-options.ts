@@ -1,4 +1,4 @@
-/** The options by which pools share an address. Their values are plain words in both programs' configurations. */
+/** The options of a site, by which pools share an address. Their values need no quoting for HAProxy or nginx. */
 
 import { isIP } from "node:net";
 import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options/options.ts";
@@ -53,7 +53,7 @@ export interface Site extends ResolvedOptions<typeof siteOptions> {
   readonly mode?: "http" | "tcp";
 }
 
-/** Whether the pool uses any of these options. The text of other pools never depends on them. */
+/** Whether the pool is a site: it sets one of `siteOptions`. These never affect the configuration of other pools. */
 export function isSite(pool: Site): boolean {
   const { host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies, forwarded } = pool;
   const given = [host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies];

@@ -5,7 +5,7 @@ import { isSite, type Site } from "./site-options.ts";
 /** The requests that a pool claims at an address. An empty host or path stands for all. */
 export interface Route {
   readonly pool: Site;
-  /** Equal for all spellings of the address. */
+  /** The normalized address, which is equal for all its spellings. See `addressKey`. */
   readonly key: string;
   readonly address: string;
   /** The words after the address in `bind`. */
@@ -20,17 +20,20 @@ export interface Route {
 export interface Frontend {
   readonly key: string;
   readonly address: string;
-  /** With "ssl" if it uses TLS. */
+  /** The words after the address in `bind`. They include "ssl" if the frontend uses TLS. */
   readonly settings: string;
   /** The pools with a certificate for this address. */
   readonly certified: readonly Site[];
-  /** The first one that matches a request gets it. */
+  /** In order of precedence: a request takes the first route that matches. */
   readonly routes: readonly Route[];
 }
 
 const challengePath = "/.well-known/acme-challenge";
 
-/** HAProxy tells sockets on one address apart by their interface and namespace. */
+/**
+ * Returns a key that is equal for all spellings of a listening address. It includes the settings that make a separate
+ * socket on the same address: HAProxy's interface and namespace, and QUIC or UDP.
+ */
 export function addressKey(address: string, settings = ""): string {
   const plain = address.toLowerCase().replace(/^ipv[46]@|[[\]]/g, "");
   const scope = settings.match(/\b(interface|namespace) \S+|\b(quic|udp)\b/g) ?? [];
@@ -68,7 +71,10 @@ export function frontendsOf(pools: readonly Site[]): Frontend[] {
   });
 }
 
-/** A pool without `host` for ACME's challenges gets those of each host that would be redirected. So no new site needs it changed. */
+/**
+ * If a pool without `host` serves the path of ACME challenges, adds a route to it for each host that would otherwise
+ * redirect its challenges. So a new site needs no change of that pool.
+ */
 function withChallenges(routes: readonly Route[]): Route[] {
   const own = routes.filter(({ path }) => path === challengePath);
   const general = own.find(({ host, isRedirect }) => host === "" && !isRedirect);
@@ -103,7 +109,7 @@ export function sitesProblem(pools: readonly Site[]): string | undefined {
   return [...pools.map((pool) => siteProblem(pool, frontends)), ...frontends.map(frontendProblem)].find(Boolean);
 }
 
-/** Returns two routes of different pools that claim the same requests. */
+/** Returns an error message if two routes claim the same requests, or else undefined. */
 export function findSameClaim(routes: readonly Route[]): string | undefined {
   const claims = new Map<string, Route>();
   for (const route of routes) {

@@ -1,10 +1,15 @@
 /**
  * One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result.
  *
- * `configure` fails, and keeps the old file, if the program refuses the reload, or if its reload command fails after an
- * incomplete check. It waits with the new file if the operator's other files no longer fit the old one, if the reload
- * command fails, or if the program is stopped. It waits with the old file on a full disk. `install` with `run=service`
- * waits in all these cases.
+ * If a change cannot be applied, `serf plugin configure` has one of three results:
+ *
+ * - It fails, and the old file stays: the program refuses the reload, or its reload command fails after an incomplete
+ *   check.
+ * - The new file stays, and the plugin retries: the operator's other files do not fit the old file, the reload command
+ *   fails after a complete check, or the program is stopped.
+ * - The old file stays, and the plugin retries: the disk is full.
+ *
+ * After `serf plugin install` with `run=service`, the plugin retries in all these cases.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -24,7 +29,7 @@ import { readBalancerState, type SavedState, saveBalancerState } from "./saved-s
 
 export interface Report {
   readonly status: string;
-  /** The update must be repeated. */
+  /** Why the update has failed. If it is set, the update must be repeated. */
   readonly failure?: string | undefined;
   readonly serving: Serving;
   /** The pools that the program was given. */
@@ -97,7 +102,7 @@ export class Updater<O extends CommonOptions> {
     );
   }
 
-  /** The first update has a `cause`. It rejects if the start must fail. */
+  /** Only the first update has a `cause`, the reason for the plugin's start. It rejects if that start must fail. */
   async update(cause?: StartCause): Promise<Report> {
     const { reconciler, renderer } = this;
     const { kind, context, known, config } = this.parts;
@@ -132,7 +137,7 @@ export class Updater<O extends CommonOptions> {
     this.lastWarning = warning;
   }
 
-  /** With `waits`, the file has servers that no inputs can render yet. */
+  /** Runs the reconciler. `waits` means that the file must stay, because it may have servers of unknown members. */
   private async reconcile(wanted: Candidate<O>, waits: boolean, isCommand: boolean) {
     const { reconciler, retired } = this;
     const { kind, context } = this.parts;
@@ -167,7 +172,10 @@ export class Updater<O extends CommonOptions> {
     return this.renderer.render(inputs, model);
   }
 
-  /** A clash stops a change. In a saved set-up that has nothing better to serve, it is only reported. */
+  /**
+   * Renders the current inputs, and looks for a clash with other pools, plugin instances or files. A clash makes a
+   * change fail. If the options were saved earlier and there are no other applied ones to serve, it is merely reported.
+   */
   private async findWanted(isCommand: boolean): Promise<{ wanted: Candidate<O>; clash?: string | undefined }> {
     const { reconciler, renderer, parts } = this;
     const { kind, context } = parts;
@@ -196,7 +204,10 @@ function countServers({ servers, pools }: PoolsModel): string {
   return `${plural(servers.size, "server")} in ${plural(pools.length, "pool")}${empty && ` (none in ${empty})`}`;
 }
 
-/** An installation stays if the check has passed: the plugin then waits for the program. */
+/**
+ * Whether the error of the first update fails the operator's command. An installation succeeds if its file has passed
+ * the check: the plugin then waits for the program.
+ */
 function failsCommand(cause: StartCause, { error, outcome }: Candidate, isInFile: boolean): boolean {
   if (error === undefined || cause === "restart" || isDiskFull(error)) return false;
   return outcome === "stopped" || (cause === "change" && !isInFile);

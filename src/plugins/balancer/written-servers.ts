@@ -31,8 +31,9 @@ export function readWrittenServers(text: string): WrittenServers | undefined {
 }
 
 /**
- * Whether the servers of the model, from which `content` is made, may be wrong for the clients of the `former` text.
- * A pool that gives up an address must have the same servers as before. Any other pool must share some, or have had none.
+ * Whether the current pools may select other servers than those of the old file `former`, whose clients could then
+ * reach a wrong service. `content` is the text rendered from the current pools. To count as unchanged, a pool that
+ * gives up an address must have the same servers as before. Any other pool must keep some servers, or have had none.
  */
 export function mayHaveOtherChoice(former: string, content: string, { pools }: PoolsModel): boolean {
   const routes = routesOf(content);
@@ -49,8 +50,9 @@ export function mayHaveOtherChoice(former: string, content: string, { pools }: P
 }
 
 /**
- * Whether the servers in the text may be wrong for the pools of the same names. They are if the `former` pools chose
- * another service. If those are unknown, a new address may be meant for another one.
+ * Whether the servers in the text may be wrong for the current pools of the same names. They are wrong if the `former`
+ * pool selected its servers by another service, tag or port. If the former pools are unknown, a pool with a new
+ * address counts as changed, because that address may be meant for another service.
  */
 export function mayServeOtherClients(text: string, { pools }: PoolsModel, former: PoolsModel | undefined): boolean {
   const written = readWrittenServers(text);

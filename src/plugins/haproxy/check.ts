@@ -13,7 +13,7 @@ type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes">;
 
 export async function checkConfig(context: Context, path: string): Promise<Verdict> {
   const { baseConfig, config, run } = context.options;
-  // The operator does not know the temporary file.
+  // Messages name the real file, because the operator does not know the temporary one.
   const refusal = (problem: string) => ({ problem: problem.replaceAll(path, config || "haproxy.cfg") });
   const whole = await runCheck(context, [...baseConfig, path]);
   if (whole === undefined) return { isComplete: true };
@@ -22,7 +22,7 @@ export async function checkConfig(context: Context, path: string): Promise<Verdi
   return rest === undefined || (await lacksRights(rest)) ? {} : refusal(rest);
 }
 
-/** In a folder, HAProxy reads the .cfg files in alphabetical order. */
+/** Replaces each folder among the paths by its .cfg files, in alphabetical order, as HAProxy reads them. */
 export async function listFiles(paths: readonly string[]): Promise<string[]> {
   const lists = paths.map(async (path) => {
     if (!(await stat(path)).isDirectory()) return path;
@@ -32,7 +32,7 @@ export async function listFiles(paths: readonly string[]): Promise<string[]> {
   return (await Promise.all(lists)).flat();
 }
 
-/** HAProxy stops at the file with an unreadable key. Copies without TLS show the other mistakes. */
+/** Checks copies of the files without TLS. HAProxy's check stops at an unreadable key, which hides other mistakes. */
 async function checkWithoutTls(context: Context, path: string): Promise<string | undefined> {
   const files = await listFiles([...context.options.baseConfig, path]);
   const folder = await mkdtemp(join(tmpdir(), "serf-haproxy-"));
@@ -55,7 +55,7 @@ async function runCheck({ options, processes }: Context, files: readonly string[
   return failure && (explain(result.stderr.split("\n")) || failure);
 }
 
-/** HAProxy often names a file that it cannot open without the reason. */
+/** Whether the check failed for lack of permissions. HAProxy often omits the reason, so this tests the named files. */
 async function lacksRights(problem: string): Promise<boolean> {
   const errors = (problem.match(/\/[^\s'"<>:;,[\]()]*\w/g) ?? []).map((path) =>
     access(path, constants.R_OK).catch(({ code }: NodeJS.ErrnoException) => code),

@@ -7,7 +7,10 @@ import type { PluginContext } from "../plugin.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";
 
-/** Has the master process that a killed agent has left. A failed start replaces its sockets. */
+/**
+ * This file has the process id of a master process that has outlived a killed agent. A failed start of a new HAProxy
+ * replaces the sockets of that master, which then cannot be asked for its id.
+ */
 const stateFileName = "orphan.json";
 
 /** The files and sockets of a child. */
@@ -19,7 +22,6 @@ export interface HaproxyPlace {
   readonly socket: string;
 }
 
-/** Runs HAProxy. */
 export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   readonly socket: string;
   readonly masterSocket: string;
@@ -28,7 +30,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   /** The master process from which this HAProxy has taken the ports. */
   private predecessor: number | undefined;
 
-  /** Calls `ended` when HAProxy ends without a request. */
+  /** Calls `ended` when HAProxy exits although the plugin has not stopped it. */
   constructor(
     place: HaproxyPlace,
     { processes, logger, dataDirectory }: Pick<PluginContext, "processes" | "logger" | "dataDirectory">,
@@ -36,7 +38,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   ) {
     const log = (line: string): void => {
       if (line.startsWith("[ALERT]")) logger.warn(line);
-      // HAProxy calls each change of a server a warning.
+      // HAProxy logs each change of a server as a warning, so its warnings count only as information.
       else if (line.startsWith("[WARNING]")) logger.info(line.replace(/^\[WARNING\]\s*/, ""));
       else logger.debug(line);
     };

@@ -18,24 +18,27 @@ export interface ConfigServer {
 }
 
 export interface ConfigText {
-  /** Everything else, without comments. While this stays the same, the runtime socket can apply all changes. */
+  /** The text without `servers` and comments. While this stays the same, the runtime socket can apply all changes. */
   readonly rest: string;
   /** The servers, by `backend/name`. */
   readonly servers: ReadonlyMap<string, ConfigServer>;
-  /** The keys of servers in the rest. They must not be changed over the socket. */
+  /** The keys of the servers whose lines stay in `rest`. They must not be changed over the socket. */
   readonly others: ReadonlySet<string>;
   /** The names of all backends, including those without servers. */
   readonly backends: ReadonlySet<string>;
   /** The backends in which cookies or rules send a client to a certain server, even in the state `drain`. */
   readonly sticky: ReadonlySet<string>;
   readonly hasDynamicCookies: boolean;
-  /** False with `on-marked-down`, which closes connections, and with `track`, for which HAProxy refuses the command. */
+  /**
+   * Whether the plugin may mark servers as down. False with `on-marked-down`, which would close their connections, and
+   * with `track`, for which HAProxy refuses the command.
+   */
   readonly canMarkDown: boolean;
   /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
   readonly persists: boolean;
   /** Some check needs more than a connection from this process to the server's port, such as an HTTP answer or TLS. */
   readonly hasDeepChecks: boolean;
-  /** HAProxy connects from an address of its own, which a firewall can treat differently. */
+  /** With `source`, HAProxy connects from another address than the plugin, so a firewall can treat it differently. */
   readonly hasSource: boolean;
 }
 
@@ -43,11 +46,10 @@ const weightDefault = 1;
 /** Characters with the same meaning in a file and in a command: no quotes, escapes, variables or comments. */
 const plainSettings = /^[A-Za-z0-9_.,:/@%+=~[\]() -]*$/;
 const checkOption = /^[ \t]*option[ \t]+\S+(chk|-check)\b/m;
-/** Also matches a quote, which can hide any setting. */
+/** Matches a server whose check differs from a plain connection. A quote counts too, as it can hide any setting. */
 const checkSetting = /^[ \t]*(default-)?server[ \t].*(\b(ssl|port|addr|send-proxy|check-\w+)\b|")/m;
 const sourceSetting = /^[ \t]*((default-)?server\b[^#\n]*[ \t])?source[ \t]/m;
 
-/** Returns the key of a server. */
 export function serverKey(backend: string, name: string): string {
   return `${backend}/${name}`;
 }
@@ -111,7 +113,7 @@ export function bindsOf(text: string): Bind[] {
 
 /** Returns an address of the text that two sections open. The system would give each a part of its clients. */
 export function findSharedAddress(text: string, base: string): string | undefined {
-  // Only HAProxy knows which conditions hold.
+  // Ignore everything from the first `.if` on, because only HAProxy knows which conditions hold.
   const keysIn = (whole: string) =>
     whole
       .replace(/^[ \t]*\.if\b[\s\S]*/m, "")

@@ -12,12 +12,15 @@ import { digestOf } from "../members/known-members.ts";
 /** A line of HAProxy has at most 64 words. */
 const certificatesInLineMax = 16;
 
-/** Some certificates need files in a folder beside `config`. Their names follow from their content, so they never change. */
+/**
+ * Returns the template's variables for sites. For some certificates, it creates links or lists in a folder beside
+ * `config`. The name of such a file has a hash of its content, so the file never changes.
+ */
 export async function siteVariables(pools: readonly Site[], config: string) {
   const folder = join(dirname(config), `${basename(config)}.certificates`);
   const frontends = frontendsOf(pools);
   const described = frontends.map(async (frontend) => ({
-    // Names of pools have no colon.
+    // The colon prevents a clash with the name of a pool, which cannot have one.
     name: `sites:${frontend.key.replace("*:", "").replace(/[^\w.:-]/g, "_")}`,
     mode: frontend.routes[0]!.pool.mode,
     bind: [frontend.address, frontend.settings, await certificatesOf(frontend, folder)].filter(Boolean).join(" "),
@@ -27,7 +30,7 @@ export async function siteVariables(pools: readonly Site[], config: string) {
     })),
     hasDefault: frontend.routes.some(({ host, path }) => host + path === ""),
   }));
-  // CGI and WSGI do not tell `_` from `-`.
+  // The headers that a client could forge. The pattern below also matches `_` for `-`: CGI and WSGI treat them alike.
   const forgeable = ["X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", ...forgeableHeaders].join("|");
   return {
     frontends: await Promise.all(described),
@@ -74,7 +77,10 @@ export function nameCertificates(message: string): string {
   });
 }
 
-/** HAProxy looks for a separate key at the certificate's path with ".key". Links need no right to read either. */
+/**
+ * Returns the certificate's path for HAProxy, which expects a separate key at that path plus ".key". So a certificate
+ * with a separate key gets a pair of symbolic links. Creating them needs no right to read the two files.
+ */
 async function pairUp({ name, certificate, certificateKey }: Site, folder: string): Promise<string> {
   if (certificateKey === "") return certificate;
   const path = join(folder, `${name}-${digestOf(`${certificate} ${certificateKey}`).slice(0, 12)}.pem`);

@@ -21,9 +21,15 @@ import { askSocket, readWorker } from "./runtime-socket.ts";
 import { ServerFinder } from "./server-finder.ts";
 
 const refusal = "HAProxy goes on with its old configuration: ";
-/** The socket cannot express these defaults. So servers change by reloads, and get the real ones. */
+/**
+ * Stands for the files in `baseConfig` if they cannot be read. The socket cannot express a quoted setting. So every
+ * change of servers causes a reload, in which they get the real defaults of those files.
+ */
 const unknownBase = 'defaults\ndefault-server "unknown"';
-/** Other changes of servers wait for this test of a connection. HAProxy's own check finds a server that is slower. */
+/**
+ * The time limit for a test connection to a server. It is short, because other changes of servers wait meanwhile.
+ * A slower server comes up when HAProxy's own check passes.
+ */
 const connectMsMax = 500;
 
 /** An HAProxy that the plugin or another program runs. */
@@ -47,13 +53,13 @@ export class Haproxy implements BalancerProgram {
   private readonly context: Context;
   readonly roster: Roster;
   private readonly finder: ServerFinder;
-  /** The process id of the worker at the last look for an old state. */
+  /** The process id of the worker at the last call of `hasLoadedOldState`. */
   private worker: number | undefined;
-  /** The base as it was when this worker was first seen. */
+  /** The text of the files in `baseConfig` at the time when the plugin first saw this worker. */
   private loadedBase: { readonly worker: number | undefined; readonly text: string } | undefined;
   /**
-   * Without a socket, commands go through the master process: a reload would leave an old worker with the old servers.
-   * So they do if the worker of a failed reload has replaced the socket's file.
+   * Whether commands for the worker go through the master process. They do if the worker has no socket, or if a failed
+   * reload has replaced the socket's file. The alternative, a reload, would leave an old worker with the old servers.
    */
   private usesMaster = false;
 
@@ -187,7 +193,7 @@ export class Haproxy implements BalancerProgram {
   private async describeReload(text: string, running: string): Promise<Reload> {
     const base = await this.readBase();
     const worker = await this.recordWorker(base);
-    // With these settings, HAProxy opens addresses that the agent cannot.
+    // Skip binds with `transparent` or `namespace`: HAProxy can open those addresses, but the agent cannot test them.
     const wanted = bindsOf(`${base}\n${text}`).filter((one) => !/\s(transparent|namespace)\b/.test(one.settings));
     return { wanted, open: bindsOf(`${this.loadedBase?.text}\n${running}`), worker };
   }
@@ -195,7 +201,7 @@ export class Haproxy implements BalancerProgram {
   private async needsMaster(): Promise<boolean> {
     const { masterSocket, socket } = this.process;
     if (masterSocket === "" || (await workerAt(askSocket, socket)) !== undefined) return false;
-    // With a lower level, HAProxy would ignore the commands.
+    // The master's socket needs the level "admin". With a lower one, HAProxy would ignore the commands.
     return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
   }
 

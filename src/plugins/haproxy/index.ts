@@ -47,7 +47,7 @@ export const plugin = definePlugin({
   start: async (context) => {
     const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
-    // A child ends with the plugin, and all its states with it.
+    // A child has no saved state of servers to restore, because it ends with the plugin.
     const program = new Haproxy(process, context, process.isChild ? undefined : await takeRosterState(context));
     const balancer: Balancer<HaproxyOptions> = await Balancer.load(
       {

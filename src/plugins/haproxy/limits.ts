@@ -1,4 +1,4 @@
-/** The limits that real applications need raised. Each gives way to a value of the operator. */
+/** Raises HAProxy's buffer size and time limits as real applications need, unless the operator has set a value. */
 
 import { type HaproxyOptions, idleMsDefault, templatePools } from "./options.ts";
 

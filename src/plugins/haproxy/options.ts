@@ -160,7 +160,7 @@ export function serverSettings({ weight }: PoolServer, pool: HaproxyPool): strin
   const parts = [
     `weight ${weight}`,
     ...(pool.check ? [`check inter ${pool.checkIntervalMs}ms`] : []),
-    // A server with idle connections cannot be deleted.
+    // Close idle connections soon, because HAProxy cannot delete a server that has some.
     "pool-purge-delay 1000ms",
     ...(pool.maxconn > 0 ? [`maxconn ${pool.maxconn}`] : []),
     ...(pool.serverOptions === "" ? [] : [pool.serverOptions]),

@@ -12,7 +12,7 @@ const setting = v.object({
 });
 const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
 
-/** Leaves an empty state behind: after a crash, the old one would be out of date. */
+/** Returns the saved state, and empties it on disk. Otherwise a start after a crash would read an outdated state. */
 export async function takeRosterState(context: StateFolder): Promise<RosterState | undefined> {
   const savedState = await readPluginState(context, fileName, schema);
   await savePluginState(context, fileName, { drained: [], settings: [] });

@@ -9,7 +9,7 @@ const config = (...servers: string[]) =>
 /** A worker that answers as HAProxy does, and remembers what it was told. */
 class Worker {
   readonly told: string[] = [];
-  /** By what a command begins with. */
+  /** Answers that replace the default ones, by the prefix of the command. */
   answers: Record<string, string> = {};
   connections = 0;
   nowMs = 0;

@@ -5,8 +5,9 @@
  * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
  * so that its next process can tell such a server from one that an operator has drained, also after a crash.
  *
- * HAProxy takes a server for up when it returns, and after a reload. If it was down, the plugin first tests a connection.
- * If that fails, it stays down until HAProxy's own check passes. A restart of the plugin forgets which deleted ones were down.
+ * HAProxy assumes that a server is up when it returns to its pool, and after a reload. If the server was down, the
+ * plugin first tests a connection. If that fails, the server stays down until HAProxy's own check passes. A restart of
+ * the plugin forgets which deleted servers were down.
  *
  * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
  * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
@@ -39,11 +40,14 @@ export interface RosterOptions {
   accepts(server: ConfigServer): Promise<boolean>;
   nowMs(): number;
   readonly drainMs: number;
-  /** Undefined if the former process has left none: serf-ts 0.3.0 drained servers without a mark. */
+  /**
+   * The state that the plugin's previous process has saved. If there is none, that process may have been serf-ts 0.3.0,
+   * which drained servers without marking them by the weight 0.
+   */
   readonly savedState?: RosterState | undefined;
 }
 
-/** What the worker does not show to the next process of the plugin. */
+/** The state that the plugin saves for its next process, which cannot read it from the worker. */
 export interface RosterState {
   /** The servers that an operator has drained. */
   readonly drained: readonly string[];
@@ -61,8 +65,8 @@ function marksDownIn({ sticky, canMarkDown }: ConfigText, backend: string): bool
 }
 
 /**
- * Returns the commands that drain a server. Its agent check could set its state and weight again. A health check that
- * passes would bring a server up that is marked as down.
+ * Returns the commands that drain a server. They disable its agent check, which could set its state and weight again.
+ * With `marksDown`, they also disable its health check, which would bring the server up again.
  */
 function drainCommands(key: string, marksDown: boolean): string {
   const markDown = `; disable health ${key}; set server ${key} health down`;
@@ -90,8 +94,8 @@ interface WorkerServer extends ServerState {
 }
 
 /**
- * Returns the servers that fail a check which a connection cannot stand in for. A backend without a working server gets
- * all of them back, because the reload may correct its check.
+ * Returns the servers that must stay down after a reload, because they fail a check that needs more than a connection.
+ * It skips backends without any working server, because the reload may correct their check.
  */
 function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>): string[] {
   if (!wanted.hasDeepChecks) return [];
@@ -108,22 +112,22 @@ function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServe
 
 /** A server that is out of its pool, but still in the worker. */
 interface Leaving {
-  /** When its connections are closed, if its member is gone. */
+  /** The time at which its connections may be closed, if its member has left or failed. */
   closeMs: number;
   /** This plugin has drained it, and not an operator. */
   isOwn: boolean;
   readonly marksDown: boolean;
-  /** The weight that it had before. */
+  /** The server's weight before it was taken out. */
   readonly weight: number | undefined;
   readonly configuredWeight: number | undefined;
   deletion?: { readonly sinceMs: number; readonly lastMs: number };
 }
 
-/** What an operator has set on a server that has lost it since. */
+/** The state and weight that an operator has set on a server, kept to restore them after a drain or a reload. */
 interface Setting {
   readonly admin: ServerState["admin"];
   readonly weight: number;
-  /** The operator's weight lasts until this one changes. */
+  /** The server's weight in the configuration at that time. When that changes, the operator's `weight` is dropped. */
   readonly configuredWeight?: number | undefined;
 }
 
@@ -146,8 +150,9 @@ export class Roster {
   }
 
   /**
-   * Brings up the servers that the plugin has marked as down, because serf-ts 0.5.0 and earlier would not. They stay
-   * drained. Rejects if HAProxy does not answer.
+   * Returns the state for the plugin's next process. It also brings up the servers that the plugin has marked as down,
+   * because serf-ts 0.5.0 and earlier would not, after a downgrade. They stay drained. Rejects if HAProxy does not
+   * answer.
    */
   async handOver(): Promise<RosterState> {
     const drained: string[] = [];
@@ -165,12 +170,12 @@ export class Roster {
     this.leaving.clear();
   }
 
-  /** The worker has read a state file, which may be from a time when this plugin had taken servers out. */
+  /** Call this if the worker has read a state file. That can bring back drains that this plugin has made earlier. */
   meetAnew(): void {
     this.isNew = true;
   }
 
-  /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
+  /** Runs `load`, and restores operators' states and weights in the new worker, which has only the file's servers. */
   async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
     const states = await this.readStates().catch(() => new Map<string, WorkerServer>());
     const unreachable = await this.findUnreachable(wanted, states);
@@ -183,7 +188,7 @@ export class Roster {
       const isOwn = this.owns(key, state, loaded?.servers.has(key) ?? false);
       const weight = isOwn ? leaving?.weight : state.weight;
       const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
-      // A state from the file is not an operator's.
+      // Record the operator's settings. A server that is `disabled` in the file has its state from there, so skip it.
       if (
         wanted.backends.has(state.backend) &&
         !wanted.others.has(key) &&
@@ -234,8 +239,8 @@ export class Roster {
   }
 
   /**
-   * Deletes leaving servers that have no connections. One that an operator holds stays, so that HAProxy keeps its
-   * state.
+   * Deletes leaving servers that have no connections. A server that an operator has set to `drain` or `maint` stays, so
+   * that HAProxy keeps this state.
    */
   async sweep(departures: Departures): Promise<RosterOutcome> {
     const { ask } = this.options;
@@ -269,7 +274,10 @@ export class Roster {
     );
   }
 
-  /** Returns the servers that must stay down until HAProxy's own check passes. `starting` would otherwise come up. */
+  /**
+   * Returns the servers that were down and still accept no connection. They must stay down until HAProxy's own check
+   * passes. `starting` has the states of the servers that would otherwise come up now.
+   */
   private async findUnreachable(wanted: ConfigText, starting: ReadonlyMap<string, WorkerServer>) {
     const doubted = [...wanted.servers].filter(([key, server]) => {
       const wasDown = this.leftDown.has(key) || starting.get(key)?.down !== undefined;
@@ -307,7 +315,10 @@ export class Roster {
     await this.hold(key, state, leaving);
   }
 
-  /** An operator can change the state of a leaving server at any time. */
+  /**
+   * Keeps a leaving server drained, although an operator can change its state at any time. If the operator sets
+   * `maint`, the server becomes the operator's, and gets its weight and checks back.
+   */
   private async hold(key: string, { admin, weight, down }: WorkerServer, leaving: Leaving): Promise<void> {
     const { ask } = this.options;
     const isOut = weight === 0 && (!leaving.marksDown || down === "untilCommand");
@@ -322,7 +333,7 @@ export class Roster {
     }
   }
 
-  /** Connections that work stay open, unless their member has left. */
+  /** Whether to close a leaving server's connections now. Connections that work stay, unless the member has left. */
   private async mustClose(state: ServerState, leaving: Leaving, departures: Departures): Promise<boolean> {
     const { drainMs, nowMs } = this.options;
     const status = departures.statusOf(state.name);
@@ -407,7 +418,7 @@ export class Roster {
       this.leaving.delete(key);
       return undefined;
     }
-    // In maintenance it would look like a server that an operator holds.
+    // Return the server to `drain`. In `maint`, it would look as if an operator had taken it out.
     await ask(drainCommands(key, leaving.marksDown));
     leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
     return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;

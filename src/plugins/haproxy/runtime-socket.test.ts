@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { readProcesses, readServersState, readStats } from "./runtime-socket.ts";
 
-// As HAProxy 2.6 prints them.
+// Sample answers, as HAProxy 2.6 prints them.
 const state = `1
 # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port
 3 web 1 a 127.0.0.1 0 0 10 20 1 8 2 0 6 0 0 0 - 18081 - 0 0 - - 0

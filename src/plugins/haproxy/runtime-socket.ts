@@ -34,7 +34,7 @@ export interface ServerState {
   readonly backend: string;
   readonly backendId: number;
   readonly name: string;
-  /** Its number in the backend. */
+  /** The number of the server within its backend. */
   readonly id: number;
   readonly address: string;
   readonly port: number;
@@ -96,7 +96,7 @@ export function readDownServers(text: string): ReadonlyMap<string, Downtime> {
 export interface ServerStats {
   /** The requests, WebSockets and TCP connections that it serves or has in its queue. Idle connections do not count. */
   readonly requests: number;
-  /** Its health check, its agent check, or a server that it tracks keeps new requests from it. */
+  /** Whether the server gets no new requests because of its health check, its agent check, or a server it tracks. */
   readonly isDown: boolean;
   /**
    * The last result of its health check, such as "L7OK", or "INI" before the first. It begins with "* " while the next
@@ -107,8 +107,9 @@ export interface ServerStats {
 }
 
 /**
- * Returns the command that shows the statistics of one server of a backend, or of all. A frontend can have the
- * backend's name. HAProxy first takes the word for a name, and no name has a plus sign.
+ * Returns the command that shows the statistics of one server of a backend, or of all. It uses the backend's number,
+ * because a frontend can have the same name. HAProxy first tries the argument as a name. The plus sign prevents a
+ * match, because no name has one.
  */
 export function showStats(backendId: number, id = -1): string {
   return `show stat +${backendId} 4 ${id}`;
@@ -140,7 +141,7 @@ export function readStats(text: string): ReadonlyMap<string, ServerStats> {
   );
 }
 
-/** A state or weight that an operator has set on the server itself does not count. */
+/** Whether a check keeps new requests from the server. A state or weight that an operator set on it does not count. */
 function isKeptOutByCheck(row: Row): boolean {
   const status = row("status");
   // NOLB: the check has asked for no new requests, as with `http-check disable-on-404`.
@@ -168,7 +169,7 @@ export interface MasterState {
   readonly failed: number;
   /** The process ids of the workers with the last configuration. */
   readonly workers: readonly number[];
-  /** Those of the workers that still serve clients from before a reload. */
+  /** The process ids of the old workers, which still serve clients from before a reload. */
   readonly oldWorkers: readonly number[];
 }
 

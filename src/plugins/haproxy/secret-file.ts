@@ -1,6 +1,7 @@
 /**
- * Closes a service's file to other users if it has a password. That needs proof that HAProxy can still read the file,
- * because it could otherwise neither reload nor start. The plugin never opens a closed file again.
+ * With `run=service`, makes the configuration file unreadable for other users if it has a password. That needs proof
+ * that HAProxy can still read the file, because it could otherwise neither reload nor start. The plugin never makes the
+ * file readable for everyone again.
  */
 
 import { stat } from "node:fs/promises";
@@ -9,7 +10,10 @@ import type { ConfigRights } from "../balancer/program.ts";
 import { listProcesses, readOfProcess } from "../system.ts";
 import type { HaproxyOptions } from "./options.ts";
 
-/** CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH. Root can lack both, as in a container. */
+/**
+ * The bits of the capabilities CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH. Each allows reading any file. Root can lack
+ * both, as in a container.
+ */
 const readsAllFiles = 0b110n;
 
 interface Reader {
@@ -48,7 +52,7 @@ export async function rightsForService(
   if (allHave(keptGid)) return { mode: mode & ~0o007 };
   const gid = others[0]!.groups[0]!;
   const isOperatorsGroup = file !== undefined && file.gid !== agent.groups[0];
-  // Any user can name a process like HAProxy, so only the one behind the socket gets the file.
+  // Any user can name a process "haproxy". So change the file's group only for the HAProxy that answers at the socket.
   const worker = await findWorker();
   if (!isOperatorsGroup && mayGive(gid) && allHave(gid) && processes.some(({ pid }) => pid === worker))
     return { mode: 0o640, owner: { uid, gid } };

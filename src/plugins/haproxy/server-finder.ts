@@ -19,7 +19,7 @@ import {
   showStats,
 } from "./runtime-socket.ts";
 
-/** A reload or the end of a worker spoils an answer. The workers are then asked again. */
+/** How often to ask the workers at most. A reload or a worker's exit meanwhile makes their answers invalid. */
 const attemptsMax = 3;
 
 /** The sockets of an HAProxy. */
@@ -37,13 +37,13 @@ interface Worker {
 
 interface Workers {
   readonly reachable: readonly Worker[];
-  /** Set if there may be further workers. It includes the remedy. */
+  /** Set if there may be workers that cannot be asked. The message gives the reason and the remedy. */
   readonly whyIncomplete?: string | undefined;
 }
 
 export class ServerFinder {
   private readonly sockets: Sockets;
-  /** The last configuration, because parsing a large one takes longer than the answer of HAProxy. */
+  /** Caches the last parsed configuration, because parsing a large one takes longer than HAProxy takes to answer. */
   private parsed: { readonly text: string; readonly base: string; readonly config: ConfigText } | undefined;
 
   constructor(sockets: Sockets) {
@@ -68,7 +68,8 @@ export class ServerFinder {
       if (JSON.stringify(workers) === JSON.stringify(before)) return answer;
       if (attempt === attemptsMax) throw new Error("HAProxy changes its workers faster than they answer");
     }
-    // The sockets also refuse connections during a reload, or if their paths are wrong.
+    // No socket answers, but that also happens during a reload, or with wrong paths. So HAProxy counts as stopped only
+    // if all its listening addresses refuse connections.
     const closed = await Promise.all(bindsOf(`${base}\n${text}`).map(isClosed));
     if (closed.length > 0 && !closed.includes(false)) return { kind: "stopped" };
     return {
@@ -136,7 +137,10 @@ async function askWorkers(
   return whyIncomplete === undefined ? { kind: "known", servers } : { kind: "partial", servers, why: whyIncomplete };
 }
 
-/** Reads the states before the counts. So a server that is out and has no requests will get none. */
+/**
+ * Asks one worker about its servers at the endpoints. It reads their states before their request counts, so that a
+ * server reported as out and without requests cannot get another one.
+ */
 async function askWorker(
   { isOld, ask }: Worker,
   endpoints: ReadonlySet<string>,
@@ -190,7 +194,10 @@ async function askWorker(
   return servers;
 }
 
-/** A check at another port or address says nothing about the endpoint. With `source`, no test by the plugin does either. */
+/**
+ * Returns the result of HAProxy's own check, unless it has failed. A check at another port or address is ignored, as it
+ * proves nothing about the endpoint. With `source` it counts anyway, because the plugin's test proves nothing either.
+ */
 function ownCheckOf(check: string, server: ConfigServer | undefined, config: ConfigText): RunningServer["ownCheck"] {
   if (/(^| )(port|addr) /.test(server?.settings ?? "") && !config.hasSource) return undefined;
   const intervalMs = checkIntervalMs(server);

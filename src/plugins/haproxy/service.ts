@@ -9,7 +9,6 @@ import { loadMsMax, noReason, reloadMaster } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { askSocket, readWorker } from "./runtime-socket.ts";
 
-/** Reloads a running HAProxy. */
 export class HaproxyService implements HaproxyProcess {
   readonly isChild = false;
   /** Always true, because the service manager restarts it. */

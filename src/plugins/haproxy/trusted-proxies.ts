@@ -1,13 +1,14 @@
 /** The rules that find the client and its scheme behind trusted proxies. */
 
-/** The most proxies in a row. */
+/** The maximum number of trusted proxies that a request can pass in a row. */
 const hopsMax = 4;
 /** A line of HAProxy has at most 64 words. */
 const networksInLineMax = 32;
 
 /**
  * Returns lines that set `txn.serf_client` and `txn.serf_scheme`. Each proxy appends its client to X-Forwarded-For, so
- * an entry counts only if all later ones are trusted. `set-src` would outlast the request in some versions.
+ * an entry counts only if all later ones are trusted. The lines avoid `set-src`, because in some versions of HAProxy
+ * its effect outlasts the request.
  */
 export function proxyRules(networks: readonly string[]): string[] {
   if (networks.length === 0) return [];

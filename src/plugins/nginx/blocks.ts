@@ -1,4 +1,4 @@
-/** The blocks `server` of the built-in template, for sites and for the own addresses of other pools. */
+/** Builds the `server` blocks of the built-in template: for sites, and for pools with an address to themselves. */
 
 import { digestOf } from "../members/known-members.ts";
 import type { siteVariables } from "./frontends.ts";
@@ -6,7 +6,7 @@ import { type Location, PoolLocations, type Surroundings } from "./locations.ts"
 import type { TemplatePool } from "./options.ts";
 
 interface Block {
-  /** What must stand before the block. */
+  /** The lines that must come before the `server` block, such as `geo` and `map`. */
   readonly preamble: readonly string[];
   readonly lines: readonly string[];
   readonly locations: readonly Location[];
@@ -18,14 +18,14 @@ export function blocksOf(
   around: Surroundings,
 ): Block[] {
   const { inherited, instance, maySetKeepAlive } = around;
-  // Names of variables are global in nginx, and their length has a limit.
+  // Each pool's variable for the scheme is named by a hash: such names are global in nginx, and limited in length.
   const schemeOf = ({ name }: TemplatePool) => `$serf_${digestOf(`${instance} ${name}`).slice(0, 10)}`;
   const locationsOf = new Map(pools.map((pool) => [pool.name, new PoolLocations(pool, schemeOf(pool), around)]));
   const unlessInherited = (name: string, value: string) =>
     inherited.some(({ words }) => words[0] === name) ? [] : [`${name} ${value};`];
   const common = (host: string) => [
     ...unlessInherited("large_client_header_buffers", "4 32k"),
-    // A reload spares the connections that were used within this time. Drains wait that long for the old workers.
+    // A reload does not close keep-alive connections used within this time. So drains wait that long for old workers.
     ...(maySetKeepAlive ? unlessInherited("keepalive_min_timeout", "2s") : []),
     "# HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.",
     "set $serf_host $http_host;",
@@ -56,7 +56,10 @@ export function blocksOf(
   return [...plain, ...ofSites].map((block, index) => ({ ...block, preamble: index === 0 ? preamble : [] }));
 }
 
-/** Defines `scheme` as the last scheme that a trusted proxy names, or else as that of the connection. */
+/**
+ * Returns directives that define the variable `scheme`. For a request from a trusted proxy, its value is the last entry
+ * of X-Forwarded-Proto. Otherwise it is the scheme of the connection.
+ */
 function schemeMaps({ trustedProxies }: TemplatePool, scheme: string): string[] {
   const networks = [...new Set(trustedProxies)].map((network) => `${network} 1;`).join(" ");
   const claims = ["https", "http"].map((name) => `"~*^1 (.*, *)?${name}$" ${name};`).join(" ");

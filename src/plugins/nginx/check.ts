@@ -21,7 +21,10 @@ export function testAlone(test: Test, path: string): Promise<Verdict> {
   });
 }
 
-/** Tests copies of the files that lead to the plugin's, with `path` in its place. Lines keep their numbers. */
+/**
+ * Tests the whole configuration with `path` in place of the plugin's file. For that, it copies each file that includes
+ * the plugin's file, directly or not, and rewrites the `include`. The copies keep the line numbers.
+ */
 export function testWhole(test: Test, { main, files }: ConfigTree, prefix: string, path: string): Promise<Verdict> {
   return inFolder(async (folder) => {
     // nginx looks for relative paths beside its main file.

@@ -17,12 +17,11 @@ export interface NginxPlace {
   readonly folder: string;
 }
 
-/** Runs nginx. */
 export class NginxChild extends ChildProgram implements NginxProcess {
   readonly folder: string;
   private readonly place: NginxPlace;
 
-  /** Calls `ended` when nginx ends without a request. */
+  /** Calls `ended` when nginx exits although the plugin has not stopped it. */
   constructor(
     place: NginxPlace,
     { processes, logger }: Pick<PluginContext, "processes" | "logger">,

@@ -5,7 +5,7 @@ import type { Bind } from "../balancer/blocked-binds.ts";
 
 export interface Directive {
   readonly words: readonly string[];
-  /** As it is written. It ends with ";", with "{" if it opens a block, or with "}" if it only closes one. */
+  /** The directive's source text. It ends with ";", with "{" if it opens a block, or with "}" if it only closes one. */
   readonly text: string;
   readonly start: number;
   readonly end: number;

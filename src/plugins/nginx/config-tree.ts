@@ -10,7 +10,7 @@ const filesMax = 4_096;
 
 export interface ConfigFile {
   readonly text: string;
-  /** It is the plugin's file, which need not exist yet. */
+  /** Whether this is the plugin's file, which need not exist yet. */
   readonly isOwn: boolean;
   readonly includes: readonly { readonly start: number; readonly end: number; readonly paths: readonly string[] }[];
 }
@@ -18,11 +18,14 @@ export interface ConfigFile {
 export interface ConfigTree {
   readonly main: string;
   readonly files: ReadonlyMap<string, ConfigFile>;
-  /** Undefined if this user cannot tell. */
+  /** Whether the configuration includes the plugin's file. Undefined if the agent cannot read enough to know. */
   readonly hasOwn: boolean | undefined;
 }
 
-/** `root` stands before the paths of another process. Never rejects. */
+/**
+ * Reads the file `main` and all files that it includes. `own` is the plugin's file. `root` is a prefix for each path,
+ * to read the file system of another process. Never rejects.
+ */
 export async function readTree(main: string, own: string, root = ""): Promise<ConfigTree> {
   const wanted = await stat(own).catch(() => undefined);
   const files = new Map<string, ConfigFile>();

@@ -5,7 +5,7 @@ import { type Frontend, frontendsOf, hasTls, httpsPortOf, ownBinds, type Route }
 
 export function siteVariables(pools: readonly Site[]) {
   const frontends = frontendsOf(pools);
-  // The first server of an address gets the hosts that no other has.
+  // The empty host comes first, because nginx sends requests for unknown hosts to the first `server` of an address.
   const hostsOf = ({ routes }: Frontend) => [...new Set(["", ...routes.map(({ host }) => host)])];
   return {
     frontends: frontends.flatMap((one) => hostsOf(one).map((host) => serverOf(one, host, frontends))),
@@ -14,7 +14,10 @@ export function siteVariables(pools: readonly Site[]) {
   };
 }
 
-/** nginx never leaves the server of a host. So that also has the routes of wider hosts, for the paths that remain. */
+/**
+ * Describes the `server` block for one host. nginx never falls back to another block if no path matches. So the block
+ * also gets the routes of matching wildcard hosts and of the default host, for the paths that remain.
+ */
 function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend[]) {
   const { address, settings, certified } = frontend;
   const covers = ({ host: wider }: Route) =>
@@ -25,7 +28,7 @@ function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend
   );
   const { certificate = "", certificateKey = "" } =
     matching.find(({ pool }) => certified.includes(pool))?.pool ?? certified[0] ?? {};
-  // nginx takes the settings of a socket only once.
+  // nginx accepts the settings of a socket only once. So the default host's block has them, and the others only "ssl".
   const ssl = hasTls(frontend) ? "ssl" : "";
   return {
     listen: `${address.replace(/^:(?=\d+$)/, "*:")} ${host === "" ? settings : ssl}`.trim(),

@@ -1,4 +1,4 @@
-/** The section `http` of a whole configuration, with all includes, as nginx reads it. Pure. */
+/** Parses the section `http` of a whole configuration, with all includes, as nginx reads it. It does no I/O. */
 
 import { addressKey, type Route } from "../balancer/sites.ts";
 import { type Directive, directivesIn } from "./config-text.ts";
@@ -14,11 +14,11 @@ interface Server {
 export interface HttpSection {
   /** The operator's directives that every server inherits. */
   readonly directives: readonly Directive[];
-  /** In nginx's order. */
+  /** The `server` blocks, in the order in which nginx reads them. */
   readonly servers: readonly Server[];
 }
 
-/** These blocks have no effect on other servers. Blocks of modules can have one, as `access_by_lua_block` has. */
+/** The blocks in `http` that servers do not inherit. Other blocks, such as `access_by_lua_block`, can affect them. */
 const definitions = ["server", "upstream", "map", "geo", "split_clients", "types", "charset_map"];
 
 /** Small files that include each other many times must not keep the plugin busy. */

@@ -61,7 +61,10 @@ export const plugin = definePlugin({
   },
 });
 
-/** nginx refuses the directive if a block has it twice, and the plugin does not read the files that a template includes. */
+/**
+ * Whether the template may already set `keepalive_min_timeout`, which nginx refuses twice in one block. Any `include`
+ * counts, because the plugin does not read the files that a template includes.
+ */
 function mayHaveKeepAlive(template: string): boolean {
   return /\b(keepalive_min_timeout|include)\s/.test(template);
 }

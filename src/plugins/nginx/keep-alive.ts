@@ -1,6 +1,6 @@
 /**
- * Finds out whether nginx knows `keepalive_min_timeout`. In doubt it does not, because an nginx that meets an unknown
- * directive refuses every reload.
+ * Finds out whether nginx supports `keepalive_min_timeout`. If that is uncertain, the answer is no, because an nginx
+ * that meets an unknown directive refuses every reload.
  */
 
 import type { Stats } from "node:fs";
@@ -13,7 +13,7 @@ import { findProcess } from "../system.ts";
 import type { NginxProcess } from "./nginx.ts";
 import { isInContainer } from "./own-master.ts";
 
-/** freenginx has the same numbers without the directive. */
+/** Does not match the fork freenginx, which has the same version numbers but lacks the directive. */
 const versionLine = /^nginx version: (?:nginx|openresty)\/([\d.]+)/m;
 const firstVersion = "1.27.4";
 /** Linux counts the start of a process in hundredths of a second. */
@@ -24,7 +24,7 @@ export class KeepAliveSupport {
   private readonly process: NginxProcess;
   private readonly processes: PluginProcesses;
   private path: string | undefined;
-  /** A package can replace the program while the plugin runs. */
+  /** Caches the version check by the program's change time, as an upgrade can replace it while the plugin runs. */
   private installed: { readonly changedMs: number; readonly isRecent: boolean } | undefined;
   /** Stays true while nginx is stopped or upgraded, so that the file does not change for that reason. */
   private isSupported = false;

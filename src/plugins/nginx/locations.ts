@@ -1,12 +1,13 @@
 /**
  * The locations that pass requests to one pool.
  *
- * nginx repeats a failed GET or PUT on every server, even if a server has run it. Its only switch also ends the repeat
- * after a refused connection. So a request gets single attempts for as long as none has sent anything: the first in its
- * own location, and a few more in `@POOL:again`. These can all choose the same server, so `@POOL:retry` then tries all.
+ * nginx repeats a failed GET or PUT on every server, even if a server has already run it. The only setting that stops
+ * this also stops the retry after a refused connection. So a request gets single attempts, as long as no attempt has
+ * sent any bytes: the first in its own location, and a few more in `@POOL:again`. These attempts can all choose the
+ * same server, so `@POOL:retry` then tries all servers.
  *
- * Error pages link this chain, and they disturb many directives. So a pool has the chain only if all directives of the
- * operator are known to be neutral. Any other pool has nginx's own retry.
+ * `error_page` directives link this chain of locations, and they disturb many other directives. So a pool has the chain
+ * only if neutral-directives.ts lists all directives of the operator. Any other pool has nginx's own retry.
  */
 
 import { forgeableHeaders, isForwarded } from "../balancer/site-options.ts";
@@ -36,17 +37,18 @@ const bufferSizes = [
   "proxy_temp_file_write_size",
   "proxy_max_temp_file_size",
 ];
-/** These have no effect without buffering. */
+/** These directives have no effect without `proxy_buffering`, so the plugin leaves it on if one of them is set. */
 const needBuffering = ["proxy_cache", "proxy_store", "limit_rate", "proxy_limit_rate"];
 const retryRules = ["proxy_next_upstream", "proxy_next_upstream_tries", "proxy_next_upstream_timeout"];
 const defaultsMs = { ...timeoutDefaults, send: 60_000 };
 /**
- * nginx itself passes over a silent server, because only then it is sure to choose another.
- * Newer versions keep connections to servers, and a single attempt must not meet one that a server just closes.
+ * The directives for a single attempt. After a timeout, nginx still retries by itself, because only its own retry is
+ * sure to choose another server. Each attempt has a new connection: newer versions of nginx reuse connections, and
+ * the attempt must not fail on one that the server is just closing.
  */
 const singleAttempt = ["proxy_next_upstream timeout;", "proxy_set_header Connection close;"];
 const withoutBody = "(GET|HEAD|DELETE|OPTIONS) ";
-/** Fewer than 8,000 bytes fit nginx's buffer in memory. */
+/** Matches "METHOD CONTENT_LENGTH" for a body of fewer than 8,000 bytes, which fits nginx's buffer in memory. */
 const withSmallBody = "\\S+ [0-7]?\\d{1,3}";
 
 export class PoolLocations {
@@ -56,7 +58,7 @@ export class PoolLocations {
   private readonly ownLines: readonly string[];
   private readonly own: readonly Directive[];
 
-  /** `scheme` is the variable with the scheme that trusted proxies name. */
+  /** `scheme` is the name of the nginx variable that holds the client's scheme, as trusted proxies report it. */
   constructor(pool: TemplatePool, scheme: string, around: Surroundings) {
     this.pool = pool;
     this.scheme = scheme;
@@ -65,18 +67,18 @@ export class PoolLocations {
     this.own = outerDirectivesIn(this.ownLines.join("\n"));
   }
 
-  /** For a pool that is no site. */
+  /** Returns the locations for a pool that is not a site. */
   plain(): Location[] {
     return [{ match: "/", lines: this.entry(false, this.ownLines) }, ...this.named(false)];
   }
 
   entryOfSite(match: string): Location {
-    // An exact location cannot have others in it.
+    // An exact location (`=`) cannot contain nested locations, so leave out those of the operator.
     const own = match.startsWith("=") ? this.ownWithout("location") : this.ownLines;
     return { match, lines: this.entry(true, own) };
   }
 
-  /** WebSockets have a location of their own, for a longer time limit. */
+  /** Returns the named locations: one for WebSockets, which need a longer time limit, and those for retries. */
   named(isSite: boolean): Location[] {
     const upgrade = [
       "proxy_read_timeout 1h;",
@@ -87,7 +89,10 @@ export class PoolLocations {
     return [{ match: `@${this.pool.name}`, lines }, ...this.retries(isSite)];
   }
 
-  /** A named location takes no directive that depends on its path. `rewrite` does the work of a path in `proxy_pass`. */
+  /**
+   * Returns the operator's directives for a named location, where nginx allows none that depends on the location's
+   * path. So `location` and `alias` are left out, and a path in `proxy_pass` becomes a `rewrite`.
+   */
   private ownForNamed(): string[] {
     const target = this.own.find(({ words }) => words[0] === "proxy_pass")?.words[1] ?? "";
     const [, server, path] = /^(https?:\/\/(?!unix:)[^/$]+)(\/[^$]*)$/.exec(target) ?? [];
@@ -112,14 +117,20 @@ export class PoolLocations {
     return [...connectLimit, ...this.timeout("read"), retryLimit, ...singleAttempt];
   }
 
-  /** nginx's own retry ends before a slow page fails, unless it needs more time to pass over a dead machine. */
+  /**
+   * Returns the directives for nginx's own retry on all servers. Its time limit prevents a retry after a slow page has
+   * timed out. The limit is longer only if nginx needs more time to skip a dead machine.
+   */
   private tryAll(): string[] {
     const retryMs = this.connectEndsFirst ? this.slowPageMs : 2 * this.limitMs("connect");
     const retryLimit = this.isSet(...retryRules) ? [] : [`proxy_next_upstream_timeout ${retryMs}ms;`];
     return [...this.timeout("connect"), ...this.timeout("read"), ...retryLimit, 'proxy_set_header Connection "";'];
   }
 
-  /** Without buffering, a second location would send only the start of a body. So such a request goes there at once. */
+  /**
+   * Returns the directives that pass a failed request on to the locations for retries. If its body is not buffered, a
+   * second location would send only the start of it. So the status 419 sends such a request to `@POOL:retry` at once.
+   */
   private toRetry(): string[] {
     const pages = this.onward(this.connectEndsFirst ? "502" : "502 504", "419");
     const unless = (kinds: string) => [
@@ -140,10 +151,13 @@ export class PoolLocations {
     ];
   }
 
-  /** `break` keeps a `rewrite` of the operator from changing the path a second time. */
+  /**
+   * Returns the locations `@POOL:again` and `@POOL:retry`. In them, `break` keeps a `rewrite` of the operator from
+   * changing the path a second time.
+   */
   private retries(isSite: boolean): Location[] {
     if (!this.hasChain) return [];
-    // These attempts can meet a dead machine for which the request has already waited.
+    // These attempts get a short connect timeout: they can meet a dead machine that the request has already waited for.
     const briefly = `proxy_connect_timeout ${Math.min(Math.ceil(this.limitMs("connect") / 5), 1_000)}ms;`;
     const again = [
       ...this.onward("502", "419 504"),
@@ -173,12 +187,12 @@ export class PoolLocations {
     return limitIn(this.own, kind) ?? optionsMs[kind] ?? limitIn(inherited, kind) ?? defaultsMs[kind];
   }
 
-  /** The least time after which a request times out that a server has received. */
+  /** The shortest time after which a request can time out once a server has accepted its connection. */
   private get slowPageMs(): number {
     return Math.min(this.limitMs("read"), this.limitMs("send"));
   }
 
-  /** Only then the time that has passed distinguishes a dead machine from a slow page. */
+  /** Whether the connect timeout is the shortest. Only then does elapsed time tell a dead machine from a slow page. */
   private get connectEndsFirst(): boolean {
     return this.limitMs("connect") < this.slowPageMs;
   }
@@ -194,7 +208,7 @@ export class PoolLocations {
       "proxy_set_header Host $serf_host;",
       ...this.clientHeaders(isSite && isForwarded(this.pool)),
     ];
-    // A location with headers inherits none.
+    // A location with its own `proxy_set_header` inherits none from `http`, so repeat the operator's headers here.
     const taken = new Set(lines.map((line) => keyOf(directivesIn(line)[0]!)));
     for (const one of this.around.inherited)
       if (one.words[0] === "proxy_set_header" && !taken.has(keyOf(one))) lines.push(one.text);
@@ -229,7 +243,10 @@ export class PoolLocations {
     return this.own.flatMap(({ text, words }) => (names.includes(words[0]!) ? [] : text));
   }
 
-  /** A nested location inherits the pool's buffering, so its needs count too. */
+  /**
+   * Whether to turn `proxy_buffering` off: the operator has not set it, and no directive needs it. Directives in nested
+   * locations count too, because they inherit the setting.
+   */
   private get streams(): boolean {
     const all = [...directivesIn(this.ownLines.join("\n")), ...this.around.inherited];
     return !this.isSet("proxy_buffering") && !all.some(({ words }) => needBuffering.includes(words[0]!));
@@ -246,7 +263,7 @@ function limitIn(directives: readonly Directive[], kind: keyof typeof defaultsMs
   return time === undefined ? undefined : timeMsOf(time);
 }
 
-/** Equal for two directives of which a location can have only one. */
+/** Returns a key that is equal for two directives if a location can have only one of them. */
 function keyOf({ words: [name = "", first = ""] }: Directive): string {
   return name === "proxy_set_header" || name === "set_real_ip_from" ? `${name} ${first.toLowerCase()}` : name;
 }

@@ -1,6 +1,6 @@
 /**
- * The directives that have the same effect if a request passes a chain of error pages. Any other may be disturbed, such as
- * one that keeps an answer, chooses a status, or leads to another location.
+ * The neutral directives: they work the same if a request passes the chain of error pages by which locations.ts retries
+ * it. The chain may disturb any other, such as one that caches a response, sets a status, or leads to another location.
  */
 
 import { fitsGlob } from "../text/glob.ts";

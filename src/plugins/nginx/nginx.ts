@@ -17,7 +17,10 @@ import type { NginxOptions } from "./options.ts";
 import { WorkerRecords } from "./running-servers.ts";
 import { explain } from "./workers.ts";
 
-/** The longest wait between attempts. Another site of this nginx can get a blocked address, and only a reload shows that. */
+/**
+ * How long a blocked address can hold back the next reload. Meanwhile this nginx may have opened the address for
+ * another site. It then still looks blocked, and only a reload shows that it is usable.
+ */
 const holdMsMax = 5 * 60_000;
 
 /** An nginx that the plugin or another program runs. */
@@ -29,7 +32,7 @@ export interface NginxProcess extends BalancerProcess {
    */
   load(errorLog: readonly string[]): Promise<void>;
   check(path: string, test: Test): Promise<Verdict>;
-  /** Resolves to an empty list if nginx is stopped, and to undefined if it may run out of sight. */
+  /** Resolves to the masters' process ids. The list is empty if nginx is stopped, and undefined if it may be hidden. */
   findMasters(): Promise<readonly number[] | undefined>;
   whyNotServing?(running: string): Promise<string | undefined>;
   /** Resolves to the operator's directives in the section `http`, as far as the agent can read them. */
@@ -45,7 +48,7 @@ export class Nginx implements BalancerProgram {
   private readonly processes: PluginContext["processes"];
   private readonly stateFolder: StateFolder;
   private readonly records: WorkerRecords;
-  /** A new process tries at once, because an operator may have mended the cause. */
+  /** The last refused reload. It is not saved: a restarted plugin tries at once, as the cause may have been fixed. */
   private refused: { readonly atMs: number; readonly message: string } | undefined;
   private errorLog: readonly string[] | undefined;
 
@@ -99,7 +102,7 @@ export class Nginx implements BalancerProgram {
 
   async check(path: string): Promise<Verdict> {
     const verdict = await this.process.check(path, (main, prefix) => this.test(main, prefix));
-    // The operator does not know the temporary file.
+    // Messages name the real file, because the operator does not know the temporary one.
     return { ...verdict, problem: verdict.problem?.replaceAll(path, this.options.config || "nginx.conf") };
   }
 
@@ -113,7 +116,7 @@ export class Nginx implements BalancerProgram {
     return lacksRights && !this.process.isChild ? {} : { problem };
   }
 
-  /** nginx before 1.19.5 has no `-e`. */
+  /** Returns the arguments that send nginx's error log to standard error, or none: nginx before 1.19.5 has no `-e`. */
   private async findErrorLog(): Promise<readonly string[]> {
     if (this.errorLog === undefined) {
       const { stdout, stderr } = await this.processes.run([this.options.program, "-h"]);

@@ -7,7 +7,7 @@ import { findMasters } from "./workers.ts";
 
 interface Master {
   readonly pid: number;
-  /** Undefined if this user cannot read it. */
+  /** The configuration files of this master. Undefined if the agent's user cannot read them. */
   readonly tree: ConfigTree | undefined;
 }
 
@@ -21,14 +21,17 @@ export async function readMasters(file: string, defaultConfig: string | undefine
   return Promise.all(masters.map(async (pid) => ({ pid, tree: await treeOf(pid).catch(() => undefined) })));
 }
 
-/** Returns those that include the file. If that is unknown, it returns the only master that may do so. */
+/**
+ * Returns the masters whose configuration includes the plugin's file. If none is known to, and exactly one may include
+ * it, returns that one.
+ */
 export function ownAmong(masters: readonly Master[]): readonly Master[] {
   const own = masters.filter(({ tree }) => tree?.hasOwn === true);
   const possible = masters.filter(({ tree }) => tree?.hasOwn === undefined);
   return own.length > 0 || possible.length > 1 ? own : possible;
 }
 
-/** Returns what to put before a path of that process. Only root can look into its file system. */
+/** Returns the prefix that leads into the file system of a process, which only root can enter. Otherwise it is "". */
 async function rootOf(pid: number): Promise<string> {
   const root = `/proc/${pid}/root`;
   if (await stat(`${root}/`).then(Boolean, () => false)) return root;

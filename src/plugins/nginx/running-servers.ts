@@ -14,7 +14,7 @@ import { readConnections } from "../system.ts";
 import { serversIn, type UpstreamServer, upstreamsIn } from "./config-text.ts";
 import { provesReload, readWorkers, type Worker, workersOf } from "./workers.ts";
 
-/** A busy machine can miss the proof of a reload. It then reloads again. */
+/** How often to reload at most. On a busy machine, the plugin can miss the proof that a reload has worked. */
 const attemptsMax = 3;
 const unseen =
   "the workers of nginx cannot be seen. Run the agent on Linux beside the nginx that includes config, without hidepid or ProtectProc";
@@ -110,7 +110,7 @@ export class WorkerRecords {
     return { kind: "known", servers };
   }
 
-  /** In an emulator, processes keep their command lines as titles, so no worker is recognized. */
+  /** Whether the plugin can see nginx's workers. In an emulator it cannot, as they lack their process titles there. */
   private isInSight(): boolean {
     return this.hasSeenWorker && workersOf(this.masters ?? []) !== undefined;
   }
@@ -135,7 +135,10 @@ export class WorkerRecords {
     this.isRestored = true;
   }
 
-  /** Also finds recorded workers that have outlived their master. The search for masters is costly, so it is rare. */
+  /**
+   * Returns the living workers, including recorded ones that have outlived their master. The search for masters is
+   * costly, so it runs only if no known master has a worker that accepts clients.
+   */
   private async findWorkers(): Promise<readonly Worker[]> {
     const readChildren = () => readWorkers(workersOf(this.masters ?? []) ?? []);
     let children = readChildren();

@@ -20,13 +20,12 @@ const lookAgainMs = 10_000;
 const localReload = /^(\S*(sudo|doas) (-n )?)?(\S*\/)?(systemctl|service|rc-service|nginx) /;
 
 interface Look {
-  /** The last ones that were seen. */
+  /** The process ids of the last masters that were seen to include the plugin's file. */
   readonly masters: readonly number[];
   readonly sign: string;
   readonly why: string | undefined;
 }
 
-/** Reloads a running nginx. */
 export class NginxService implements NginxProcess {
   readonly isChild = false;
   /** Always true, because the service manager restarts it. */
@@ -36,7 +35,7 @@ export class NginxService implements NginxProcess {
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
   private defaultConfig: Promise<string | undefined> | undefined;
-  /** Reading all processes and files is costly, so the result stands while nginx has the same workers. */
+  /** Caches the result of `whyNotServing` while nginx has the same workers: reading processes and files is costly. */
   private lastLook: Look | undefined;
   private inherited: readonly Directive[] = [];
 
@@ -86,7 +85,8 @@ export class NginxService implements NginxProcess {
     if (check !== "") return problem === undefined ? { isComplete: true } : { problem };
     const verdict = (await this.checkWhole(path, test)) ?? { problem: (await testAlone(test, path)).problem };
     if (verdict.problem !== undefined || verdict.isComplete) return verdict;
-    // Only a running nginx can judge the rest. Another one may need the file to start.
+    // The check is incomplete, and only the reload of a running nginx can test the rest. A stopped nginx may need the
+    // file to start, so the check then counts as complete, unless the file names certificates.
     const hasKeys = poolsOf(this.options, "").some(({ certificate }) => certificate !== "");
     const isStopped = ownAmong(await this.readMasters()).length === 0;
     return { isStopped, isComplete: isStopped && !hasKeys };
@@ -98,7 +98,7 @@ export class NginxService implements NginxProcess {
     if (sign === last) return known;
     const all = await this.readMasters();
     const own = ownAmong(all);
-    // A reload command can copy the file to its place.
+    // A reload command can copy the plugin's file elsewhere, so an included file with the same text counts too.
     const mayRead = (tree: ConfigTree | undefined) =>
       tree?.hasOwn !== false || [...tree.files.values()].some(({ text }) => text === running);
     // An nginx in another container, or behind `hidepid`, runs unseen.
@@ -121,14 +121,15 @@ export class NginxService implements NginxProcess {
     const place = placeIn(reload, await this.findDefaultConfig());
     const named = place && (await readTree(place.main, config));
     const tree = named?.hasOwn ? named : ownAmong(await this.readMasters())[0]?.tree;
-    // While nginx is stopped or out of sight, the file must not change for that reason.
+    // Keep the last result while nginx is stopped or hidden, so that the plugin's file does not change for that reason.
     if (tree !== undefined) this.inherited = readHttpSection(tree).directives;
     return this.inherited;
   }
 
   /**
-   * Returns undefined if the other files are unknown, or fail whatever this one has. The main file comes from `reload`,
-   * and never from a process: any user can name one like nginx, and `nginx -t` loads modules.
+   * Checks the whole configuration with `path` in place of the plugin's file. Returns undefined if the other files are
+   * unknown, or fail in the same way without the new file. The main file's path comes from the option `reload`, never
+   * from a process: any user can name a process "nginx", and `nginx -t` would load the modules of its file.
    */
   private async checkWhole(path: string, test: Test): Promise<Verdict | undefined> {
     const { config, reload } = this.options;
@@ -143,7 +144,11 @@ export class NginxService implements NginxProcess {
       : verdict;
   }
 
-  /** If the main file of `reload` includes the plugin's, an nginx with another or a hidden one is a stranger. */
+  /**
+   * Returns the master processes of nginx. If the main file that `reload` names includes the plugin's file, it omits
+   * unrelated masters: those with another main file that cannot be fully read, or with a hidden one (if `reload` is
+   * local).
+   */
   private async readMasters() {
     const { config, reload } = this.options;
     const defaultConfig = await this.findDefaultConfig();

@@ -12,7 +12,7 @@ import { NotApplied } from "../balancer/program.ts";
 const reloadMsMax = 15_000;
 /** If the processes are not visible, a reload counts as successful after this time without an error. */
 const silenceMs = 1_000;
-/** Twice the time for which nginx tries to open a port. */
+/** How long to wait while nginx retries a port that is in use. This is twice as long as nginx keeps trying. */
 const bindMsMax = 5_000;
 const watchMs = 20;
 const titleMsMax = 200;
@@ -25,7 +25,7 @@ export interface Worker {
   readonly master: number;
   /** False if it only finishes the connections that it has. */
   readonly isAccepting: boolean;
-  /** A signal has stopped it. */
+  /** Whether a signal such as SIGSTOP has suspended the worker. */
   readonly isFrozen: boolean;
 }
 
@@ -64,7 +64,7 @@ export function readWorkers(pids: Iterable<number>): Worker[] {
       const title = readFileSync(`/proc/${pid}/cmdline`, "utf8");
       const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
       const worker = { pid, id: `${pid}:${fields[19]}`, master: Number(fields[1]), isFrozen: fields[0] === "T" };
-      // An old one is a "worker process is shutting down", cut to the length of the command line.
+      // An old worker has the title "worker process is shutting down", but cut to the length of its command line.
       return title.includes(": worker process") ? { ...worker, isAccepting: !title.includes("process is") } : [];
     } catch {
       return [];
@@ -93,13 +93,14 @@ export async function provesReload(
   const loading = load();
   const ended = loading.then(() => true).catch(() => true);
   let sign: Awaited<ReturnType<typeof findSign>>;
-  // A reload command can return long after the overlap, or before a new worker has its title.
+  // Look both during and after `load`. A reload command can return long after old and new workers have overlapped, or
+  // before a new worker has its process title.
   while (sign === undefined && !(await Promise.race([ended, sleep(watchMs, false)]))) sign = await findSign();
   await loading;
   sign ??= await until(findSign, titleMsMax, Error).catch(() => undefined);
   if (sign !== "overlap") return sign === "restart";
   const countOld = () => readWorkers(old.map(({ pid }) => pid)).filter(({ isAccepting }) => isAccepting).length;
-  // A frozen worker never retires, so one that does is enough.
+  // One old worker that stops accepting clients is proof enough, because a suspended worker never does.
   await until(async () => countOld() === 0 || undefined, retireMsMax, Error).catch(() => undefined);
   return countOld() < old.length;
 }
@@ -118,7 +119,7 @@ export async function confirmReload(
       // nginx tries several times to open a port that is in use.
       const isTrying = words.includes("bind() to ") && !words.includes("still could not bind()");
       if (words !== "" && !isTrying) throw new NotApplied(`nginx goes on with its old configuration: ${words}`);
-      // Meanwhile, a new worker can belong to another nginx.
+      // While nginx retries the port, a new worker is no proof of a reload: it can belong to another nginx.
       if (isTrying && performance.now() < boundByMs) return undefined;
       const now = await workers();
       if (now === undefined) return performance.now() > silentUntilMs || undefined;

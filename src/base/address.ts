@@ -15,7 +15,7 @@ export function isSameEndpoint(a: Endpoint, b: Endpoint): boolean {
   return a.address === b.address && a.port === b.port;
 }
 
-/** "10.0.0.1:7946", "[::1]:7946" */
+/** Formats an endpoint as "10.0.0.1:7946", or as "[::1]:7946" for IPv6. */
 export function formatEndpoint(endpoint: Endpoint): string {
   const { address, port } = endpoint;
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;

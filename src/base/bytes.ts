@@ -135,7 +135,10 @@ const slabBytes = 32 * 1024;
 let slab = new ArrayBuffer(0);
 let slabFreeBytes = 0;
 
-/** Returns zeroed bytes for a short use. Small ones share a buffer, because V8 is slow to allocate and collect each. */
+/**
+ * Returns a zeroed array for short-lived data. Small arrays are parts of one shared buffer, because V8 is slow to
+ * allocate and collect a buffer for each.
+ */
 export function transientBytes(length: number): Uint8Array {
   if (length > slabBytes / 8) return new Uint8Array(length);
   if (length > slabFreeBytes) [slab, slabFreeBytes] = [new ArrayBuffer(slabBytes), slabBytes];
@@ -143,7 +146,7 @@ export function transientBytes(length: number): Uint8Array {
   return new Uint8Array(slab, slabFreeBytes, length);
 }
 
-/** Also true for bytes from another realm, such as that of a test runner. */
+/** True for a Uint8Array, even one from another JavaScript realm (as in a test runner), where `instanceof` fails. */
 export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
 }

@@ -97,7 +97,7 @@ export class SerfError extends Error {
 
 /** Returns the message of any thrown value. */
 export function messageOf(thrown: unknown): string {
-  // Under jest, the errors of Node's own modules come from another realm.
+  // `instanceof` is not enough: under jest, the errors of Node's own modules come from another JavaScript realm.
   const isError = thrown instanceof Error || Object.prototype.toString.call(thrown) === "[object Error]";
   return isError ? (thrown as Error).message : String(thrown);
 }
@@ -112,5 +112,5 @@ export function unreachable(value: never): never {
   throw new Error(`serf-ts bug: unexpected ${JSON.stringify(value)}`);
 }
 
-/** The value of a field `problem` if all is well. Reports, RPC bodies and saved records have a string there. */
+/** The value of a `problem` field that means "no problem". In reports, RPC bodies and saved records it is a string. */
 export const noProblem = "";

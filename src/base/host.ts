@@ -53,7 +53,7 @@ export interface Random {
 export interface Transport {
   /** The address this node listens on, for packets and streams. The port is the one that was actually bound. */
   readonly bound: Endpoint;
-  /** @internal For join addresses without a port. By default, it is the bound one. */
+  /** @internal The port for join addresses that have none. The default is the port of `bound`. */
   seedPort?: number;
   /** The number of incoming streams that can be open at once, if there is a limit. */
   readonly acceptedStreamsMax?: number;
@@ -93,7 +93,7 @@ export interface Stream {
   /** Bytes passed to `write` that have not been sent yet. */
   readonly pendingBytes: number;
   write(bytes: Uint8Array): void;
-  /** Does the same as writing the parts joined, without that copy. */
+  /** Writes the parts in order, like `write` of their concatenation, but without copying them into one array. */
   writeParts?(parts: readonly Uint8Array[]): void;
   /** Ends this direction after all written bytes are sent. The other direction stays open. */
   end(): void;
@@ -193,7 +193,7 @@ export interface StoredFile {
   replace(bytes: Uint8Array, done: StorageDone): void;
 }
 
-/** From the least to the most severe. HashiCorp Serf also writes "ERR". */
+/** The log levels, from the least to the most severe. The error level is spelled "ERR", as in HashiCorp Serf. */
 export type LogLevel = "TRACE" | "DEBUG" | "INFO" | "WARN" | "ERR";
 
 /**

@@ -1,11 +1,11 @@
 /**
- * Coverage marks, as in TigerBeetle. The core marks its rare branches, and a campaign of the simulator lists those that
- * no seed reached. Without a listener, a mark does nothing.
+ * Coverage marks, as in TigerBeetle. The protocol code calls `mark` in its rare branches. A campaign (many simulations
+ * with different random seeds) lists the marks that no simulation reached. Without a listener, a mark does nothing.
  */
 
 let listener: ((name: string) => void) | undefined;
 
-/** Marks a branch. The name must be a string literal that no other mark has: a campaign reads it from the source. */
+/** Marks a branch. The name must be a unique string literal, because a campaign finds the marks in the source code. */
 export function mark(name: string): void {
   listener?.(name);
 }

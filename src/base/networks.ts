@@ -1,7 +1,7 @@
 import { ipToBytes } from "./address.ts";
 import { SerfError } from "./errors.ts";
 
-/** A network in the form of IPv6. An IPv4 network lies within ::ffff:0:0/96. */
+/** An IP network, always stored as IPv6. An IPv4 network is mapped into ::ffff:0:0/96. */
 export interface Network {
   /** 16 bytes. The bits beyond the prefix are ignored. */
   readonly bytes: Uint8Array;
@@ -12,7 +12,7 @@ export interface Network {
 const ipv4Prefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 const ipv4PrefixBits = 96;
 
-/** Parses "10.0.0.0/8" or "fd00::/8". An address without bits is a network of that one address. */
+/** Parses "10.0.0.0/8" or "fd00::/8". An address without a prefix length is a network of that one address. */
 export function parseNetwork(text: string): Network | undefined {
   const [, address = "", bits] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const bytes = ipToBytes(address);
@@ -22,7 +22,10 @@ export function parseNetwork(text: string): Network | undefined {
   return { bytes: isIpv4 ? Uint8Array.of(...ipv4Prefix, ...bytes) : bytes, prefixBits, isIpv4 };
 }
 
-/** `address` has 4 or 16 bytes. An IPv6 network that covers ::ffff:0:0/96, such as ::/0, has every IPv4 address. */
+/**
+ * True if the network contains `address`, which has 4 or 16 bytes. An IPv6 network that covers ::ffff:0:0/96, such as
+ * ::/0, contains every IPv4 address.
+ */
 export function isInNetwork({ bytes, prefixBits }: Network, address: Uint8Array): boolean {
   const leadingBytes = bytes.length - address.length;
   for (let at = 0; at * 8 < prefixBits; at++) {
@@ -34,8 +37,8 @@ export function isInNetwork({ bytes, prefixBits }: Network, address: Uint8Array)
 }
 
 /**
- * A list of networks by Go's rules: each needs its bits, and has only addresses of its own family. IPv4 addresses
- * written as IPv6 ("::ffff:10.0.0.1") are IPv4 addresses.
+ * A list of networks that follows Go's rules. Each network needs a prefix length ("/8"), and contains only addresses of
+ * its own IP version. An IPv4 address written as IPv6 ("::ffff:10.0.0.1") counts as IPv4.
  */
 export class Networks {
   private readonly networks: readonly Network[];
@@ -45,7 +48,7 @@ export class Networks {
     this.networks = cidrs.map(readCidr);
   }
 
-  /** For a list of allowed networks: an empty one allows every address. */
+  /** Like `contains`, but an empty list allows every address. Use it for a list of allowed networks. */
   allows(address: string): boolean {
     return this.networks.length === 0 || this.contains(address);
   }

@@ -16,7 +16,7 @@ export abstract class Uint32Random implements Random {
   }
 
   fraction(): number {
-    // A double holds 53 bits.
+    // A double has 53 bits of precision. Take 27 bits from one draw and 26 from another, and divide by 2^53.
     const high = this.nextUint32() >>> 5;
     const low = this.nextUint32() >>> 6;
     return (high * 0x400_0000 + low) / 0x20_0000_0000_0000;

@@ -39,7 +39,7 @@ export function isRejected(value: unknown): value is Rejected {
   return typeof value === "object" && value !== null && (value as { kind?: unknown }).kind === "rejected";
 }
 
-/** Adds to a rejection what could not be read. Returns any other value unchanged. */
+/** Prefixes a rejection's detail with `what`, the thing that could not be read. Returns any other value unchanged. */
 export function explainRejected<T>(decoded: T | Rejected, what: string): T | Rejected {
   return isRejected(decoded) ? rejected(decoded.reason, `${what}: ${decoded.detail}`) : decoded;
 }

@@ -1,9 +1,12 @@
-/** A balancer's pool that sent requests to a member before a deploy's script. */
+/** A balancer's pool that sent requests to a member before a deploy ran its script on that member. */
 export interface FormerPool {
-  /** As `describePool` gives it. */
+  /** The pool's description from `describePool`, such as "the pool shop of haproxy on lb-1". */
   readonly name: string;
-  /** The member of the balancer. */
+  /** The name of the member on which the balancer runs. */
   readonly member: string;
-  /** The other members that were healthy, but did not pass the balancer's check. One can become the leader. */
+  /**
+   * The other members that were healthy, but did not pass the balancer's check. If only a service's leader passes that
+   * check, one of them can become the leader in place of the deployed member.
+   */
   readonly standbys: readonly string[];
 }

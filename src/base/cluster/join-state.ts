@@ -1,9 +1,9 @@
-/** The one rule for "has this node joined?": how the state follows from the facts, and what it means for readers. */
+/** The only place that decides whether a node has joined its cluster. It also interprets that state for other code. */
 
 /**
  * Whether a node is part of its cluster yet:
  * - "standalone": it has no address to join, and has met no member.
- * - "joining": its first attempt is under way, or it waits a moment for members from before its start.
+ * - "joining": its first attempt is under way, or it waits a moment for the members that it knew before a restart.
  * - "searching": its seeds or former members did not answer. It keeps trying.
  * - "first": all seeds led to the node itself. It keeps trying, because a name can get more addresses.
  * - "joined": it has exchanged its state with a member. A later partition does not change that.
@@ -28,13 +28,22 @@ export const heldEventsMs = 10 * 60_000;
 
 export interface JoinFacts {
   readonly hasMetMember: boolean;
-  /** That member did not know it, and former ones may still answer. Seeds that restart together meet each other first. */
+  /**
+   * The node has met a member that did not know it, and its former members may still answer. This happens when seeds
+   * restart together, because they meet each other first.
+   */
   readonly isReturning: boolean;
   /** A first attempt is under way, or a wait for members to make contact. */
   readonly isTrying: boolean;
-  /** It was in a cluster before its start, and still expects to find it. */
+  /** The node was in a cluster before it restarted, and still expects to find that cluster. */
   readonly missesFormer: boolean;
-  /** Which of its seeds have answered. */
+  /**
+   * Which of the node's seeds have answered:
+   * - "has none": the node has no seeds.
+   * - "none": no seed has answered.
+   * - "only itself": a seed led to the node itself, and the others failed.
+   * - "itself, which is all": all seeds led to the node itself.
+   */
   readonly seeds: "has none" | "none" | "only itself" | "itself, which is all";
 }
 
@@ -57,26 +66,30 @@ export function isLooking(state: string | undefined): boolean {
   return state === "joining" || state === "searching";
 }
 
-/** The words for a node that is looking for its cluster, after "the node" or "the agent". */
+/** Returns the message for a node that is looking for its cluster. Callers put "the node" or "the agent" before it. */
 export function notJoinedText(lastFailure = ""): string {
   return `has not joined its cluster yet${lastFailure === "" ? "" : ` (${lastFailure})`}`;
 }
 
 type Stats = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 
-/** Such an agent has no other seed to wait for, and its former members may be waiting for it to be ready. */
+/**
+ * True if the agent is its own only seed, and its former members have not answered. It has no other seed to wait for,
+ * and those members may be waiting for it to be ready.
+ */
 export function isOnlySeedSearching(stats: Stats): boolean {
   return stats["join"]?.["only_seed"] === "true";
 }
 
-/** The next step after `whyNotJoined`. */
+/** Returns the advice to print after a message from `whyNotJoined`: which `serf wait` command to run. */
 export function adviseWait(stats: Stats): string {
   return `Run "serf wait ${isOnlySeedSearching(stats) ? "-members=2" : "-joined"}" first`;
 }
 
 /**
- * Reads an agent's statistics. Returns the words after "the agent" if it looks for its cluster, or if the members list
- * another node under its name. They then know neither its tags nor its services.
+ * Returns why an agent has not joined, as text to follow "the agent", or undefined if its statistics show no reason.
+ * Either it still looks for its cluster, or the members list another node under its name. The members then know neither
+ * the agent's tags nor its services.
  */
 export function whyNotJoined(stats: Stats): string | undefined {
   const holder = stats["serf"]?.["name_held_by"];

@@ -14,7 +14,10 @@ export const keyCommands = {
  */
 export type KeyOperation = keyof typeof keyCommands;
 
-/** The message in the successful answer of a node that has changed its keys only in memory. Nodes compare it. */
+/**
+ * The message in the successful answer of a node that has changed its keys only in memory. Other nodes recognize that
+ * case by this exact text.
+ */
 export const unsavedMessage = "key change not saved: a restart undoes it";
 
 /** The result of a key operation. */

@@ -7,10 +7,12 @@ export interface MemberFailure {
   /** The nodes that could not reach the member. The first has reported it, and the others have confirmed it. */
   readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
   /**
-   * How this node's own connection to the member ended. "refused": its host is up, but no process listens.
-   * "no-answer": host or network are down, or the process hangs. "unknown": the member was reachable by then.
+   * The result of this node's own attempt to connect to the failed member:
+   * - "refused": the member's host is up, but no process listens.
+   * - "no-answer": the host or the network is down, or the process hangs.
+   * - "unknown": the member was reachable at the time of the attempt.
    */
   readonly cause: "refused" | "no-answer" | "unknown";
-  /** The time of that connection. */
+  /** The time of the connection attempt that found `cause`. */
   readonly causeMs: number;
 }

@@ -37,7 +37,7 @@ export function compileMemberFilter(
   mode: MatchMode,
 ): MemberFilter | { readonly problem: string } {
   const compile = (expression: string) => {
-    // The added parentheses would make "a)|(b" valid.
+    // First check the expression without the parentheses that "whole" adds. They would make the invalid "a)|(b" valid.
     if (mode === "whole") RE2JS.compile(modes.anchored(expression));
     return RE2JS.compile(modes[mode](expression));
   };

@@ -16,22 +16,25 @@ export interface ServiceInstance {
 
 /** An instance as `serf services -format=json` shows it. */
 export interface ListedService extends ServiceInstance {
-  /** Whether it belongs in pools and DNS. */
+  /** Whether the instance belongs in pools and DNS. */
   readonly available: boolean;
-  /** The reason of its own or its member's maintenance. Empty otherwise. */
+  /** The reason why the instance or its member is in maintenance. Empty if neither is. */
   readonly reason: string;
 }
 
-/** Why an instance gets requests or not. Pools keep it while its agent is "restarting", or its member is "silent". */
+/**
+ * Why an instance gets requests or not. Pools keep an unavailable instance in two cases. "restarting": its agent
+ * restarts. "silent": its member does not answer gossip, but its service still accepts connections.
+ */
 export type InstanceStanding = ServiceHealth | "restarting" | "silent" | "weight 0";
 
-/** What the member of an instance gets when it requests the instance's `url`. */
+/** The result of a request to an instance's `url`, made by the member of that instance. */
 export interface UrlResult {
-  /** A redirect is no failure, but it does not show that the site works. */
+  /** A redirect is not a failure, but it does not show that the site works. */
   readonly state: "works" | "redirects" | "fails";
   /** The status or the kind of error, such as "HTTP 502" or "connection refused". */
   readonly answer: string;
-  /** When the last valid certificate begins and ends, in milliseconds since 1970. */
+  /** The validity period of the last valid TLS certificate that the URL presented, in milliseconds since 1970. */
   readonly certificate?: { readonly fromMs: number; readonly untilMs: number };
 }
 
@@ -39,21 +42,21 @@ export interface UrlResult {
 export interface ListedInstance extends ListedService {
   /** Distinguishes the instances of a service on one member. By default, it is the name of the service. */
   readonly id: string;
-  /** Its share of the requests, from 0 to 256. By default, it is the member's tag `weight`, or 1. */
+  /** The instance's share of the requests, from 0 to 256. By default, it is the member's tag `weight`, or 1. */
   readonly weight: number;
-  /** Its own tags, without those of its member. */
+  /** The instance's own tags, without those of its member. */
   readonly tags: Readonly<Record<string, string>>;
-  /** Whether it belongs in the pools of load balancers. They may still be unable to reach it. */
+  /** Whether the instance belongs in the pools of load balancers. They may still be unable to reach it. */
   readonly serving: boolean;
-  /** The cause of `serving`. */
+  /** The reason why `serving` is true or false. */
   readonly why: InstanceStanding;
-  /** The member that takes its calls, if it is the instance of a program under the agent `node`. */
+  /** If a program under an agent provides the instance: the program's member name, for calls. `node` is the agent. */
   readonly program?: string;
-  /** Where visitors reach its service. */
+  /** The URL at which visitors reach the service. */
   readonly url?: string;
-  /** Absent while it is not known. It has no effect on `serving`. */
+  /** The result of the member's request to `url`. Absent while it is not known. It has no effect on `serving`. */
   readonly urlResult?: UrlResult;
-  /** Present if its member has a newer list of instances than this node. */
+  /** Present if the instance's member has a newer list of its instances than this node knows. */
   readonly outdated?: true;
 }
 
@@ -61,17 +64,17 @@ export interface ListedInstance extends ListedService {
 export interface ServiceOptions {
   /** Letters and digits, with "-" or "_" between them. */
   readonly name: string;
-  /** Where it listens. */
+  /** The port on which the instance listens. */
   readonly port: number;
-  /** For example `{ http: "/health", interval: "2s" }`. */
+  /** The health check of the instance, for example `{ http: "/health", interval: "2s" }`. */
   readonly check?: Readonly<Record<string, unknown>> | undefined;
   /** Distinguishes the instances of a service on one node. Default: the name of the service. */
   readonly id?: string | undefined;
   /** An IP address. Default: that of the node. */
   readonly address?: string | undefined;
-  /** Its share of the requests, from 0 to 256. Default: that of the node. */
+  /** The instance's share of the requests, from 0 to 256. Default: the weight of the node. */
   readonly weight?: number | undefined;
-  /** Pools and templates can select by them. */
+  /** The instance's own tags. Pools and templates can select instances by these tags. */
   readonly tags?: Readonly<Record<string, string>> | undefined;
   /** Where visitors reach the service, such as "https://shop.example/health". Deploys and alerts then request it. */
   readonly url?: string | undefined;
@@ -86,20 +89,20 @@ export interface AnnouncedInstance {
   readonly address?: string | undefined;
   readonly weight?: number | undefined;
   readonly tags?: Readonly<Record<string, string>> | undefined;
-  /** The reason of its own maintenance. */
+  /** The reason why the instance itself, rather than its member, is in maintenance. */
   readonly maintenance?: string | undefined;
-  /** The member that takes its calls, if it is the instance of an attached program. */
+  /** If a program attached to the agent provides the instance: the program's member name, to which calls go. */
   readonly program?: string | undefined;
   readonly url?: string | undefined;
   readonly urlResult?: UrlResult | undefined;
-  /** Set by the reader: it is not available, but stays in pools. */
+  /** Why an unavailable instance stays in pools. It is not announced: the node that lists the instance sets it. */
   readonly kept?: "restarting" | "silent" | undefined;
 }
 
 /** What a node knows about the instances of a member, beyond its tags. */
 export interface KnownInstances {
-  /** @internal If absent, the tags have the instances. */
+  /** @internal The member's list of instances. If it is absent, the instances are read from the member's tags. */
   readonly instances?: readonly AnnouncedInstance[] | undefined;
-  /** @internal Present if the member has a newer list: why the last fetch has failed, or an empty string. */
+  /** @internal Present if the member has a newer list than `instances`. It is the error of the last fetch, or "". */
   readonly outdated?: string | undefined;
 }

@@ -10,7 +10,7 @@
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
  * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/consumers/balancer-tag`
- * serf.program=            a program under an agent. The agent has its instances, and removes it when it has ended
+ * serf.program=            a program under an agent, which announces its instances and removes it after it exits
  * ```
  */
 
@@ -26,7 +26,10 @@ interface Tagged {
 export const healthTag = "check";
 /** The tag of a node in maintenance. Its value is the reason, which can be empty. */
 export const maintenanceTag = "serf.maint";
-/** The tag of an instance that a deploy sets, and its value from the start of the script until its success. */
+/**
+ * A deploy sets the tag `versionTag` on an instance. The value is `unknownVersion` from the start of the deploy's
+ * script until the script succeeds.
+ */
 export const versionTag = "version";
 export const unknownVersion = "?";
 /** The tag of a node that no member can connect to. */
@@ -35,15 +38,21 @@ export const unreachableTag = "serf.unreachable";
 export const restartTag = "serf.restarting";
 /** The tag with the hash of a member's list of instances. */
 export const listTag = "serf.instances";
-/** The tag of a program that has set `agent`. */
+/** The tag of a member that is a program attached to an agent. The program does that with the option `agent`. */
 export const programTag = "serf.program";
-/** The tag of an agent whose load balancer or file keeps its servers while the agent is away. */
+/** The tag of an agent with a balancer or a generated file that keeps its list of servers while the agent is down. */
 export const balancerTag = "serf.balancer";
-/** Followed by an instance of the plugin `process`. The value names its programs in a crash loop, such as "db,web". */
+/**
+ * The tag's key is this prefix and the name of an instance of the plugin `process`. Its value lists the programs of
+ * that plugin instance that are in a crash loop, such as "db,web".
+ */
 export const crashingTagPrefix = "serf.crashing.";
 const serviceTagPrefix = "svc.";
 
-/** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
+/**
+ * A service name must fit one DNS label, even after the underscore that SRV records (RFC 2782) put before it. It must
+ * also be one word in any configuration file.
+ */
 export function isServiceName(name: string): boolean {
   return /^[a-z0-9]([a-z0-9_-]{0,60}[a-z0-9])?$/.test(name);
 }
@@ -68,12 +77,18 @@ export function isCutOff({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, unreachableTag);
 }
 
-/** The tags of such a member show only a part of its instances. An agent before 0.5.0 lacks all lists. */
+/**
+ * True if a live member has a list of instances, but the list is not known here. The member's tags show only a part of
+ * its instances. An agent older than 0.5.0 knows no member's list.
+ */
 export function lacksList({ instances, status, tags }: Tagged & KnownInstances & { readonly status: string }): boolean {
   return status === "alive" && Object.hasOwn(tags, listTag) && instances === undefined;
 }
 
-/** Such a member is not a machine of the cluster. Runs skip it, and its end is not a problem. */
+/**
+ * True if the member is a program attached to an agent, not a machine of the cluster. Runs skip such a member, and its
+ * exit is not a problem.
+ */
 export function isProgram({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, programTag);
 }
@@ -83,8 +98,8 @@ export function isRestarting({ tags }: Tagged): boolean {
 }
 
 /**
- * Returns whether a tag is new or changed, apart from health, maintenance and restarts. A missing tag does not count,
- * because checks and plugins set theirs only after the start.
+ * Returns whether a tag is new or changed in `after`, apart from health, maintenance and restarts. A tag that is
+ * missing in `after` does not count, because checks and plugins set their tags only after the agent has started.
  */
 export function differInSettings(before: Tags, after: Tags): boolean {
   const hidesWeight = [before, after].some((tags) => maintenanceOf({ tags }) !== undefined);
@@ -109,7 +124,10 @@ export function isNodeHealthy(member: Tagged): boolean {
   return !isDown && maintenanceOf(member) === undefined;
 }
 
-/** Returns whether a check of the whole node fails. Maintenance and an unreachable address show the same tag. */
+/**
+ * Returns whether a check of the whole node fails. A member that is in maintenance or unreachable also shows
+ * `check=down`, so it does not count.
+ */
 export function hasFailedCheck(member: Tagged): boolean {
   return member.tags[healthTag] === "down" && maintenanceOf(member) === undefined && !isCutOff(member);
 }
@@ -125,7 +143,7 @@ export function instancesInTags(tags: Tags): AnnouncedInstance[] {
   return serviceNamesIn(tags).flatMap((service) => {
     const [, digits, word] = /^(\d{1,5})(?::(.*))?$/s.exec(tags[serviceTagPrefix + service]!) ?? [];
     const port = Number(digits);
-    // A verdict of a later version must not count as healthy.
+    // An unknown verdict, as from a later version of serf-ts, counts as "down". It must not count as healthy.
     const verdict = word === undefined ? "unchecked" : word === "up" || word === "starting" ? word : "down";
     return port >= 1 && port <= 65_535 ? { service, id: service, port, verdict } : [];
   });

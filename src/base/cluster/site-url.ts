@@ -1,4 +1,4 @@
-/** The `url` of an instance and its result, as they are declared and as they travel. */
+/** Validates an instance's `url` and the result of requesting it, both in declarations and in received messages. */
 
 import type { Checked } from "../options/options.ts";
 import type { AnnouncedInstance, UrlResult } from "./service-instance.ts";
@@ -8,7 +8,10 @@ export const answerLengthMax = 64;
 /** The latest time that a `Date` can have. */
 const timeMsMax = 8.64e15;
 
-/** Returns the usual spelling of a URL, so that members agree on it. A problem does not repeat it: it can have a password. */
+/**
+ * Returns a URL in normalized form, so that all members spell it the same way. The text of a problem does not quote the
+ * URL, because it can contain a password.
+ */
 export function readUrl(given: string): Checked<string> {
   const text = given.trim();
   if (!/^https?:\/\/[^/\\]/i.test(text) || /[\s\p{Cc}]/u.test(text) || !URL.canParse(text))
@@ -22,7 +25,10 @@ export function readUrl(given: string): Checked<string> {
     : { problem: `the url must have at most ${urlLengthMax} characters` };
 }
 
-/** Reads the fields of another process. It drops invalid ones, because they must not cost the instance its place in pools. */
+/**
+ * Reads `url` and `urlResult` of an instance that another process has sent. An invalid field is dropped rather than
+ * rejected, so that the instance stays in its pools.
+ */
 export function readUrlFields(entry: unknown): Pick<AnnouncedInstance, "url" | "urlResult"> {
   const { url: given, urlResult: result } = Object(entry);
   const url = typeof given === "string" && given.length <= urlLengthMax ? readUrl(given) : undefined;
@@ -40,7 +46,10 @@ export function readUrlResult(json: unknown): UrlResult | undefined {
   return { state, answer, ...(hasCertificate && { certificate: { fromMs, untilMs } }) };
 }
 
-/** An application can redirect each request to HTTPS or to its login before it looks at its health. */
+/**
+ * Returns the warning for a URL that answers with a redirect. A redirect does not show health, because an application
+ * can redirect every request to HTTPS or to its login page before it checks its own health.
+ */
 export function warnOfRedirect(url: string, answer: string): string {
   return `${url} passes only by a redirect, ${answer}, so a broken version passes too. Use a URL that answers 200 without a login`;
 }

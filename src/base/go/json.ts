@@ -1,6 +1,7 @@
 /** Formats JSON like Go's `json.MarshalIndent(value, "", "  ")`. */
 export function indentedJson(value: unknown): string {
-  // The second alternative matches an existing escape as a whole, so that no match starts inside it.
+  // Applies Go's escapes. `\\.` consumes each existing escape whole, so that an escaped backslash before "b" is not
+  // mistaken for the escape `\b`.
   return JSON.stringify(value, null, 2).replace(/[<>&\u2028\u2029]|\\./g, (found) => goEscapes[found] ?? found);
 }
 

@@ -3,7 +3,7 @@
 import { utf8Decode } from "../bytes.ts";
 import { escapeUnprintable } from "../text/unprintable.ts";
 
-/** Bytes that are not UTF-8 become `\xNN`. Unprintable characters become escapes. */
+/** Returns the bytes as a quoted string. Bytes that are not UTF-8 become `\xNN`. Unprintable characters are escaped. */
 export function goQuote(bytes: Uint8Array): string {
   return `"${escapeUnprintable(utf8Decode(bytes).replace(/["\\]/g, "\\$&"))}"`;
 }

@@ -1,6 +1,6 @@
 /** Exponential back-off: `minMs` before the first retry, then twice as long each time, up to `maxMs`. */
 export function backoffMs(earlierRetries: number, minMs: number, maxMs: number): number {
-  // Without this bound the power becomes infinite, and zero times that is NaN.
+  // The exponent is capped at 64. Otherwise the power can reach Infinity, and a `minMs` of 0 times Infinity is NaN.
   return Math.min(minMs * 2 ** Math.min(earlierRetries, 64), maxMs);
 }
 

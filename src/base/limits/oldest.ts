@@ -5,7 +5,7 @@ export function dropOldest<K>(entries: Map<K, unknown> | Set<K>, sizeMax: number
   if (entries.size > sizeMax) entries.delete(entries.keys().next().value!);
 }
 
-/** Sets an entry as the newest, also if its key is known, and keeps at most `sizeMax`. */
+/** Sets an entry and makes it the newest, even if the key exists. Drops the oldest entry beyond `sizeMax`. */
 export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
   map.delete(key);
   map.set(key, value);

@@ -28,7 +28,7 @@ export class OutputTail {
     this.length += added.length;
   }
 
-  /** Returns a copy. */
+  /** Returns a copy of the last `bytesMax` bytes of the output. */
   bytes(): Uint8Array {
     return this.last(this.bytesMax).slice();
   }

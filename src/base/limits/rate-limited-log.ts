@@ -30,7 +30,7 @@ export class RateLimitedLog {
     this.options = options;
   }
 
-  /** One line per subject and minute. Without `subjectsMax`, 64 subjects are told apart. */
+  /** Creates a log that writes at most one line a minute per subject. By default, 64 subjects have their own limit. */
   static perMinute({ logger, clock }: Pick<Host, "logger" | "clock">, subjectsMax = 64): RateLimitedLog {
     return new RateLimitedLog({ logger, clock, periodMs: 60_000, subjectsMax });
   }

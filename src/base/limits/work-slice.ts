@@ -1,4 +1,4 @@
-/** About 10 ms of work, if an element takes up to 1 µs. */
+/** A slice of this many elements is about 10 ms of work, if an element takes up to 1 µs. */
 const elementsPerSlice = 8_192;
 
 /**

@@ -1,4 +1,4 @@
-/** Converts a plugin's options between their declaration and the keys in files, commands and lists. */
+/** Reads, changes and lists a plugin's options by their keys: the snake_case names that files and commands use. */
 
 import { SerfError } from "../errors.ts";
 import { parseJson } from "../text/json-problem.ts";
@@ -18,7 +18,7 @@ import {
 /** Options by key, as a file holds them. The values are plain JSON. */
 export type KeyedOptions = Readonly<Record<string, unknown>>;
 
-/** An option as lists show it. Secrets are masked. */
+/** An option as listings such as `serf plugin info` show it. Secrets are masked. */
 export interface OptionView {
   readonly key: string;
   /** For instance "duration" or "integer 1 to 10". */
@@ -89,8 +89,9 @@ export function withTexts(
 }
 
 /**
- * Turns `pools.blog={"host": "x"}` into the argument for the whole list. That sets these keys in the object with the name
- * "blog", or adds one. An empty value removes the object, and `null` a key. Other arguments stay as they are.
+ * Turns an argument for one entry, `pools.blog={"host": "x"}`, into an argument for the whole list, `pools=[...]`. The
+ * given keys are set in the entry named "blog", which is added if it is missing. An empty value removes the entry, and
+ * a key with the value `null` is removed from it. An argument of any other form is returned unchanged.
  */
 function asWholeList(declarations: OptionDeclarations, stored: KeyedOptions, given: readonly [string, string]) {
   const [, key = "", entryName] = /^([^.]+)\.(.+)$/.exec(given[0]) ?? [];
@@ -98,7 +99,7 @@ function asWholeList(declarations: OptionDeclarations, stored: KeyedOptions, giv
   if (option === undefined || fieldsOf(option.type)?.["name"] === undefined) return given;
   const invalid = (problem: string) => new SerfError("PLUGIN_INVALID", `${given[0]}: ${problem}`);
   const list = valueOfKey(stored, key);
-  // The first list replaces what the other options describe.
+  // One entry cannot start the list, because a new list replaces the settings in the plugin's other options.
   if (!Array.isArray(list) || list.length === 0) throw invalid(`there is no list yet. Set all of it with ${key}=`);
   const former = list.find((entry) => valueOfKey(entry, "name") === entryName);
   if (given[1] === "") {
@@ -114,7 +115,7 @@ function asWholeList(declarations: OptionDeclarations, stored: KeyedOptions, giv
   return [key, JSON.stringify(former ? list.map((one) => (one === former ? entry : one)) : [...list, entry])] as const;
 }
 
-/** Keys match in any case. */
+/** Returns the value of `key` in `object`. The comparison of keys is case-insensitive. */
 function valueOfKey(object: unknown, key: string): unknown {
   return Object.entries(object ?? {}).find(([one]) => one.toLowerCase() === key.toLowerCase())?.[1];
 }
@@ -154,14 +155,20 @@ function unknownKey(declarations: OptionDeclarations, key: string): string {
   return `unknown option ${JSON.stringify(key)}${nearest === undefined ? hint : `, did you mean "${nearest}"?`}`;
 }
 
-/** Returns the JSON form: a duration as a string, and a list of objects with keys instead of names. */
+/**
+ * Returns a value in the form that the file stores. A duration stays the given string. A list of objects stays the
+ * given JSON, whose fields have their keys (`wait_max`) instead of their names in the code (`waitMaxMs`).
+ */
 function storedForm({ type }: Option<unknown>, value: unknown, text: string): unknown {
   if (fieldsOf(type) === undefined) return type.readJson === undefined ? value : text;
   const json = readJsonList(text);
   return "value" in json ? json.value : [];
 }
 
-/** @internal Reads JSON that a shell has taken from a file. A single object counts as a list with one entry. */
+/**
+ * @internal Parses a JSON list from a command line argument. A single object counts as a list with one entry. A shell
+ * may have read the argument from a file, so it can start with a byte-order mark.
+ */
 export function readJsonList(text: string): Checked<readonly unknown[]> {
   if (text.startsWith("\ufffd\ufffd")) return { problem: "is UTF-16, which a command cannot take. Save it as UTF-8" };
   const json = parseJson(text.replace(/^\ufeff/, ""));

@@ -32,15 +32,18 @@ export interface Option<T> {
   /** The name of the value in the help of the flag, such as "address", if the type does not define it. */
   readonly valueName?: string;
   /**
-   * For a flag that turns the option off, as `-disable-compression` does with `compression`: its help text. Only for
-   * booleans. With `true`, the help shows `doc`.
+   * Set if the flag turns a boolean option off, as `-disable-compression` does with `compression`. A string is the help
+   * text of the flag. With `true`, the help shows `doc`.
    */
   readonly flagNegates?: string | true;
-  /** An empty flag, as from an unset shell variable, is an error, because the default would be dangerous. */
+  /** True if an empty value, as from an unset shell variable, is an error because the default would be dangerous. */
   readonly refusesEmpty?: true;
-  /** @internal What lists show as the default, if `default` is undefined so that a plugin can tell whether it was set. */
+  /**
+   * @internal The default that listings show in place of `default`. A plugin leaves `default` undefined if it needs to
+   * know whether the option was set.
+   */
   readonly shownDefault?: NoInfer<T>;
-  /** @internal The options of a plugin that a command removes when it gives this list entries. */
+  /** @internal For a list: the plugin's other options that a command removes when it sets a non-empty list. */
   readonly replaces?: readonly string[];
 }
 
@@ -163,7 +166,7 @@ export function addJson(declarations: OptionDeclarations, source: OptionSource, 
   return "problem" in read ? read.problem : addValue(type, source, name, read.value);
 }
 
-/** Go reads `null` in a list or map of strings as "". Templates write it for a variable that is not set. */
+/** Replaces `null` in a list or map by "", as Go does for strings. Templates write `null` for an unset variable. */
 export function nullsAsEmpty(json: unknown): unknown {
   if (Array.isArray(json)) return json.map((entry) => entry ?? "");
   if (typeof json !== "object" || json === null) return json;
@@ -245,7 +248,7 @@ export function boolean(): OptionType<boolean> {
   };
 }
 
-/** Far more than any option needs. */
+/** The default limit on the length of a string option. It is far more than any option needs. */
 const textBytesMaxDefault = 65_536;
 
 /** A string of at most `bytesMax` bytes in UTF-8. */
@@ -285,7 +288,7 @@ function splitEntries(text: string, separator: "," | undefined): readonly string
  * Only line feeds then separate entries.
  */
 export function texts(...chosen: [separator?: "," | undefined]): OptionType<readonly string[]> {
-  // A default parameter would also replace an explicit undefined.
+  // `chosen` is a rest parameter, because a default parameter would also turn an explicit undefined into ",".
   const separator = chosen.length === 0 ? "," : chosen[0];
   return {
     name: "list of strings",

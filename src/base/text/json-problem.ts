@@ -30,7 +30,7 @@ export function findJsonProblem(text: string): JsonProblem | undefined {
   const tooDeepAt = walk(text, {
     onError: (_code, start) => {
       const end = start + (validStringStart.exec(text.slice(start))?.[0].length ?? 0);
-      // A string that is complete stands in the wrong place.
+      // If the string is valid up to its closing quote, it is misplaced, so report its start.
       offset = text[end] === '"' ? start : end;
       throw stop;
     },
@@ -39,7 +39,7 @@ export function findJsonProblem(text: string): JsonProblem | undefined {
   return { ...placeOf(text, offset), ...describeFound(text.codePointAt(offset)) };
 }
 
-/** A key, with the key of its outer object before it. */
+/** The path of a key: `[key]` in the outermost object, or `[outer, key]` in the object under the key `outer`. */
 export type KeyPath = readonly [key: string] | readonly [outer: string, key: string];
 
 /**
@@ -86,7 +86,10 @@ const hints: readonly (readonly [characters: string, hint: string])[] = [
   ["'“”„‟‘’«»＂", 'Put strings in straight double quotes: "'],
 ];
 
-/** The parser reports where a wrong string begins. The wrong character is the one after this match. */
+/**
+ * Matches the valid beginning of a JSON string. The parser reports only where an invalid string begins. The invalid
+ * character is the one after this match.
+ */
 const validStringStart = /^"(?:[ !#-[\]-\uffff]+|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*/;
 /** The parser is recursive, so deep nesting would overflow the call stack. */
 const depthMax = 100;

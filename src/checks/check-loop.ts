@@ -1,7 +1,7 @@
 import type { HealthCheck } from "./health-check.ts";
 
 export interface CheckLoopDeps {
-  /** Calls `fire` once. Returns a function that cancels it. */
+  /** Calls `fire` once, after `delayMs`. Returns a function that cancels the call. */
   after(delayMs: number, fire: () => Promise<void>): () => void;
   /** Called after each result, but not after `stop`. Must not reject. */
   looked(hasChanged: boolean): void | Promise<void>;
@@ -12,7 +12,7 @@ export class CheckLoop {
   private readonly check: HealthCheck;
   private readonly deps: CheckLoopDeps;
   private running: Promise<void> | undefined;
-  /** The run after the present one, which all callers meanwhile share. */
+  /** The run that follows the current run. All calls of `runNow` during the current run share this promise. */
   private next: Promise<void> | undefined;
   private cancel: (() => void) | undefined;
   private isStopped = false;
@@ -22,7 +22,10 @@ export class CheckLoop {
     this.deps = deps;
   }
 
-  /** Resolves after a run that began after this call. The interval counts from its end. The first call starts the loop. */
+  /**
+   * Runs the check now, or after the current run if there is one, and resolves when that new run has ended. The next
+   * interval counts from then. The first call starts the loop.
+   */
   runNow(): Promise<void> {
     if (this.isStopped) return Promise.resolve();
     if (this.running === undefined) {

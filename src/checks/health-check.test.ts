@@ -4,7 +4,7 @@ import { explainResult, HealthCheck } from "./health-check.ts";
 import { checkFields } from "./options.ts";
 import type { Finding } from "./probes.ts";
 
-/** "+" passes or is up, "!" is a warning, and "-" fails or is down. */
+/** The tests write each result or state as one character: "+" is passed or up, "!" warning, and "-" failed or down. */
 const levels: Readonly<Record<string, Finding["level"]>> = { "+": "passed", "!": "warning", "-": "failed" };
 const signs = { up: "+", warning: "!", down: "-" };
 

@@ -1,7 +1,7 @@
 import type { CheckOptions } from "./options.ts";
 import type { Finding, Probe } from "./probes.ts";
 
-/** The end of an output in one line of a log or a report. */
+/** The most characters of a check's output that a line of a log or a report shows. They are taken from its end. */
 const excerptLengthMax = 500;
 
 /** The state in `serf plugin check status`. A service with a warning counts as up. */
@@ -13,7 +13,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   readonly options: O;
   /** Undefined until the first failure, or until `firstRise` checks have passed. */
   isUp: boolean | undefined;
-  /** The checks that have passed since the last failure, or since `recount`. */
+  /** How many checks have passed since the last failure, or since `recount`. */
   passesInRow = 0;
   state: CheckState | undefined;
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
@@ -25,11 +25,11 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
-  /** The passes in a row that a service needs for its first verdict. After a failure, it needs `rise`. */
+  /** How many checks in a row a new service must pass to be up. After a failure, the option `rise` applies instead. */
   private readonly firstRise: number;
   private failuresInRow = 0;
   private lastFailure = "";
-  /** False while a check runs that began before `recount`. */
+  /** Whether a pass of the running check adds to `passesInRow`. False if that check began before `recount`. */
   private countsPass = true;
 
   constructor(name: string, options: O, probe: Probe, firstRise = 1) {
@@ -44,7 +44,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     return this.passesInRow >= this.options.rise;
   }
 
-  /** Counts only the passes of checks that begin from now on. The state stays. */
+  /** Resets `passesInRow`, so that only checks that begin from now on count. Does not change `state`. */
   recount(): void {
     this.passesInRow = 0;
     this.countsPass = false;
@@ -67,7 +67,10 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     return true;
   }
 
-  /** All outputs give the result as the cause of "down", so a pass does not replace a failure until it ends that state. */
+  /**
+   * Updates `result` and `output`. While the service is down, they keep the last failure even if a check passes,
+   * because `result` is shown everywhere as the reason why the service is down.
+   */
   private recordResult({ level, output, text }: Finding): void {
     if (level === "failed") this.lastFailure = text;
     else if (this.isUp === false) {
@@ -93,7 +96,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   private stateAfter({ level }: Finding): CheckState | undefined {
     if (this.isUp === undefined) return undefined;
     if (!this.isUp) return "down";
-    // The option `fall` permits this failure, so the state stays.
+    // Fewer than `fall` checks in a row have failed, so the state does not change yet.
     if (level === "failed") return this.state ?? "up";
     return level === "warning" ? "warning" : "up";
   }

@@ -6,7 +6,7 @@ import { readTarget } from "./targets.ts";
 
 const kinds = ["http", "tcp", "command", "tls"] as const;
 
-/** One check. */
+/** The options of one health check. */
 export const checkFields = {
   name: { type: text(64), default: "", doc: "The name in status and logs. Default: what is checked." },
   http: {

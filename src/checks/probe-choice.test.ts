@@ -11,7 +11,7 @@ afterEach(() => {
   syncBuiltinESMExports();
 });
 
-/** The certificates are valid from now on, for these numbers of days. The server's own comes first. */
+/** Builds a fake certificate chain, the server's first. Each number is the days from time 0 until one expires. */
 function chainOf([days, ...issuers]: readonly number[]): object {
   if (days === undefined) return {};
   const dates = { valid_from: new Date(0).toUTCString(), valid_to: new Date(days * 86_400_000).toUTCString() };

@@ -63,12 +63,12 @@ async function probeUrl(options: CheckOptions, signal: AbortSignal): Promise<Fin
   return probeHttp({ url, headers, timeoutMs, signal, tls: await tlsOptions(options) }, status, body);
 }
 
-/** Reads the file for each check, because certificates are renewed. */
+/** Reads the file `ca` again for each check, because its certificates may have been renewed. */
 async function tlsOptions({ ca, verify }: CheckOptions): Promise<NonNullable<HttpRequest["tls"]>> {
   return { rejectUnauthorized: verify, ...(ca !== "" && { ca: await readFile(ca) }) };
 }
 
-/** Checks only the dates of the certificates. A check of an https URL shows whether clients trust it. */
+/** Checks only the dates of the server's certificates. To test whether clients trust them, check an https URL. */
 async function probeCertificate(
   { host, port }: CheckedAddress,
   { host: name, warnDays, minDays, timeoutMs }: CheckOptions,
@@ -88,7 +88,8 @@ async function probeCertificate(
   }));
   if (chain.length === 0) return failed("the server has shown no certificate");
   const nowMs = wallClockMs();
-  // Clients that trust a shorter chain ignore an expired cross-signed certificate at its end.
+  // The server's own certificate (index 0) always counts. If the chain is trusted, expired issuers are skipped:
+  // clients that trust a shorter chain ignore an expired cross-signed certificate at the end of the full chain.
   const used = chain.filter(({ untilMs }, index) => index === 0 || !isTrusted || untilMs > nowMs);
   const early = used.find(({ fromMs }) => fromMs > nowMs);
   if (early !== undefined) return failed(`${early.what} is not valid before ${dateOf(early.fromMs)}`);
@@ -103,7 +104,7 @@ async function probeCertificate(
 /** Returns the server's certificate and its issuers, with the times in which they are valid. */
 function chainOf(first: DetailedPeerCertificate) {
   const chain = new Set<DetailedPeerCertificate>();
-  // A root is its own issuer.
+  // A root certificate is its own issuer, so the loop stops at the first certificate that repeats.
   for (let next = first; next?.valid_to !== undefined && !chain.has(next); next = next.issuerCertificate)
     chain.add(next);
   return [...chain].map(({ subject, valid_from: from, valid_to: until }, index) => ({

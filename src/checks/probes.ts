@@ -20,7 +20,7 @@ export interface Finding {
   readonly level: "passed" | "warning" | "failed";
   /** One line. */
   readonly text: string;
-  /** The end of the command's output or of the HTTP body, if the check did not pass and it says more than `text`. */
+  /** The end of the command's output or of the HTTP body, if the check did not pass and the output adds to `text`. */
   readonly output?: string;
 }
 
@@ -29,12 +29,12 @@ export interface Shell {
   shell(line: string, options?: RunOptions): Promise<ProcessResult>;
 }
 
-/** Never rejects. */
+/** Checks a service once. Never rejects: an error becomes a failed `Finding`. */
 export type Probe = () => Promise<Finding>;
 
 const bodyBytesMax = 65_536;
 const outputBytesMax = 4_096;
-/** The status has decided already, so the check does not wait long for the reason. */
+/** How long to read the body of a response with a wrong HTTP status. Short, because the check has already failed. */
 const reasonMsMax = 250;
 /** Content types of endless answers, which can be silent for a long time. */
 const streamTypes = /^(text\/event-stream|multipart\/x-mixed-replace|application\/(x-ndjson|json-seq|stream\+json))/i;
@@ -87,8 +87,9 @@ function isStream({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Reads the first 64 KiB, because a service can hang or break off after its headers. Rejects if it does. A body
- * without a stated length may be endless: if it has begun, it is only open at the time limit.
+ * Reads the first 64 KiB of the body, because a service can hang or break off after its headers. Rejects if it does.
+ * A body without `Content-Length` may be endless. If part of such a body has arrived at the time limit, this function
+ * returns that part with `isOpen: true` and does not reject.
  */
 async function readCheckedBody(response: IncomingMessage, text: string, limit: AbortSignal) {
   let body = Buffer.alloc(0);
@@ -128,7 +129,7 @@ export async function probeCommand(
   // Nagios plugins report on standard output.
   const [first, second] = nagios ? [stdout, stderr] : [stderr, stdout];
   const [firstLine = ""] = (first.trim() || second.trim()).split("\n");
-  // Nagios plugins append measurements for programs.
+  // Nagios plugins append performance data after a "|". It is meant for programs, so it is removed.
   const said = (nagios ? firstLine.replace(/\s*\|.*/, "") : firstLine).trim();
   const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;
   const text = said === "" ? how : `${how}: ${said}`;
@@ -141,7 +142,7 @@ export async function probeTcp({ host, port }: CheckedAddress, timeoutMs: number
   return passed("connected");
 }
 
-/** Calls `read` when the connection is open, closes it, and resolves to the result. */
+/** Waits until the socket emits `event`, calls `read`, closes the socket, and resolves to the result of `read`. */
 export function opened<T>(socket: Socket, event: string, timeoutMs: number, read: () => T): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const timer = setTimeLimit(() => reject(new Error(`no connection in ${timeoutMs} ms`)), timeoutMs);

@@ -1,7 +1,10 @@
 import type { HealthCheck } from "./health-check.ts";
 import { checkFields } from "./options.ts";
 
-/** An application can redirect each request to HTTPS or to its login before it looks at its health. Returns a remark, or "". */
+/**
+ * Returns a warning if a check with the default `status` passes by a redirect, or else "". Such a pass proves little:
+ * an application can redirect every request to HTTPS or to its login page without testing its own health.
+ */
 export function describeRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
   const [{ service = "" } = {}, check] =
     checks.find(([, { options, result }]) => options.status === checkFields.status.default && /^HTTP 3/.test(result)) ??

@@ -7,7 +7,7 @@ const statusSchema = () =>
   v.object({
     name: v.string(),
     state: v.picklist(["unknown", "up", "warning", "down"]),
-    /** ISO 8601, UTC. */
+    /** When the state last changed, in ISO 8601 and UTC. Null while the state is unknown. */
     since: v.nullable(v.string()),
     result: v.string(),
     output: v.exactOptional(v.string()),
@@ -33,7 +33,7 @@ export function statusOf({ name, state, sinceMs, result, output, passedMs }: Hea
   };
 }
 
-/** Reads the answer to the action `status`. Throws if it is something else. */
+/** Parses the answer of the plugin `check` to its action `status`. Throws if the answer has another shape. */
 export function readStatuses(answer: unknown): readonly CheckStatus[] {
   return v.parse(v.object({ result: v.object({ json: v.array(statusSchema()) }) }), answer).result.json;
 }

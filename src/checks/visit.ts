@@ -1,4 +1,7 @@
-/** Requests the URL of a site once, as a visitor does. Every member can read the result, so it has no word of the server. */
+/**
+ * Requests the URL of a site once, as a visitor does. Every member can read the result, so the result contains no text
+ * that the server sent.
+ */
 
 import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -34,7 +37,7 @@ const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
 /** Never rejects. */
 export async function visitUrl(url: string, { isGuarded, signal, timeoutMs }: VisitOptions): Promise<UrlResult> {
   const host = urlToHttpOptions(new URL(url)).hostname!;
-  // Node does not look up a host that is an address.
+  // Node does not call `lookup` for an IP address, so the guard in `lookupElsewhere` would miss this case.
   if (isGuarded && isIP(host) !== 0 && isOwnMachine(host)) return { state: "fails", answer: localAddress };
   const lookup = isGuarded && { lookup: lookupElsewhere() };
   const request = { url, signal, timeoutMs, tls: { rejectUnauthorized: true }, ...lookup };
@@ -59,7 +62,10 @@ function certificateOf(socket: TLSSocket): Pick<UrlResult, "certificate"> {
   return certificate.fromMs < certificate.untilMs ? { certificate } : {};
 }
 
-/** The message of an error can have text from the server, such as the names in its certificate. */
+/**
+ * Describes a failed request by its error code. The error's message is not used, because it can contain text from the
+ * server, such as the names in its certificate.
+ */
 function kindOf({ cause }: Error, timeoutMs: number): string {
   if (cause === undefined) return `no answer in ${timeoutMs / 1_000} seconds`;
   const code = String((cause as NodeJS.ErrnoException).code);

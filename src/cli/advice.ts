@@ -3,18 +3,24 @@
 import { existsSync } from "node:fs";
 import type { Terminal } from "./command.ts";
 
-/** An RPC port closes a join in the same way as a member with another label, so the cause is not certain. */
+/**
+ * Advice for a join that the other side has closed without an answer. An RPC port does that, but so does a member with
+ * another cluster label, so the advice is a question.
+ */
 export const rpcPortAdvice = [
   /Failed to join .*closed the connection without an answer/,
   "Is that an agent's RPC port, such as 7373? Join the port of its -bind instead, by default 7946.",
 ] as const;
 
-/** Beside the Debian package, a bare "serf agent" would ignore the operator's key, and listen on all addresses. */
+/**
+ * The command to suggest for starting the agent. If the Debian package is installed, a bare "serf agent" would ignore
+ * the operator's key, and listen on all addresses.
+ */
 const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? "sudo systemctl start serf" : "serf agent";
 
 /**
- * Advice by the error message. It is printed separately, because the errors match HashiCorp Serf's and scripts depend on
- * them.
+ * The advice for each error message. It is printed separately, because the errors match HashiCorp Serf's and scripts
+ * depend on them.
  */
 const advice: readonly (readonly [error: RegExp, advice: string])[] = [
   [/Failed to join .*: connect: connection refused\s*$/, "Start an agent there first, or add its port to the address."],

@@ -5,7 +5,7 @@ import type { Terminal } from "./command.ts";
 import { parseCommandLine, runCommandLine } from "./command-line.ts";
 import { commandLoaders } from "./commands/index.ts";
 
-/** Runs a command line without an agent. `agent` is an address where no agent listens. */
+/** Runs a command line without an agent: SERF_RPC_ADDR is invalid, so every connection fails. */
 async function run(...words: string[]) {
   const out: string[] = [];
   const errors: string[] = [];

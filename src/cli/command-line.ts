@@ -25,7 +25,7 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   const terminator = words.indexOf("--");
   const flags = words.slice(0, terminator < 0 ? undefined : terminator);
   const wantsHelp = flags.some((word) => helpFlags.includes(word));
-  // As in HashiCorp Serf, the flag counts anywhere, even in the place of another flag's value.
+  // As in HashiCorp Serf, -v and --version count anywhere, even in the place of another flag's value.
   const wantsVersion = flags.some((word) => versionFlags.includes(word));
   if (wantsVersion) return { name: "version", args: [], wantsHelp, flagsBeforeName: false };
   const at = words.findIndex((word) => word !== "" && !word.startsWith("-"));
@@ -33,7 +33,7 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   return { name: words[at]!, args: words.slice(at + 1), wantsHelp, flagsBeforeName: at > 0 };
 }
 
-/** Commands of other tools, and what does their job here. */
+/** Command names that users know from other tools, each with advice on what to use in serf-ts. */
 const otherNames = new Map([
   [
     "logs",
@@ -52,7 +52,7 @@ const otherNames = new Map([
 export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<number> {
   const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
-  // With -h, HashiCorp Serf prints the help to standard error. It has no command "help".
+  // With -h, the help goes to stderr, as in HashiCorp Serf. "serf help" exists only in serf-ts, and prints to stdout.
   const printHelp = (text: string) => (words[0] === "help" ? terminal.print(text) : terminal.printError(text));
   if (name === "") {
     printHelp(renderOverview(await loadAll(), commandsByTask));

@@ -5,8 +5,8 @@ import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } fr
 export interface Command {
   readonly name: string;
   /**
-   * The arguments after the name: "[options] name [payload]". Other arguments are an error. If "[options]" comes first,
-   * so is a flag after an argument.
+   * The syntax of the arguments after the command's name, such as "[options] name [payload]". Any other argument is an
+   * error. If the syntax begins with "[options]", a flag after an argument is an error too.
    */
   readonly usage: string;
   /** One line for the overview, without a full stop. */
@@ -25,9 +25,9 @@ export interface Command {
   readonly takesLateFlags?: true;
   /** How a shell completes the arguments after the flags. */
   readonly argument?: Suggestion;
-  /** How it completes the second one, by the first. If this is set, `argument` is only for the first. */
+  /** How a shell completes the second argument, by the value of the first. If set, `argument` is only for the first. */
   readonly secondArgument?: Readonly<Record<string, Suggestion>>;
-  /** For a command without arguments: suggests the flag that was probably meant by an argument. */
+  /** For a command that takes only flags: given a stray argument, suggests the flag that the user probably meant. */
   wordAdvice?(word: string): string;
   /** Resolves to the exit code. Rejects with a SerfError only if the command has no better message. */
   run(invocation: Invocation, terminal: Terminal): Promise<number>;
@@ -64,7 +64,7 @@ export interface Terminal {
   flushed(): Promise<void>;
   /** Calls `interrupt` for every Ctrl-C instead of ending the process. */
   onInterrupt(interrupt: () => void): void;
-  /** The same for SIGTERM and SIGHUP. */
+  /** Calls `terminate` for every SIGTERM and SIGHUP instead of ending the process. */
   onTerminate?(terminate: () => void): void;
   /** Defined if stdout is a terminal and not a pipe or a file. */
   readonly screen?: Screen | undefined;
@@ -85,7 +85,7 @@ export function takesColour({ environment, screen }: Pick<Terminal, "environment
   return screen !== undefined && NO_COLOR === "" && TERM !== "dumb";
 }
 
-/** Declares a command, and types the options of `run` after `options`. */
+/** Declares a command. The type of the options that `run` receives is inferred from `options`. */
 export function defineCommand<const D extends OptionDeclarations>(
   command: Omit<Command, "options" | "run"> & {
     readonly options: D;

@@ -17,16 +17,16 @@ export interface ParsedFlags {
 }
 
 export interface FlagMistake {
-  /** Go's message, if Go's `flag` package refuses the flag too. */
+  /** The error message. If Go's `flag` package refuses the flag too, it is the same as Go's message. */
   readonly problem: string;
   /** A suggestion of what was probably meant. */
   readonly advice?: string | undefined;
 }
 
 /**
- * Parses flags up to the first other argument, or up to "--". Flags have one or two dashes. The value follows an equals
- * sign, or is the next argument if the flag is not a switch. A flag of the same command in that place is an error: the
- * value is missing, perhaps because a shell variable is empty.
+ * Parses flags up to the first argument that is not a flag, or up to "--". Flags have one or two dashes. The value
+ * follows an equals sign, or is the next argument if the flag is not a switch. If that next argument is another flag of
+ * the command, the value counts as missing, perhaps because a shell variable is empty.
  */
 export function parseFlags(declarations: OptionDeclarations, args: readonly string[]): ParsedFlags | FlagMistake {
   const given: OptionSource = {};
@@ -41,7 +41,7 @@ export function parseFlags(declarations: OptionDeclarations, args: readonly stri
     const wrong = addText(declarations, given, name, value);
     if (wrong !== undefined) {
       const { type } = declarations[name]!;
-      // Go's messages do not show a valid duration.
+      // The message, which matches Go's, does not show what a valid duration looks like. So add an example.
       const advice = type.name === "duration" ? "Write a duration such as 500ms, 30s or 1h30m." : undefined;
       return { problem: describeProblem(flag, value, type, wrong), advice };
     }
@@ -50,7 +50,7 @@ export function parseFlags(declarations: OptionDeclarations, args: readonly stri
   return { given, rest: args.slice(next) };
 }
 
-/** Moves the flags that follow other arguments in front of these. Nothing after "--" is a flag. */
+/** Reorders the arguments so that all flags come first. Nothing after "--" is a flag. */
 export function moveFlagsFirst(declarations: OptionDeclarations, args: readonly string[]): readonly string[] {
   const flags: string[] = [];
   const words: string[] = [];
@@ -58,7 +58,7 @@ export function moveFlagsFirst(declarations: OptionDeclarations, args: readonly 
   while (rest.length > 0 && flags.at(-1) !== "--") {
     const isFlag = rest[0] === "--" || flagGiven(declarations, rest[0]!) !== undefined;
     const parsed = isFlag || words.length === 0 ? parseFlags(declarations, rest) : { rest };
-    // The caller parses the result, and reports the mistake.
+    // Keep the invalid flag in the result. The caller parses the result again, and then reports the mistake.
     if ("problem" in parsed) return [...flags, ...rest];
     flags.push(...rest.slice(0, rest.length - parsed.rest.length));
     words.push(...parsed.rest.slice(0, 1));
@@ -117,7 +117,10 @@ function unknownFlag(declarations: OptionDeclarations, flag: string): FlagMistak
   return { problem: `flag provided but not defined: -${flag}`, advice };
 }
 
-/** Names the flag that the following word resembles, but not the word itself, which may be a secret. */
+/**
+ * Returns the error for a flag that is followed by another flag instead of its value. `following` is the name of that
+ * other flag. The typed word is not shown, because it may be a secret.
+ */
 function missingValue(flag: string, following: string): FlagMistake {
   const advice = `-${following} follows it. If that is the value, put an equals sign between them.`;
   return { problem: `Missing value for -${flag}.`, advice };

@@ -10,7 +10,10 @@ export function describeUnsaved(problem: string): string {
   return `A restart of the agent undoes this. ${problem}. Repair that before you restart the agent.`;
 }
 
-/** Awaits a change of instances, and prints its limits. Resolves to whether the cluster hears of it. */
+/**
+ * Awaits a change of instances. Warns if a restart of the agent would undo it, or if no other member can learn of it.
+ * Resolves to whether the other members can learn of it.
+ */
 export async function awaitChange(
   change: Promise<InstanceChange>,
   client: SerfClient,

@@ -1,4 +1,7 @@
-/** Maintenance is never refused, because it must work in an emergency. So a person must hear if it ends a service. */
+/**
+ * Warns the operator if maintenance leaves a service without an instance that gets requests. It is only a warning,
+ * because maintenance must work in an emergency and so is never refused.
+ */
 
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
@@ -16,7 +19,7 @@ import type { Terminal } from "./command.ts";
  * balancers.
  */
 export async function warnOfEndedServices(client: SerfClient, service: string, terminal: Terminal): Promise<void> {
-  // Scripts are spared the question to all members.
+  // The check sends a request to all members, so it runs only on a terminal and not in scripts.
   if (terminal.screen === undefined) return;
   const warn = (text: string) => terminal.printError(escapeUnprintable(`Warning: ${text}`));
   const warnOfEnd = (ended: string, where = "") =>
@@ -31,11 +34,11 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
     const instances = listServices(members, service || undefined);
     const own = servicesIn(instances.filter((one) => one.node === node));
     const healthy = servicesIn(instances.filter((one) => one.serving && own.has(one.service)));
-    // These are certain, even if the balancers cannot be asked.
+    // A service without a serving instance certainly gets no requests, so warn before the balancers are asked.
     for (const name of own) if (!healthy.has(name)) warnOfEnd(name);
     const asked = instances.filter((one) => healthy.has(one.service));
     const answers = await askAllConsumers(client, asked);
-    // A member that is alive and silent may have a balancer without a tag.
+    // A live member that has not answered may run a balancer, even if none of its tags announces one.
     const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
     const { pools, unknown } = judgeBalancers(answers, members, asked, silent);
     for (const pool of pools.filter(becomesEmpty)) {
@@ -49,7 +52,7 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
   }
 }
 
-/** The balancer may not have heard of the maintenance yet. */
+/** Whether the pool is empty without the servers that no longer serve. Its balancer may not have removed them yet. */
 function becomesEmpty(pool: Pool): boolean {
   return isEmpty({
     ...pool,

@@ -33,10 +33,10 @@ const terminal: Terminal = {
 let isUnwritten = false;
 
 function failOutput(error: NodeJS.ErrnoException): void {
-  // A closed pipe is not an error, as in `serf members | head -1`. The exit code is 0, or 1 for an agent, which sets it
-  // before.
+  // A closed pipe is not an error, as in `serf members | head -1`. The exit code is 0, unless the command has set
+  // `process.exitCode` in advance, as an agent, a run and a deploy do.
   if (error.code === "EPIPE") process.exit();
-  // Keep an agent running when the disk is full.
+  // Report any other error once, but do not exit: an agent must keep running when the disk is full.
   if (!isUnwritten) errors.write(`Error writing to standard output: ${error.message}\n`);
   isUnwritten = true;
   process.exitCode = 1;
@@ -46,7 +46,7 @@ async function main(): Promise<number> {
   const invocation = readInvocation();
   // SIGHUP would end an agent that is still loading. It has not read its files yet, so there is nothing to reload.
   if (invocation.words[0] === "agent") process.on("SIGHUP", () => undefined);
-  // Before the process gets its name, which overwrites the arguments that the system keeps.
+  // Read the raw arguments before `nameProcess`, which overwrites them in /proc/self/cmdline.
   const words = rawWords(invocation.words);
   if (!isStandalone) nameProcess(invocation.path, invocation.words);
   if (words !== undefined) return runCommandLine(words, terminal);

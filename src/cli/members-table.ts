@@ -39,7 +39,7 @@ function memberFields(member: AgentMember, detailed: boolean): readonly string[]
   return detailed ? [...fields, `${delegateCurrent}`, `${delegateMin}-${delegateMax}`, suspicionText(member)] : fields;
 }
 
-/** Leaves out the tags whose values only other members can read. */
+/** Leaves out the internal tags whose values are meant for other members, and mean nothing to a person. */
 function forPeople(member: AgentMember): AgentMember {
   const { [listTag]: _list, [balancerTag]: _balancer, ...tags } = member.tags;
   return { ...member, tags };

@@ -5,13 +5,13 @@ import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { Terminal } from "./command.ts";
 
-/** For a request for all members: warns if the agent still looks for its cluster. */
+/** Warns that a request to all members has reached no other member, if the agent has not joined its cluster yet. */
 export async function warnIfNotJoined(
   client: SerfClient,
   terminal: Terminal,
   statsFailed: (error: unknown) => undefined = () => undefined,
 ): Promise<void> {
-  // By default, a failure is ignored: the handlers of an event may have stopped the agent.
+  // By default, a failure to read the statistics is ignored: a handler of the sent event may have stopped the agent.
   const join = (await client.stats().catch(statsFailed))?.["join"];
   if (!isLooking(join?.["state"])) return;
   const text = escapeUnprintable(notJoinedText(join?.["last_failure"]));

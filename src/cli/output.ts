@@ -41,7 +41,7 @@ export function printReport(report: Report, format: string, terminal: Terminal):
   }
 }
 
-/** A last column that is narrower stays in one line. */
+/** The minimum width for wrapping the last column. If less of the screen is left, the column is not wrapped. */
 const wrappedColumnsMin = 24;
 
 /** On a terminal, breaks the last column of long lines between words. Columns are at least two spaces apart. */

@@ -1,4 +1,7 @@
-/** The file in which an agent leaves its RPC address for `serf healthcheck`, which knows neither its flags nor its files. */
+/**
+ * The file in which an agent saves its RPC address. `serf healthcheck` reads it, because that command knows neither the
+ * agent's flags nor its configuration files.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** Becomes dist/serf.cjs. It is small, because Node compiles it at each start. */
+/** The entry point, built into dist/serf.cjs. It only loads the main bundle, because Node compiles it at each start. */
 
 import "./process/signals.ts";
 import { loadBundle } from "./process/compiled-code.ts";

@@ -9,7 +9,7 @@ export function parseTags(pairs: readonly string[]): Record<string, string> {
   return tags;
 }
 
-/** Parses `key=value` arguments into several objects if a key occurs more than once. */
+/** Parses `key=value` arguments into a list of objects. Each repetition of a key goes into a further object. */
 export function separateTags(pairs: readonly string[]): readonly Readonly<Record<string, string>>[] {
   const parts: Record<string, string>[] = [{}];
   for (const pair of pairs) {

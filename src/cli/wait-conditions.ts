@@ -32,14 +32,17 @@ export async function findMissing(client: SerfClient, conditions: WaitConditions
     const note = noPrograms ? ", not counting programs" : "";
     if (length < wanted) missing.push(`${length} of ${wanted} members${which} are alive${note}`);
   }
-  // After the list, so that a join which has filled the list shows here too.
+  // Read the statistics after the member list, so that they include any join that has added members to the list.
   const stats = await client.stats();
   const unlisted = (joined || wanted > 0) && whyNotJoined({ serf: stats["serf"] });
   const why = joined && !isOnlySeedSearching(stats) ? (whyNotJoined(stats) ?? whyAlone(stats)) : unlisted;
   return why ? [`the agent ${why}`, ...missing] : missing;
 }
 
-/** HashiCorp Serf and serf-ts before 0.3.0 do not report their join. */
+/**
+ * HashiCorp Serf and serf-ts before 0.3.0 do not report their join state. Such an agent counts as not joined while it
+ * knows no other member.
+ */
 function whyAlone({ join, serf }: AgentStats): string | undefined {
   return join === undefined && !(Number(serf?.["members"]) > 1) ? notJoinedText() : undefined;
 }

@@ -14,14 +14,17 @@ import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
 
-/** The socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. sudo and ssh drop SERF_RPC_ADDR. */
+/**
+ * The RPC socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. Commands try it by default, because sudo
+ * and ssh drop SERF_RPC_ADDR.
+ */
 const packagedPath = "/var/lib/serf/rpc.sock";
 const packagedAddress = formatUnixAddress(packagedPath);
 
-/** A failed request whose message is complete. */
+/** The error of a request. Its message already has a prefix, so `withAgent` adds none. */
 class CallFailed extends Error {}
 
-/** For a command with several requests: gives the error of one of them its own prefix. */
+/** Returns a `catch` handler that gives a request's error the prefix `failing`, instead of the command's prefix. */
 export function failed(failing: string): (error: unknown) => never {
   return (error) => {
     throw new CallFailed(`${failing}: ${messageOf(error)}`, { cause: error });
@@ -33,7 +36,10 @@ export function agentAddress({ rpcAddress }: ResolvedOptions<typeof rpcOptions>,
   return rpcAddress || addressIn(environment);
 }
 
-/** Without an address, it tries the default and then the packaged agent. A client reconnects only to the one it found. */
+/**
+ * Connects to the agent. Without an address, tries the default address and then the socket of the packaged agent. The
+ * client later reconnects only to the address that worked.
+ */
 export async function findAgent(options: ConnectOptions): Promise<{ client: SerfClient; address: string }> {
   const reach = async (address: string, by: Dial = dial) => ({
     client: await connectBy(by, { ...options, address }),
@@ -50,7 +56,10 @@ export async function findAgent(options: ConnectOptions): Promise<{ client: Serf
   });
 }
 
-/** Any user can listen at the default address. While the packaged agent runs, another user's listener is sent nothing. */
+/**
+ * Connects to the default address, at which any local user could listen. So while the packaged agent runs, this rejects
+ * a listener that belongs to another user, before it sends anything.
+ */
 async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial> {
   const socket = (await dial(address, timeoutMs)).on("error", () => undefined);
   const server = { address: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
@@ -63,7 +72,7 @@ async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial>
   return socket;
 }
 
-/** A user who may not open the socket still finds it in the list of Linux. */
+/** Whether the packaged agent listens at its socket. Without permission to open it, looks in /proc/self/net/unix. */
 function isPackagedAgentRunning(timeoutMs: number): Promise<boolean> {
   return dial(packagedAddress, timeoutMs).then(
     (socket) => {

@@ -28,7 +28,7 @@ export interface AgentPluginsHandle {
   stop(): Promise<void>;
 }
 
-/** The bundle of the agent and that of the plugin thread are in the same folder. */
+/** Returns the function that starts plugin threads. Their bundle is in the same folder as the agent's bundle. */
 export function pluginThreads(): SpawnThread {
   return workerThreads(join(import.meta.dirname, "serf-plugin-thread.cjs"));
 }

@@ -2,7 +2,7 @@ import { formatJsonLine, type LogFormat } from "../../agent/log/agent-log.ts";
 import type { LogLevel } from "../../base/host.ts";
 import type { Terminal } from "../command.ts";
 
-/** Log lines that may wait before they are printed. */
+/** The maximum number of log lines that are buffered before they are printed. */
 const waitingMax = 512;
 
 /**

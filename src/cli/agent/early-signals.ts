@@ -8,8 +8,8 @@ export interface SignalTarget extends Pick<EventEmitter, "on" | "off"> {
 }
 
 /**
- * Holds back signals while the agent starts. Its RPC server may answer already, and then a signal must make it leave
- * instead of ending the process.
+ * Holds back signals while the agent starts. Its RPC server may already answer by then, so a signal must make the agent
+ * leave the cluster instead of ending the process at once.
  */
 export class EarlySignals {
   private readonly target: SignalTarget;

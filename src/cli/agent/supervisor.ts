@@ -6,7 +6,7 @@ import { sleepUnlessAborted } from "../../host/sleep.ts";
 
 export type AgentSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
-/** EX_TEMPFAIL of sysexits.h. A supervisor can tell it from a leave and from an error. */
+/** The exit code for a restart: EX_TEMPFAIL of sysexits.h. It differs from the codes of a leave and of an error. */
 const restartCode = 75;
 
 export interface Supervision {
@@ -15,16 +15,16 @@ export interface Supervision {
     leavesOn(signal: "SIGINT" | "SIGTERM"): boolean;
     leaveCluster(): Promise<void>;
   };
-  /** Calls `receive` for each signal. Returns a function that removes it. */
+  /** Calls `receive` for each signal. Returns a function that removes this listener. */
   readonly onSignal: (receive: (signal: AgentSignal) => void) => () => void;
   /** Resolves when -retry-join has reached its limit. Otherwise it stays pending. */
   readonly gaveUp: Promise<void>;
   readonly reload: () => Promise<void>;
-  /** Set if SIGTERM means a restart. Tells the cluster. */
+  /** Announces a restart to the cluster. Set only if SIGTERM means that the agent is being restarted. */
   readonly prepareRestart?: (() => Promise<void>) | undefined;
   /** Prints a line for the operator. */
   readonly say: (text: string) => void;
-  /** A leave that takes longer counts as failed. */
+  /** The time limit for leaving the cluster. A leave that takes longer counts as failed. */
   readonly gracefulTimeoutMs?: number;
 }
 
@@ -69,7 +69,7 @@ export function superviseAgent(supervision: Supervision): Promise<number> {
   });
 }
 
-/** Resolves with the exit code. */
+/** Resolves with the exit code: 0 if `work` succeeds within `timeoutMs`, and otherwise 1. */
 async function finishInTime(work: Promise<void>, timeoutMs: number, say: (text: string) => void) {
   const stopWaiting = new AbortController();
   const finished = work.then(

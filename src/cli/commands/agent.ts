@@ -25,7 +25,10 @@ import { superviseAgent } from "../agent/supervisor.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { writeRpcAddress } from "../rpc-address-file.ts";
 
-/** The agent's own plugins get the tag within this time, and save it with their members. */
+/**
+ * The wait before a restart. In this time, the agent's plugins receive the tag `serf.restarting`, and save it with
+ * their member lists.
+ */
 const pluginsMs = 100;
 
 export const agentCommand = defineCommand({
@@ -66,7 +69,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   let log: AgentLog | undefined;
   let signals: EarlySignals;
   const reportStart = takeReadinessSocket();
-  // systemd sets this variable.
+  // systemd sets INVOCATION_ID. In a unit, mark the agent's processes so that `serf cleanup` can recognize them.
   if (given.environment["INVOCATION_ID"] !== undefined) setOrigin("agent");
   process.on("exit", () => banner.flush());
   // Set the format first, so that errors in the configuration are printed as JSON too.
@@ -79,7 +82,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     log = openAgentLog(config, (line) => banner.logLine(line));
     // JSON output has no banner that log lines could interrupt, so print them at once.
     if (config.logFormat === "json") log.release();
-    // Before signals are held back, so that they can end the wait.
+    // This can wait for the lock. It comes before `EarlySignals`, so that a signal can still end the wait.
     const lock = await claimDataDir(config.dataDir, (warning) => banner.announce(`Warning: ${warning}`, "WARN"));
     process.on("exit", () => void lock.release());
     signals = new EarlySignals();
@@ -93,8 +96,8 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     await log?.close();
     return 1;
   }
-  // If the reader of the output exits, the agent ends without leaving the cluster. The exit code shows that to a
-  // supervisor.
+  // If stdout is a pipe that gets closed, the process exits at once without leaving the cluster. Set the exit code in
+  // advance, so that a supervisor sees a failure.
   process.exitCode = 1;
   process.on("SIGUSR1", () => process.stderr.write(agent.renderTelemetry()));
   writeRpcAddress(config.dataDir, agent.rpcAddress, log);
@@ -184,7 +187,7 @@ async function runUntilEnd(
       const next = reloadConfig(config, given, banner);
       if (next === undefined) return;
       log.setLevel(next.logLevel);
-      // First, because the agent runs only the seed commands of its configuration.
+      // Reload before the new seeds are set, because the agent runs only seed commands that its configuration has.
       const reloaded = agent.reload(next).catch((error: unknown) => {
         banner.announce(`Failed to update tags: ${explain(error)}`);
         printHint(error);
@@ -245,10 +248,11 @@ function takeReadinessSocket(): (logger: Logger) => void {
 }
 
 /**
- * Tells the members that this node is back in a moment. It leaves instead if its services end with it.
+ * Announces to the members that this node will be back in a moment. If the node's services end with the agent, the node
+ * leaves the cluster instead.
  *
- * The unit restarts by SIGTERM with an option, not by another signal. During an upgrade, the new unit signals the old
- * agent, which must still stop its plugins in order.
+ * The systemd unit requests a restart with SIGTERM and `restart_on_terminate`, not with a special signal. The reason is
+ * that during an upgrade the new unit signals the old agent, which must still stop its plugins cleanly.
  */
 async function prepareRestart(agent: Agent, endsServices: boolean): Promise<void> {
   if (endsServices) await agent.leaveCluster();

@@ -11,13 +11,13 @@ import {
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 
-/** A program can start another while it is killed. */
+/** The limit on rounds of SIGKILL. One round may not be enough, because a program can start another as it is killed. */
 const roundsMax = 10;
 /** The time from SIGTERM to SIGKILL, as at a handler's time limit. The unit's TimeoutStopSec must be longer. */
 const graceMs = 5_000;
 const pollMs = 50;
 
-/** This can run as root. So it reads only /proc, and only the control group decides which processes it may signal. */
+/** This command can run as root. So it reads only /proc, and signals only processes in its own control group. */
 export const cleanupCommand = defineCommand({
   name: "cleanup",
   usage: "",
@@ -33,14 +33,15 @@ export const cleanupCommand = defineCommand({
     if (terminal.environment["SERVICE_RESULT"] === undefined || !/\.service$/m.test(group))
       return fail("This command works only as ExecStopPost of a systemd service.", terminal);
     const isInUnit = ({ pid }: ProcessFacts) => readOfProcess(pid, "cgroup") === group;
-    // Since the listing, another process may have got the id.
+    // Check the process again before the signal: another process may have got its PID since the listing.
     const signal = (one: ProcessFacts, name: NodeJS.Signals) =>
       isRunning(one) && isInUnit(one) && signalProcess(one.pid, name);
     const first = leftovers(listProcesses().filter(isInUnit), []);
     const findLeft = () => leftovers(listProcesses().filter(isInUnit), first);
 
     const asked = first.filter(mayTerminate);
-    // The agent was the reader of their output. Without one, a shell dies of printing "Terminated" before its trap runs.
+    // Keep the output pipes open, which the stopped agent was reading. Otherwise a shell gets SIGPIPE when it prints
+    // "Terminated", and dies before its trap runs.
     for (const { pid } of asked) holdOutputs(pid);
     for (const one of asked) signal(one, "SIGTERM");
     const killMs = performance.now() + graceMs;
@@ -56,16 +57,22 @@ export const cleanupCommand = defineCommand({
   },
 });
 
-/** Root may end every process, and another user only their own. So a restart spares the programs of `sudo`. */
+/**
+ * Whether a process may get SIGTERM: always if this command runs as root, and otherwise only if both have the same
+ * effective user. So a restart spares the programs that run under `sudo`.
+ */
 function mayTerminate({ pid }: ProcessFacts): boolean {
   const [, effectiveUser] = /^Uid:\s+\d+\s+(\d+)/m.exec(readOfProcess(pid, "status")) ?? [];
   return [0, Number(effectiveUser)].includes(process.geteuid?.() ?? 0);
 }
 
 /**
- * Processes can lack a mark, for example after an upgrade. Those of a run then have its variable, its session or a
- * parent in it. A daemon that has also lost the unit's variable may be of a run, and stays. Those found
- * `earlier` still count after their relatives have exited.
+ * Returns the processes to end: those of the agent, but not those of a run.
+ *
+ * A process can lack the mark that `originOf` reads, for example after an upgrade. It then belongs to a run if it has
+ * SERF_RUN_ID, or if its session or its parent belongs to one. An unmarked daemon that has also lost systemd's
+ * INVOCATION_ID may belong to a run, so it is spared. The processes in `earlier` still count after their relatives have
+ * exited.
  */
 function leftovers(processes: readonly ProcessFacts[], earlier: readonly ProcessFacts[]): ProcessFacts[] {
   const has = (pid: number, variable: string) => `\0${readOfProcess(pid, "environ")}`.includes(`\0${variable}=`);
@@ -77,7 +84,10 @@ function leftovers(processes: readonly ProcessFacts[], earlier: readonly Process
   return [...withRelatives(processes, (one) => isOfAgent(one) || isKnown(one))].filter((one) => !spared.has(one));
 }
 
-/** A handler that waits for this very stop may be halfway through an upgrade. Returns its `systemctl` and the ancestors. */
+/**
+ * Returns the `systemctl` processes that name a serf unit, and their ancestors. They are spared, because they may be a
+ * handler that has asked for this very stop, and is halfway through an upgrade.
+ */
 function findAskers(processes: readonly ProcessFacts[]): Set<ProcessFacts> {
   const asks = ([program = "", ...words]: string[]) =>
     /(^|\/)systemctl$/.test(program) && words.some((word) => word.startsWith("serf"));
@@ -88,7 +98,7 @@ function findAskers(processes: readonly ProcessFacts[]): Set<ProcessFacts> {
 
 function withRelatives(processes: readonly ProcessFacts[], selects: (one: ProcessFacts) => boolean): Set<ProcessFacts> {
   const found = new Set(processes.filter(selects));
-  // The loop also visits what it adds.
+  // Iterating a Set also visits the entries added meanwhile, so this finds the relatives of relatives too.
   for (const known of found)
     for (const one of processes) if (one.session === known.session || one.parent === known.pid) found.add(one);
   return found;

@@ -9,7 +9,7 @@ import { fitToScreen, printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 
-/** The limit on names and on lines of evidence for each finding in the text. */
+/** The maximum number of member names, and of lines of evidence, that the text output shows for one finding. */
 const shownMax = 10;
 const headings = {
   problem: { word: "Problem", colour: 31 },

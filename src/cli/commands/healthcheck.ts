@@ -20,7 +20,7 @@ export const healthcheckCommand = defineCommand({
       flag: "data-dir",
       suggests: "folders",
     },
-    // A copy, because the help lists the original together with -rpc-auth.
+    // A copy of the option. For the shared object, the help would also list -rpc-auth, which this command lacks.
     rpcAddress: { ...rpcOptions.rpcAddress },
   },
   async run({ options }, terminal) {

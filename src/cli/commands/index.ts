@@ -12,7 +12,7 @@ export const commandsByTask = {
   "Other commands": ["completion", "cleanup", "version"],
 };
 
-/** Every command by name, in the order of the reference. Each module is loaded on demand, for a fast start. */
+/** Every command by name, in the order of the manual. Each module is loaded on demand, for a fast start. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = {
   agent: async () => (await import("./agent-bundle.ts")).agentCommand,
   cleanup: async () => (await import("./cleanup.ts")).cleanupCommand,

@@ -67,7 +67,7 @@ export const maintCommand = defineCommand({
         return isKnown ? 0 : 1;
       });
     return withAgent(options, terminal, "Error setting maintenance", async (client) => {
-      // All agents that know maintenance report their join state.
+      // Every agent that supports maintenance has the section "join" in its statistics.
       if ((await client.stats())["join"] === undefined) return fail(notSupported, terminal);
       if (enable) await client.updateTags({ [maintenanceTag]: reason });
       if (disable) await client.updateTags({}, [maintenanceTag]);
@@ -89,7 +89,10 @@ export const maintCommand = defineCommand({
 const notSupported =
   'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
 
-/** Shows the node, a service or an instance, and then its parts that are in maintenance of their own. */
+/**
+ * Reports whether the node, a service or an instance is in maintenance. Then lists the services and instances within it
+ * that were put into maintenance separately.
+ */
 function maintenanceReport(stats: AgentStats, service = "", id = ""): Report {
   const node = stats["agent"]?.["name"] ?? "";
   const reasons = stats["instance_maintenance"] ?? {};

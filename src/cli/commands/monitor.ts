@@ -48,7 +48,7 @@ async function follow(client: SerfClient, logLevel: string, terminal: Terminal):
     printEach(lines, (line) => printLine(line, terminal)),
     printEach(events, (event) => printEvent(event, terminal)),
   ];
-  // The end of the connection rejects both promises. Only the first rejection matters.
+  // A closed connection rejects both promises. The first rejection ends the wait, and the second must be caught too.
   await Promise.race([interrupt, ...followed.map((one) => one.catch(() => undefined))]);
   if (interrupted) return 0;
   terminal.print("");

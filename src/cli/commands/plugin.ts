@@ -44,7 +44,7 @@ interface Request {
 interface Subcommand {
   /** The arguments after the subcommand's name. */
   readonly usage: string;
-  /** The number of words after the subcommand's name. */
+  /** The minimum number of words after the subcommand's name. */
   readonly wordsMin: number;
   readonly wordsMax: number;
   run(client: SerfClient, request: Request, terminal: Terminal): Promise<Report | number>;
@@ -181,7 +181,10 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
   return { words, options: resolveOptions(options, all) };
 }
 
-/** Resolves to the actions of the plugin with this name. Undefined if the agent has none of that name, or does not answer. */
+/**
+ * Resolves to a text that lists the actions of the plugin `name`. Resolves to undefined if the agent has no such
+ * plugin, or does not answer.
+ */
 async function askForActions(name: string, given: Options, terminal: Terminal): Promise<string | undefined> {
   let actions: string | undefined;
   const quiet = { ...terminal, print: () => undefined, printError: () => undefined };

@@ -79,7 +79,8 @@ export const registerCommand = defineCommand({
     if ("problem" in read) return fail(`Invalid instance: ${read.problem}`, terminal);
     for (const warning of warnOfReservedIds([given])) terminal.printError(warning);
     return withAgent(options, terminal, "Error registering", async (client) => {
-      // An agent that has not joined yet announces it later, so a unit can register at boot.
+      // It is not an error if the agent has not joined yet: it announces the instance later. So a systemd unit can
+      // register at boot.
       await awaitChange(client.register(given), client, terminal, true);
       const former = await findFormerPlace(client, read.value);
       if (former)
@@ -109,7 +110,8 @@ export const deregisterCommand = defineCommand({
     return withAgent(options, terminal, "Error deregistering", async (client) => {
       const isKnown = await awaitChange(client.deregister(service, { id }), client, terminal, false);
       printReport(report({ service, id }, false), options.format, terminal);
-      // The deploy has already dealt with the balancers, and its script must get to stop the instance.
+      // In a deploy, succeed even if the agent is cut off from its cluster. The deploy has already dealt with the
+      // balancers, and its script must continue so that it stops the instance.
       const isInDeploy = Boolean(terminal.environment["SERF_RUN_SERVICE"]);
       return isKnown || isInDeploy ? 0 : 1;
     });

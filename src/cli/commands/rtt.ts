@@ -43,7 +43,7 @@ export const rttCommand = defineCommand({
   },
 });
 
-/** Truncates to whole nanoseconds, as HashiCorp Serf does. */
+/** Formats seconds as milliseconds. Truncates to whole nanoseconds first, as HashiCorp Serf does. */
 function milliseconds(seconds: number): string {
   return `${(Math.trunc(seconds * 1e9) / 1e6).toFixed(3)} ms`;
 }

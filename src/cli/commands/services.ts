@@ -88,7 +88,7 @@ interface Details extends InstanceDetails {
   readonly sites?: readonly ReportedSite[];
 }
 
-/** Instances that `-available` hides still count for the verdict on a URL. */
+/** Collects the data for -detailed. URLs are judged by all `named` instances, even those that -available hides. */
 async function askForDetails(
   client: SerfClient,
   stats: AgentStats,
@@ -122,7 +122,7 @@ function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): st
   return [...ofChecks, ...routes, ...none, ...urlLines(one)].map((line) => `    ${escapeUnprintable(line)}`);
 }
 
-/** The last result of a member that is not alive says nothing about the present. */
+/** Returns the line on an instance's URL. If its member is not alive, the last result is stale and shows as unknown. */
 function urlLines({ health, url, urlResult }: ListedInstance): string[] {
   if (url === undefined) return [];
   const isKnown = urlResult !== undefined && health !== "failed" && health !== "leaving";
@@ -132,8 +132,8 @@ function urlLines({ health, url, urlResult }: ListedInstance): string[] {
 type InstanceTest = (instance: ListedInstance) => boolean;
 
 /**
- * A plain instance has a name and a port, and no settings of its own. Scripts rely on its line, which ends with the
- * health or the reason of maintenance.
+ * Returns a test for "plain" instances, which have a name and a port but no settings of their own. Scripts rely on the
+ * output line of such an instance ending with its health, or with the reason for its maintenance.
  */
 function plainTest(members: readonly ServiceProvider[]): InstanceTest {
   const announced = new Map(members.map((member) => [member.name, announcedBy(member)]));
@@ -143,7 +143,7 @@ function plainTest(members: readonly ServiceProvider[]): InstanceTest {
   };
 }
 
-/** Shows people the notes that the lines of plain instances lack. */
+/** Prints remarks such as "(gets no requests)" to stderr, because the table leaves them out for plain instances. */
 function printStateRemarks(instances: readonly ListedInstance[], terminal: Terminal): void {
   for (const one of instances.filter(({ why }) => why in stateRemarks))
     terminal.printError(escapeUnprintable(`${one.service} on ${one.node}: ${detailsOf(one)}`));
@@ -155,7 +155,10 @@ function printVersionRemarks(members: readonly ServiceProvider[], name: string |
       terminal.printError(escapeUnprintable(`The versions of ${service} differ: ${describeVersions(versions)}`));
 }
 
-/** Only for people. Scripts call this command often, and must not make all members list their runs. */
+/**
+ * Reports failed deploys, but only on a terminal. Scripts call `serf services` often, and must not make all members
+ * list their runs each time.
+ */
 async function printFailedDeploys(client: SerfClient, shown: readonly ListedInstance[], terminal: Terminal) {
   for (const { nodes, service, text } of terminal.screen ? await findFailedDeploys(client, shown) : [])
     terminal.printError(escapeUnprintable(`The version of ${service} on ${nodes.join(", ")} is unknown: ${text}`));
@@ -177,7 +180,10 @@ const stateRemarks: Readonly<Record<string, string>> = {
   silent: "(stays in pools, because it answers)",
 };
 
-/** A node in maintenance shows the weight 0, which is no setting. */
+/**
+ * Returns the last column of an instance: reason for maintenance, settings, tags and a remark. In maintenance, the
+ * weight 0 is left out, because it comes from the maintenance and is not a setting.
+ */
 function detailsOf({ service, id, weight, tags, health, reason, why }: ListedInstance): string {
   const settings = {
     ...(id !== service && { id }),

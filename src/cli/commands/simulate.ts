@@ -20,7 +20,7 @@ export const simulateCommand = defineCommand({
       const { simulate } = await import("../simulate/simulate.ts");
       return await simulate(options, "seed" in given, terminal);
     } catch (error) {
-      // The simulator is a separate bundle with its own class SerfError.
+      // Compare the name, because the simulator's bundle has its own copy of SerfError, for which `instanceof` fails.
       const isMistake = error instanceof Error && error.name === "SerfError";
       terminal.printError(isMistake ? error.message : `Error simulating: ${messageOf(error)}`);
       return 1;

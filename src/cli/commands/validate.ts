@@ -68,7 +68,7 @@ export const validateCommand = defineCommand({
 
 interface Report {
   warn(text: string): void;
-  /** A part could not be checked. */
+  /** Reports that a part of the configuration could not be checked. */
   skip(text: string): void;
   refuse(problem: { readonly message: string; readonly hint?: string | undefined }): void;
 }

@@ -16,7 +16,7 @@ import { findMissing, type WaitConditions } from "../wait-conditions.ts";
 import { agentAddress, agentKey, findAgent } from "../with-agent.ts";
 
 const askEveryMs = 200;
-/** The last attempt gets this time, even if that exceeds the timeout. */
+/** The minimum time that an attempt to ask the agent gets, even if that exceeds -timeout. */
 const attemptMsMin = 2_000;
 
 export const waitCommand = defineCommand({
@@ -100,7 +100,10 @@ export const waitCommand = defineCommand({
   },
 });
 
-/** Resolves with what is missing in the end. Rejects if the agent refuses a request, because that would not change. */
+/**
+ * Polls the agent, and resolves with the conditions that are still unmet at the timeout, or with none. Rejects if the
+ * agent refuses a request, because waiting would not change that.
+ */
 async function waitFor(
   conditions: WaitConditions & { readonly timeoutMs: number },
   agent: ConnectOptions,

@@ -4,7 +4,7 @@ import type { Option, Suggestion } from "../../base/options/options.ts";
 import type { Command } from "../command.ts";
 
 export interface FlagCandidate {
-  /** With its dash. */
+  /** The flag with its dash, such as "-tag". */
   readonly name: string;
   /** A one-line description. */
   readonly about: string;
@@ -20,13 +20,13 @@ export interface CommandCandidate {
   readonly flags: readonly FlagCandidate[];
   /** How to complete the arguments after the flags. */
   readonly argument: Suggestion | "nothing";
-  /** See `Command`. */
+  /** How to complete the second argument, by the value of the first. */
   readonly secondArgument: Command["secondArgument"];
 }
 
 /**
- * The names that come from the agent: the command that lists them, and an awk program that takes its first column. The
- * lists of plugins have a header, and can end with a note.
+ * The kinds of names that completion gets from the agent. Each has the `serf` command that lists the names, and an awk
+ * program that prints the first column. For plugins, the program skips the header and a final note.
  */
 export const agentLists = {
   members: { command: "members", awk: "{ print $1 }" },

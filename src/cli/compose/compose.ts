@@ -1,17 +1,20 @@
-/** Makes all calls of `docker compose`, so that each sees the same project, and answers in the same form. */
+/** Makes all calls of `docker compose`, so that they all use the same project and the same output format. */
 
 import { type Config, nameBuiltImages, readConfig } from "./config.ts";
 import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
 import type { Environment } from "./engine.ts";
 
-/** What a call has in place of Compose's own choice in the project's folder. */
+/** The settings that override the defaults which Compose would choose in the project's folder. */
 interface Choice {
   readonly name?: string;
   readonly files?: readonly string[];
-  /** They replace `.env`. */
+  /** The files of variables that Compose reads instead of `.env`. */
   readonly envFiles?: readonly string[];
-  /** Only for reading the file. Other commands name their parts, which enables the profiles of those. */
+  /**
+   * Passed only to `docker compose config`. The other commands name their parts (Compose services), and Compose then
+   * enables the profiles of these parts itself.
+   */
   readonly profiles?: readonly string[];
   readonly variables?: Environment;
 }
@@ -30,19 +33,19 @@ export class Compose {
     return new Compose(this.docker, { ...this.choice, ...choice, variables });
   }
 
-  /** Shows the output to the caller of the deploy. Rejects if the command fails. */
+  /** Runs `docker compose`, and shows its output to the caller of the deploy. Rejects if the command fails. */
   show(...args: string[]): Promise<void> {
     const { docker, command } = this.prepare(args);
     return docker.show(...command);
   }
 
-  /** Rejects with the command's message if it fails. */
+  /** Runs `docker compose`, and resolves to its output. Rejects with the command's error message if it fails. */
   read(...args: string[]): Promise<{ stdout: string; stderr: string }> {
     const { docker, command } = this.prepare(args);
     return docker.read(command);
   }
 
-  /** `unset` has the variables that the file uses without a value or a default. */
+  /** Reads the Compose file. `unset` lists the variables that the file uses, but that have no value and no default. */
   async config(): Promise<Config & { unset: string[] }> {
     const { stdout, stderr } = await this.read("config", "--format=json");
     const config = readConfig(stdout);
@@ -52,11 +55,14 @@ export class Compose {
     return { ...config, unset: [...new Set(unset)] };
   }
 
-  /** Returns those of the containers that `up` would stop. The arguments must name the part of at least one of them. */
+  /**
+   * Returns the `containers` that `docker compose up` with `args` would stop, according to a dry run. `args` must name
+   * the part (Compose service) of at least one of the containers.
+   */
   async findStopped(containers: readonly Container[], ...args: string[]): Promise<Container[]> {
     const { stdout, stderr } = await this.read("--dry-run", "up", "--no-start", ...args);
     const steps = [...(stdout + stderr).matchAll(/Container (\S+) +(\w+)/g)];
-    // Compose has a line for each running container that it keeps.
+    // A dry run prints a line even for a running container that it keeps. So no lines mean an unknown output format.
     const expectsSteps = containers.some(({ part, status }) => status === "running" && args.includes(part));
     if (expectsSteps && steps.length === 0)
       throw new Error(
@@ -73,7 +79,8 @@ export class Compose {
       COMPOSE_ANSI: "never",
       COMPOSE_PROGRESS: "plain",
       ...(name && { COMPOSE_PROJECT_NAME: name }),
-      // With the flag --file, Compose would skip the `.env` of this folder. Its labels separate files by commas too.
+      // The files go into COMPOSE_FILE, because with the flag --file Compose would skip the `.env` of this folder. The
+      // separator is a comma, as in the container label in which Compose lists the files.
       ...(files.length > 0 && { COMPOSE_FILE: files.join(","), COMPOSE_PATH_SEPARATOR: "," }),
     });
     const flags = [

@@ -50,7 +50,10 @@ export function readConfig(json: string): Config {
   return read.output;
 }
 
-/** Gives the parts that are built, and have no `image`, theirs. `images` is the output of `config --images`. */
+/**
+ * Fills in `image` for each part that has `build` but no `image`, with the name that Compose has chosen. `images` is
+ * the output of `docker compose config --images`.
+ */
 export function nameBuiltImages(config: Config, images: readonly string[]): void {
   for (const [name, part] of Object.entries(config.services)) {
     const names = builtImagesOf(config.name, name);
@@ -58,7 +61,10 @@ export function nameBuiltImages(config: Config, images: readonly string[]): void
   }
 }
 
-/** Compose gives one of these names to an image that the file does not name: the second with COMPOSE_COMPATIBILITY. */
+/**
+ * Returns the two names that Compose can give to a built image that the file does not name. It uses the second name if
+ * COMPOSE_COMPATIBILITY is set.
+ */
 export function builtImagesOf(project: string, part: string): [string, string] {
   return [`${project}-${part}`, `${project}_${part}`];
 }
@@ -73,7 +79,7 @@ export function servicesOf(labels: Labels): string[] {
     .map(([, value]) => value.split(":")[0]!.trim().toLowerCase());
 }
 
-/** Returns the other parts that these depend on, also through others. */
+/** Returns the other parts (Compose services) that `parts` depend on, directly or indirectly. */
 export function findNeeded({ services }: Config, parts: readonly string[]): string[] {
   const found = new Set(parts);
   for (const name of found)
@@ -81,7 +87,10 @@ export function findNeeded({ services }: Config, parts: readonly string[]): stri
   return [...found].filter((name) => name in services && !parts.includes(name));
 }
 
-/** Returns the arguments by which `up` takes only these parts. They get variables from their providers, so those come too. */
+/**
+ * Returns the arguments that limit `docker compose up` to `parts`, without their dependencies. Dependencies with the
+ * key `provider` are included, because `parts` get variables from them.
+ */
 export function only(config: Config, parts: readonly string[]): string[] {
   return ["--no-deps", ...parts, ...findNeeded(config, parts).filter((name) => config.services[name]!["provider"])];
 }

@@ -22,10 +22,10 @@ const inspectedSchema = v.object({
 });
 
 export type Container = Readonly<ReturnType<typeof describe>>;
-/** It has the form of an entry of `volumes` in a Compose file. */
+/** A volume or bind mount of a container, in the form of an entry of `volumes` in a Compose file. */
 export type Mount = Container["mounts"][number];
 
-/** Returns the oldest first. */
+/** Parses the output of `docker inspect`. Returns the containers sorted by age, the oldest first. */
 export function readContainers(json: string): Container[] {
   const containers = v.parse(v.array(inspectedSchema), JSON.parse(json)).map(describe);
   return containers.sort((a, b) => a.createdMs - b.createdMs);
@@ -38,7 +38,7 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
     id: inspected.Id,
     name: inspected.Name.replace(/^\//, ""),
     project: label("project"),
-    /** The service in the Compose file. */
+    /** The name of the container's service in the Compose file. */
     part: label("service"),
     folder: label("project.working_dir"),
     files: label("project.config_files").split(",").filter(Boolean),
@@ -57,7 +57,7 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
     networks: Object.keys(NetworkSettings.Networks),
     aliases: Object.values(NetworkSettings.Networks).flatMap(({ Aliases }) => Aliases),
     addresses: Object.values(NetworkSettings.Networks).map(({ IPAddress }) => IPAddress),
-    /** As they were asked for, so a port that Docker chooses is "". */
+    /** The published host ports as they were requested. A port that Docker was left to choose is "". */
     hostPorts: Object.values(HostConfig.PortBindings).flatMap((all) => all.map(({ HostPort }) => HostPort)),
     mounts: Mounts.filter(({ Type }) => Type === "volume" || Type === "bind").map((one) => ({
       type: one.Type,
@@ -68,12 +68,15 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
   };
 }
 
-/** Returns how the container has ended, also if Docker has started it again. */
+/**
+ * Returns a message if the container has exited, even if Docker has restarted it since. Exit code 0 counts only with
+ * `countsSuccess`. The first `formerRestarts` restarts do not count.
+ */
 export function describeExit(container: Container, { countsSuccess = false, formerRestarts = 0 }): string | undefined {
   const { exitCode, name, restarts, status } = container;
   if ((status === "exited" || status === "restarting") && (countsSuccess || exitCode !== 0))
     return `${name} has exited with code ${exitCode}`;
-  // A restart clears the exit code.
+  // A restart clears the exit code, so this message cannot name it.
   return status === "running" && restarts > formerRestarts ? `${name} has exited` : undefined;
 }
 

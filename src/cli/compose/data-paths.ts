@@ -1,4 +1,7 @@
-/** Refuses to give a container an empty folder because the agent has another home, folder or variables than the operator. */
+/**
+ * Refuses a deploy that would mount an empty folder in place of a container's data. A path in the Compose file can
+ * resolve differently for the agent, whose home, working folder and variables differ from the operator's.
+ */
 
 import { readdirSync } from "node:fs";
 import { relative, resolve } from "node:path";
@@ -12,7 +15,8 @@ const volumesSchema = v.array(
 
 export async function refuseOtherPaths(project: Project): Promise<void> {
   const { config, containers, envFile, folder, plan, deployStatus } = project;
-  // If a deploy has created the container, a difference comes from an edit.
+  // Parts that get the version are checked only in the first deploy. After that, a deploy has created their containers,
+  // so a changed path means that the operator has edited the Compose file.
   const replaced = containers.filter(({ part }) =>
     plan.versioned.includes(part) ? deployStatus.isFirst : plan.followers.includes(part),
   );
@@ -29,7 +33,10 @@ export async function refuseOtherPaths(project: Project): Promise<void> {
     }
 }
 
-/** Returns whether a path of the file means `source` in another shell. The `fixed` variables are the same there. */
+/**
+ * Returns whether the path `written` in the Compose file could expand to `source` in a shell with another home or other
+ * variables. The `fixed` variables have the same value in every shell.
+ */
 export function canMean(written: string, source: string, fixed: readonly string[]): boolean {
   const open = [...written.matchAll(/^~|\$\{?(\w+)/g)].filter(([, name = "HOME"]) => !fixed.includes(name));
   const literalEnd = written.replace(/^(.*(\}|\$\{?\w+)|~)/, "").replace(/\/$/, "");
@@ -40,12 +47,12 @@ async function readWritten({ compose }: Project, part: string, target: string): 
   const flags = ["--no-interpolate", "--no-path-resolution", "--format=json"];
   const { stdout } = await compose.read("config", ...flags);
   const volumes = v.parse(volumesSchema, JSON.parse(stdout).services[part].volumes);
-  // An older Compose splits ${NAME:-default} at its colon, and so loses the target.
+  // An older Compose splits a mount at the colon of ${NAME:-default}. Its `target` is then wrong, and contains "}".
   const split = volumes.find((one) => one.target.includes("}"));
   return (volumes.find((one) => resolve("/", one.target) === target) ?? split)?.source ?? "";
 }
 
-/** A folder that the agent cannot read may have data. */
+/** Whether a folder is missing or has only placeholder files. An unreadable folder may have data, so is not empty. */
 function isEmpty(path: string): boolean {
   try {
     return readdirSync(path).every((name) => /^\.(gitignore|gitkeep|keep)$/.test(name));

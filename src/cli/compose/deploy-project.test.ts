@@ -23,7 +23,7 @@ const ended = (ExitCode: number) => ({ Status: "exited", ExitCode });
 const crashing = { Status: "restarting", ExitCode: 1 };
 const healthy = { Health: { Status: "healthy" } };
 
-/** A project that runs in version 1. The keys of `fates` have the form "PART VERSION". */
+/** Starts a fake project in version 1. `fates` maps "PART VERSION" to the state of such a container after its start. */
 function startProject(parts: object, fates: Record<string, object> = {}) {
   const engine = new FakeEngine();
   const folder = mkdtempSync(join(root, "shop-"));
@@ -58,7 +58,7 @@ function startProject(parts: object, fates: Record<string, object> = {}) {
   return { deploy, engine, folder, said, saved };
 }
 
-// A follower must run for two seconds, so the tests wait together.
+// A deploy watches each restarted worker for two seconds, so these tests run concurrently.
 describe.concurrent("the order of the steps", () => {
   const full = { shop: migrated, migrate: versioned, worker: versioned, db: { image: "postgres" } };
   const migrates = { "migrate 1": ended(0), "migrate 2": ended(0) };
@@ -148,7 +148,7 @@ describe.concurrent("data", () => {
     const { deploy, engine } = startProject({ shop: { ...shop, ...unnamedVolume } });
     const { Mounts } = engine.find("shop-shop-1");
     expect([await deploy("2"), engine.find("shop-shop-2").Mounts]).toEqual(["ok", Mounts]);
-    // With that flag, Compose reads the .env beside the first file.
+    // With --file, Compose would read the .env beside the first Compose file instead of the project's.
     expect(engine.calls.filter(({ line }) => line.includes("--file"))).toEqual([]);
   });
 

@@ -23,7 +23,7 @@ import { findOrphanedVolumes } from "./volumes.ts";
 
 const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
-/** Rejects with a message for the operator. */
+/** Performs the whole deploy. If it fails, rejects with a message for the operator. */
 export async function deployProject(project: Project): Promise<void> {
   const { envFile, startsFirst, version } = project;
   await refuseOtherOrigin(project);
@@ -79,7 +79,7 @@ function warn(project: Project): void {
     script.say(
       `Warning: the Compose file does not use \${VERSION} for ${script.service}, so ${version} is only a name.`,
     );
-  // In start_first, a version behind a proxy would be refused.
+  // With start_first, `refuseUnfit` rejects a versioned part behind a proxy. So the advice must also end start_first.
   const inPlace = startsFirst && plan.old.some(runsProxy) ? `, and take ${script.service} out of start_first` : "";
   for (const part of plan.unbuilt)
     script.say(
@@ -89,15 +89,15 @@ function warn(project: Project): void {
 }
 
 /**
- * Gets the images, and resolves to whether the old containers can keep running. Compose stops the containers of a network
- * that has changed, even with `--no-recreate`.
+ * Pulls or builds the images. Resolves to whether the old containers can keep running while the new ones are created.
+ * They cannot if their network has changed: Compose then stops them, even with `--no-recreate`.
  */
 async function prepare({ compose, containers, plan, startsFirst }: Project, images: Images): Promise<boolean> {
   const serving = containers.filter(
     ({ isStopped, part }) => !isStopped && (plan.strangers.includes(part) || plan.own.has(part)),
   );
   const isUndrained = ({ part }: Container) => startsFirst || !plan.own.has(part);
-  // With fewer containers than now, Compose would stop some for that reason.
+  // The dry run keeps the present number of containers. With a lower scale, it would list the surplus ones as stopped.
   const countOf = (part: string) => containers.filter((one) => one.part === part).length || 1;
   const own = [...plan.own.keys()];
   const scales = own.map((part) => `--scale=${part}=${countOf(part)}`);
@@ -106,7 +106,8 @@ async function prepare({ compose, containers, plan, startsFirst }: Project, imag
   // The dry run can fail for an image that is not here yet.
   const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
   const [early] = await Promise.all([earlyTry, images.fetch()]);
-  // If all that serve are drained, the answer chooses only the order of the steps.
+  // If the deploy has drained all serving containers, a failed dry run is ignored. Its result would only decide the
+  // order of the steps.
   const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));
   const stopped = early ?? (await tryAgain());
   const first = stopped.find(isUndrained);
@@ -115,7 +116,7 @@ async function prepare({ compose, containers, plan, startsFirst }: Project, imag
   return stopped.length === 0;
 }
 
-/** Fails at once if a new container exits, also if Docker starts it again. */
+/** Performs the cutover. The cutover fails at once if a new container exits, even if Docker restarts the container. */
 async function cutOver(project: Project): Promise<CutoverResult> {
   const { docker, plan, script, startsFirst } = project;
   const added = await listNew(project);
@@ -144,10 +145,10 @@ async function cutOver(project: Project): Promise<CutoverResult> {
 
 async function removeOld(project: Project): Promise<void> {
   const { config, docker, plan, startsFirst } = project;
-  // In place, Compose has already replaced the containers of the parts that are still in the file.
+  // Without start_first, Compose has already replaced the old containers, unless their part is no longer in the file.
   const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
   await stop(project, old);
-  // A stopped container keeps its volumes from "docker volume prune".
+  // An old container whose volumes no new one inherits is only stopped. That protects them from "docker volume prune".
   const kept = old.filter((one) => findOrphanedVolumes(config, one).length > 0);
   const others = old.filter((one) => !kept.includes(one));
   for (const { id } of kept) await docker.read(["update", "--restart=no", id]);

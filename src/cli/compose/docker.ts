@@ -14,7 +14,7 @@ const imagesSchema = v.array(
 
 export interface Image {
   readonly id: string;
-  /** Each has the form REPOSITORY@HASH. */
+  /** The image's digests, each in the form REPOSITORY@HASH. */
   readonly digests: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -34,13 +34,13 @@ export class Docker {
     return new Docker(this.engine, this.folder, { ...this.environment, ...variables });
   }
 
-  /** Shows the output to the caller of the deploy. Rejects if the command fails. */
+  /** Runs `docker`, and shows its output to the caller of the deploy. Rejects if the command fails. */
   async show(...args: string[]): Promise<void> {
     const { code } = await this.engine(args, { ...this.place, showsOutput: true });
     if (code !== 0) throw new Error(`"docker ${args.join(" ")}" has failed`);
   }
 
-  /** Rejects with the command's message if it fails. */
+  /** Runs `docker`, and resolves to its output. Rejects with the command's error message if it fails. */
   async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
     const { code, stdout, stderr } = await this.engine(args, { ...this.place, signal });
     if (code !== 0) throw failure(args, stderr);
@@ -54,7 +54,7 @@ export class Docker {
     return this.listWith("--all", ...filters);
   }
 
-  /** Returns the running containers that are in one of these networks, also if Compose has not started them. */
+  /** Returns the running containers in any of these networks, including containers that do not belong to Compose. */
   async listInNetworks(networks: readonly string[]): Promise<Container[]> {
     return networks.length === 0 ? [] : this.listWith(...networks.map((name) => `--filter=network=${name}`));
   }
@@ -67,11 +67,14 @@ export class Docker {
 
   private async listWith(...flags: string[]): Promise<Container[]> {
     const ids = (await this.read(["ps", "--quiet", ...flags])).stdout.split("\n").filter(Boolean);
-    // A container can be removed between the two commands.
+    // A container can be removed between `ps` and `inspect`. The result then leaves it out.
     return ids.length === 0 ? [] : readContainers(await this.inspect("container", ids));
   }
 
-  /** Resolves to a list in JSON. Docker fails for those that do not exist, but prints the others. */
+  /**
+   * Resolves to the JSON list that `docker inspect` prints. Names that do not exist are ignored: Docker exits with an
+   * error for them, but still prints the other entries.
+   */
   private async inspect(kind: "container" | "image", names: readonly string[]): Promise<string> {
     const args = [kind, "inspect", ...names];
     const { code, stdout, stderr } = await this.engine(args, this.place);

@@ -10,7 +10,9 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 interface Call {
   readonly folder: string;
   readonly environment: Environment;
-  /** The output goes to the caller of the deploy, and the result has none. */
+  /**
+   * If true, the output of `docker` goes to the caller of the deploy, and `stdout` and `stderr` of the result are "".
+   */
   readonly showsOutput?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
@@ -22,7 +24,8 @@ export const realEngine: Engine = async (args, { environment, folder, showsOutpu
   const env = { ...environment, PWD: folder };
   const child = spawn("docker", args, { cwd: folder, env, signal, stdio: ["ignore", output, output] });
   const ended = once(child, "close").catch(explainStart);
-  // If docker is a wrapper, the signal does not reach the real command, whose pipes would keep this process alive.
+  // An abort also closes the pipes. If `docker` is a wrapper script, the abort does not kill the real command, whose
+  // open pipes would keep this process alive.
   const read = (pipe: typeof child.stdout) => (pipe ? text(signal ? addAbortSignal(signal, pipe) : pipe) : "");
   const [stdout, stderr, [code]] = await Promise.all([read(child.stdout), read(child.stderr), ended]);
   return { code, stdout, stderr };

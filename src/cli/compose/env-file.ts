@@ -1,4 +1,4 @@
-/** The variable VERSION in the file `.env` of a Compose project. */
+/** Saves the deployed version as the variable VERSION in the file `.env` of a Compose project. */
 
 import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,10 @@ import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { followLinks } from "../../host/files/follow-links.ts";
 import { removeFile, replaceFile, withFile } from "../../host/files/replace-file.ts";
 
-/** A value in quotes can have several lines. Any other ends before a comment. */
+/**
+ * Matches one assignment in `.env`. Group 1 is the text before the value, and group 2 is the variable's name. A quoted
+ * value can span several lines. An unquoted value ends before a comment.
+ */
 const assignment =
   /^((?:\xef\xbb\xbf)?[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:])(?:[ \t]*"(?:\\[\s\S]|[^"\\])*"|[ \t]*'(?:\\[\s\S]|[^'\\])*')?(?:(?! #).)*/gm;
 
@@ -14,13 +17,16 @@ function namesIn(text: string): string[] {
   return [...text.matchAll(assignment)].map(([, , name]) => name!);
 }
 
-/** Keeps all other bytes. `text` has one character for each byte. */
+/**
+ * Returns the content of `.env` with VERSION set, and all other bytes unchanged. `text` is the file decoded as latin1,
+ * so it has one character for each byte.
+ */
 export function withVersion(text: string, version: string): string {
   if (namesIn(text).includes("VERSION"))
     return text.replace(assignment, (whole, start: string, name) => (name === "VERSION" ? start + version : whole));
   const lineEnd = text.includes("\r\n") ? "\r\n" : "\n";
   const line = `VERSION=${version}${lineEnd}`;
-  // A line sees only the variables above it.
+  // A line of `.env` can use only the variables above it. So if a line uses VERSION, define VERSION at the top.
   if (/\$\{?VERSION\b/.test(text)) return text.replace(/^(\xef\xbb\xbf)?/, (mark) => mark + line);
   return `${text}${text === "" || text.endsWith("\n") ? "" : lineEnd}${line}`;
 }
@@ -30,7 +36,7 @@ export class EnvFile {
   /** The variables that the file had before the deploy. */
   readonly names: readonly string[];
 
-  /** Throws if the file could not be written, or only by taking it from its owner. */
+  /** Throws if the agent's user cannot write `.env`, or could only replace it and so take it from its owner. */
   constructor(folder: string) {
     this.path = join(folder, ".env");
     try {
@@ -50,7 +56,7 @@ export class EnvFile {
     return this.write(withVersion(this.read(), version));
   }
 
-  /** The file has the version only while `work` runs. */
+  /** Sets VERSION in the file while `work` runs, and then restores the file as it was. */
   async whileVersion(version: string, work: () => Promise<void>): Promise<void> {
     const before = existsSync(this.path) ? this.read() : undefined;
     await this.saveVersion(version);
@@ -78,11 +84,14 @@ export class EnvFile {
   }
 }
 
-/** A new file would lose the owner and the access list. Empty lines keep the content valid after each step. */
+/**
+ * Writes the file in place, because a replacement would lose the owner and the access control list. Padding with empty
+ * lines keeps the content valid after each step.
+ */
 function overwrite(path: string, text: string): Promise<void> {
   return withFile(path, "r+", 0, async (handle) => {
     const { size } = await handle.stat();
-    // On a full disk, this fails before any variable has changed.
+    // Grow the file first, so that on a full disk the write fails before any variable has changed.
     for (let end = size; end < text.length; end++) await handle.write("\n", end);
     await handle.writeFile(text.padEnd(size, "\n"), "latin1");
     await handle.truncate(text.length);

@@ -11,7 +11,7 @@ import { inheritedBy, isMounted } from "./volumes.ts";
 
 type Failure = Exclude<CutoverResult, { kind: "done" }>;
 
-/** Always rejects, with the reason of the failure. */
+/** Shows the containers' logs and cleans up. Then always rejects, with the reason why the deploy has failed. */
 export async function failDeploy(project: Project, images: Images, { kind, reason }: Failure): Promise<never> {
   const { plan, script, startsFirst } = project;
   const warn = (error: unknown) => script.say(`Warning: ${messageOf(error)}.`);
@@ -28,8 +28,9 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
   const ofFailedVersion = [...added, ...early.filter((one) => mustGo(project, one))];
   if (startsFirst) await discard(project, ofFailedVersion).catch(warn);
-  // The dependents are renewed now, because a repeat would not know what this deploy has replaced. In start_first,
-  // a container that was stopped has no successor, so it is no reason to restart a proxy that serves.
+  // Reload or restart the dependents of replaced containers now, because a repeated deploy would not know what this one
+  // has replaced. With start_first, containers that were already stopped are ignored. Nothing has taken their place, so
+  // they are no reason to restart a working proxy.
   const containers = startsFirst ? project.containers.filter(({ isStopped }) => !isStopped) : project.containers;
   const before = { ...project, containers };
   await renewDependents(before, plan.untouched).catch(warn);
@@ -43,8 +44,9 @@ function hasCrashed({ restarts, status }: Container): boolean {
 }
 
 /**
- * Whether a container that started before the service goes with the failed version. A migration must not stop halfway,
- * and the successor of a running container is needed in its place. So these go only if they crash.
+ * Whether the container of a dependency or a migration must be discarded together with the failed version. A migration
+ * must not be stopped halfway, and a container that has replaced a running one is still needed. So these two kinds are
+ * discarded only if they have crashed.
  */
 function mustGo(project: Project, one: Container): boolean {
   const { containers, plan } = project;
@@ -54,7 +56,10 @@ function mustGo(project: Project, one: Container): boolean {
   return hasCrashed(one) || !(hasRun || plan.migrations.includes(one.part));
 }
 
-/** The heir of a stopped container is the last that has its volumes, and passes them on in the next deploy. So it only stops. */
+/**
+ * Removes the containers of a failed version. A container that has inherited the volumes of a stopped one is only
+ * stopped. No other container has these volumes, so it must pass them on in the next deploy.
+ */
 async function discard(project: Project, containers: readonly Container[]): Promise<void> {
   const isHeir = (one: Container) => inheritedBy(one, project).some((mount) => !isMounted(mount, project.plan.old));
   const others = containers.filter((one) => !isHeir(one));

@@ -1,4 +1,4 @@
-/** The other parts of a project, once the service has the new version. */
+/** Updates and checks the other parts of a Compose project, such as workers, once the service has the new version. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
@@ -10,12 +10,12 @@ import type { Project } from "./project.ts";
 import { findBehindProxy } from "./proxies.ts";
 import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog } from "./steps.ts";
 
-/** A container without a check must run for this time. */
+/** A container without a health check counts as working if it keeps running for this time. */
 const followerMs = 2_000;
 
 export async function updateFollowers(project: Project): Promise<void> {
   const { compose, config, docker, plan } = project;
-  // A proxy must not wait for the workers.
+  // First reload or restart the proxies that point at replaced containers, so that they do not wait for the workers.
   const renewed = await renewDependents(project, plan.untouched);
   const done = [...plan.missing, ...findCompanions(config, plan), ...findBehindProxy(project)];
   const rest = plan.followers.filter((part) => !done.includes(part));
@@ -24,7 +24,7 @@ export async function updateFollowers(project: Project): Promise<void> {
     await compose.show("up", "--detach", ...only(config, rest));
     await reloadOwn({ ...project, containers });
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
-    // Compose leaves a follower that has the version already.
+    // `up` skips a part that already has the version, although that part may still point at a replaced container.
     renewed.push(...(await renewDependents(project, rest)));
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);
@@ -37,13 +37,15 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   const { config, plan, script, deployStatus } = project;
   if (started.length === 0) return;
   const endMs = performance.now() + deployStatus.healthMs;
-  // A worker often has the HEALTHCHECK of the web server's image, which it cannot pass.
+  // Only a `healthcheck` in the Compose file counts. A worker often inherits the HEALTHCHECK of the web server's image,
+  // which it cannot pass.
   const healthOf = ({ health, isStopped, part }: Container) =>
     !isStopped && plan.versioned.includes(part) && config.services[part]!["healthcheck"] ? health : "";
   const whyFailed = (one: Container) => {
     const first = isNew(project, one) ? undefined : started.find(({ id }) => id === one.id);
     const formerRestarts = first?.restarts ?? 0;
-    // Docker counts a restart before it happens, so the count can be the same at both looks.
+    // Docker counts a restart before it happens, so the count may not rise between the first inspection and this one.
+    // So also check whether the container had exited at the first inspection.
     const earlyExit = first && describeExit(first, { formerRestarts });
     const exit = earlyExit || describeExit(one, { formerRestarts });
     return exit ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`);
@@ -69,7 +71,8 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
 }
 
 function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly string[], settled: readonly Container[]) {
-  // A worker that has crashed has ended too, and a cutover would wait for it for ever.
+  // Advise only on parts that have exited with code 0. A crashed worker has exited too, but a cutover that depended on
+  // its completion would wait for ever.
   const succeeded = [...containers, ...settled].filter(({ exitCode, status }) => status === "exited" && exitCode === 0);
   for (const job of jobs.filter((name) => succeeded.some(({ part }) => part === name)))
     script.say(
@@ -80,7 +83,8 @@ function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly stri
 export async function reportOutdated({ compose, containers, plan, script }: Project): Promise<void> {
   let outdated = containers.filter(({ part }) => plan.untouched.includes(part));
   try {
-    // To an older Compose, a part with `depends_on` has changed unless it was created with the same flag.
+    // An older Compose reports a part with `depends_on` as changed if the use of --no-deps differs from when it was
+    // created. So a part is outdated only if the dry runs with and without that flag both report it.
     for (const flags of [["--no-deps"], []])
       if (outdated.length > 0) outdated = await compose.findStopped(outdated, ...flags, ...plan.untouched);
   } catch (error) {

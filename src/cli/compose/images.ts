@@ -8,14 +8,17 @@ import { repositoryOf } from "./container.ts";
 import type { Image } from "./docker.ts";
 import type { Project } from "./project.ts";
 
-/** Docker has one exit code for all failures of a pull. Its image stores agree only in the registry's own words. */
+/**
+ * Matches the error of a pull for which the registry has refused the login. Docker has one exit code for all failed
+ * pulls, and its image stores word their errors differently. Only the words that they quote from the registry agree.
+ */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const unreachable = /dial tcp|timeout|deadline exceeded/i;
 const notPulled = "it is not from a registry";
 
 export class Images {
   private readonly project: Project;
-  /** The commands that give each tag its former meaning. */
+  /** The `docker` commands that restore each image tag to its state before the deploy. */
   private readonly undoing: string[][] = [];
 
   constructor(project: Project) {
@@ -30,13 +33,13 @@ export class Images {
       if (image !== "" && (build || !byImage.has(image))) byImage.set(image, part);
     }
     const pulls = [...byImage.values()].map(async (part) => ((await this.pull(part)) === "build" ? [part] : []));
-    // A pull that outlasts the failure of another would move its tag after `restoreTags`.
+    // Wait for all pulls, even if one fails. A pull that still ran could move its tag after `restoreTags`.
     await Promise.allSettled(pulls);
     const built = (await Promise.all(pulls)).flat();
     if (built.length > 0) await compose.show("build", ...built);
   }
 
-  /** With a tag that has moved, the next `docker compose up` would start the image that has just failed. */
+  /** Restores the image tags after a failure. Otherwise the next `docker compose up` would start the failed image. */
   async restoreTags(): Promise<void> {
     for (const command of this.undoing) await this.project.docker.read(command).catch(() => undefined);
   }
@@ -62,16 +65,16 @@ export class Images {
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
     const isRegistryAway = hasSource && unreachable.test(failure) && (await this.originOf(part)) !== "machine";
     if (!isPresent) {
-      // A build that fails its deploy gets another tag, so that the repeat builds again.
+      // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
       this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
-      // The operator may have mistyped the version, or may want to go back to an image that is gone.
+      // Report the build, because the operator may have mistyped the version, or may expect a deleted older image.
       if (failure !== notPulled)
         script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
       return "build";
     }
     const canBuild = hasSource && !isRegistryAway;
     const hasVersionInTag = image !== other.services[part]?.image;
-    // A build would give today's code the tag of the version that the operator goes back to.
+    // Keep an existing image whose tag has the version. In a rollback, a build would give the old tag to today's code.
     const keepsImage = hasVersionInTag && !deployStatus.isForced && pull_policy !== "build";
     if (canBuild && !keepsImage) return "build";
     const hint = canBuild ? ". To build it again, add -force" : "";
@@ -84,7 +87,7 @@ export class Images {
     const { build, image, platform, pull_policy } = config.services[part]!;
     const hasComposeName = builtImagesOf(config.name, part).includes(image);
     if (build && (hasComposeName || pull_policy === "build" || pull_policy === "never")) return notPulled;
-    // Compose hides the failure for an image that it could build.
+    // Use `docker pull` for a part with `build`, because `docker compose pull` hides the failure for such a part.
     const pull = build
       ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])
       : compose.read("pull", "--quiet", part);
@@ -92,8 +95,9 @@ export class Images {
   }
 
   /**
-   * Whether a forced deploy expects another image from the registry. If the origin is unknown, a tag that names another
-   * image than the running one has got it on this machine.
+   * Whether a deploy with -force expects the registry to have a newer image for the part's tag. If the image's origin
+   * is unknown, it does only while the tag names the running image. Another image must have been tagged on this
+   * machine.
    */
   private async isMeantToMove(part: string): Promise<boolean> {
     const origin = await this.originOf(part);
@@ -102,19 +106,22 @@ export class Images {
     return tagged?.id === running?.id;
   }
 
-  /** Where the machine's image and the running one come from. An image that was built or loaded here has no registry. */
+  /**
+   * Resolves to where the part's tagged image and its running image come from. The result is "machine" if either was
+   * built or loaded here, and so has no digest from a registry.
+   */
   private async originOf(part: string): Promise<"registry" | "machine" | "unknown"> {
     const repository = repositoryOf(this.project.config.services[part]!.image);
     const images = await this.imagesOf(part);
     const digestsOf = (one: Image | undefined) =>
       one?.digests.filter((digest) => repositoryOf(digest) === repository) ?? [];
-    // A name without a slash never needs a login.
+    // A name without a slash, such as "postgres", never needs a login. So it is treated like a local image.
     if (!repository.includes("/") || images.some((one) => digestsOf(one).length === 0)) return "machine";
-    // The image store of containerd gives each image its ID as a digest.
+    // The image store of containerd gives even a local image a digest, namely its ID. Such a digest shows no origin.
     return images.some((one) => digestsOf(one).includes(`${repository}@${one!.id}`)) ? "unknown" : "registry";
   }
 
-  /** Resolves to the image that the tag names, and the one that runs. */
+  /** Resolves to two images of the part: the image that its tag names now, and the image of its newest container. */
   private imagesOf(part: string) {
     const { config, containers, docker } = this.project;
     const { image } = config.services[part]!;

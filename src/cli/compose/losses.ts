@@ -8,7 +8,8 @@ import { findChangedMounts, findOrphanedVolumes } from "./volumes.ts";
 export function describeLosses({ config, containers, plan }: Comparison): string[] {
   const followers = containers.filter(({ isStopped, part }) => !isStopped && plan.followers.includes(part));
   const replaced = [...plan.old, ...followers];
-  // The former container of a renamed part can be stopped, or lack the label.
+  // If a deployed part has no container yet, it may have been renamed. Then check all containers, because its former
+  // container is not in `plan.old` if it is stopped or lacks the label serf.service.
   const isPartNew = [...plan.own.keys()].some((own) => !containers.some(({ part }) => part === own));
   const mayBeRenamed = isPartNew ? containers : plan.old;
   return [

@@ -1,4 +1,7 @@
-/** The containers that can hold the address of one that the deploy has replaced, besides the project's proxies. */
+/**
+ * Handles two kinds of containers that may still use the IP address of a replaced container: an nginx of the deployed
+ * service itself, and the containers of other projects. proxies.ts finds the project's other proxies.
+ */
 
 import { messageOf } from "../../base/errors.ts";
 import { abridge } from "../../base/text/abridge.ts";
@@ -8,7 +11,7 @@ import { findLostAddresses, hasHostName } from "./proxies.ts";
 import { listParts } from "./steps.ts";
 
 const namedMax = 5;
-/** Containers have no names for each other in these networks. */
+/** In these Docker networks, containers cannot look each other up by name. */
 const networksWithoutNames = ["bridge", "host", "none"];
 
 /** Reloads an nginx of the service itself, if it sends requests to a part that was replaced after the cutover. */
@@ -26,7 +29,10 @@ export async function reloadOwn(project: Project): Promise<void> {
   }
 }
 
-/** Names the containers of other projects. They belong to others, so the deploy neither asks nor restarts them. */
+/**
+ * Warns of containers of other Compose projects that may still use the address of a replaced container. They belong to
+ * someone else, so the deploy neither runs commands in them nor restarts them.
+ */
 export function reportOtherProjects(project: Project): Promise<void> {
   // A report that fails must not replace the result of the deploy.
   return nameOtherProjects(project).catch((error: unknown) =>

@@ -1,19 +1,22 @@
-/** An nginx in a container of the project. */
+/** Reloads an nginx in a container of the project, and reads to which hosts it sends requests. */
 
 import { messageOf } from "../../base/errors.ts";
 import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
 
-/** The program of that name in a container can be anything, and may never end. */
+/** The time limit for calling `nginx` in a container. A program with that name can be anything, and may never exit. */
 const callMsMax = 30_000;
 
-/** Resolves to false if the command finds no nginx to reload. Rejects if nginx would not survive a restart either. */
+/**
+ * Reloads nginx in the container. Resolves to false if there is no nginx to reload. Rejects if the configuration of
+ * nginx is broken, because a restart would then fail too.
+ */
 export async function reloadNginx(docker: Docker, container: Container): Promise<boolean> {
   try {
     await callNginx(docker, container, "-s", "reload");
     return true;
   } catch (error) {
-    // A script can have started nginx with another file than the default one.
+    // Failing to open nginx.conf is not fatal: a script may have started nginx with another configuration file.
     const cause = /\[emerg\](?!.*nginx\.conf" failed).*/.exec(messageOf(error))?.[0];
     if (cause === undefined) return false;
     throw new Error(
@@ -22,13 +25,16 @@ export async function reloadNginx(docker: Docker, container: Container): Promise
   }
 }
 
-/** Asks each container, because neither its image nor its command shows an nginx that a script has started. */
+/**
+ * Resolves to the hosts to which each container's nginx sends requests, by container ID. It tries `nginx` in every
+ * container, because neither the image nor the command shows an nginx that a script has started.
+ */
 export async function readUpstreams(docker: Docker, containers: readonly Container[]): Promise<Map<string, string[]>> {
   const asked = containers.map(async (one) => [one.id, await listUpstreams(docker, one)] as const);
   return new Map(await Promise.all(asked));
 }
 
-/** Resolves to the hosts that get its requests, or to none without nginx. */
+/** Resolves to the hosts to which the container's nginx sends requests. The list is empty if it has no nginx. */
 async function listUpstreams(docker: Docker, container: Container): Promise<string[]> {
   const dump = await callNginx(docker, container, "-T").catch(() => undefined);
   const text = dump?.stdout.replace(/#.*/g, "") ?? "";

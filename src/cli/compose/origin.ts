@@ -19,13 +19,16 @@ export async function refuseOtherOrigin(project: Project): Promise<void> {
   const newest = plan.old.at(-1) ?? containers.findLast(({ part }) => plan.own.has(part));
   if (newest === undefined) return;
   await refuseOtherFiles(project, newest);
-  // After the first deploy, such a difference comes from an edit.
+  // Only the first deploy compares variables. Later, a changed variable means that the operator has edited the project.
   if (!deployStatus.isFirst) return;
   await refuseUnsetVariables(project);
   warnOfVariables(project, newest);
 }
 
-/** Under a second name, the project would get empty volumes, or a second database on the same files. */
+/**
+ * Throws if the project already exists under another Compose project name. Under a second name, it would get empty
+ * volumes, or run a second database on the same files.
+ */
 async function refuseOtherName(project: Project): Promise<void> {
   const { config, containers, docker, envFile, folder, isSet } = project;
   if (isSet("COMPOSE_PROJECT_NAME")) return;
@@ -39,7 +42,10 @@ async function refuseOtherName(project: Project): Promise<void> {
   );
 }
 
-/** Whether a container of another project is this service under another name. `others` includes its neighbours. */
+/**
+ * Whether `one`, a container of another Compose project, is really the deployed service under another project name.
+ * `others` includes the remaining containers of that project.
+ */
 function isTwin({ config, folder, plan, script }: Project, one: Container, others: readonly Container[]): boolean {
   const services = servicesOf(one.labels);
   const isOtherService = services.length > 0 && !services.includes(script.service);
@@ -55,7 +61,8 @@ function isTwin({ config, folder, plan, script }: Project, one: Container, other
 }
 
 async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan }: Project, old: Container) {
-  // The labels have the paths from before a move. Their folder is that of the first file, which can lie below ours.
+  // The project may have moved since the container got the paths in its labels, so map them to the present folder.
+  // `old.folder` is the folder of the first Compose file, which can be a subfolder of the project's folder.
   const formerFolder = realPathOf(old.folder) ?? "";
   const base = formerFolder.startsWith(folder + sep) ? formerFolder : folder;
   const present = (paths: readonly string[]) =>
@@ -71,7 +78,7 @@ async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan 
   const files = present(old.files);
   const envFiles = present(old.envFiles);
   const changedMsOf = (name: string) => statSync(resolve(folder, name), { throwIfNoEntry: false })?.ctimeMs ?? Infinity;
-  // An override that is newer than the container is an edit.
+  // An override file was left out on purpose only if it is older than the container. A newer file is a later edit.
   const wasLeftOut = (name: string) => !files.includes(name) && changedMsOf(name) < old.createdMs;
   const wereChosen = files.some((name) => !defaultFile.test(name)) || overrides.some(wasLeftOut);
   if (wereChosen && !isSet("COMPOSE_FILE") && !isSameFor(plan.versioned, config, await readWith(files)))
@@ -79,7 +86,7 @@ async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan 
       `${old.name} was started with other Compose files than the deploy would use. Add COMPOSE_FILE=${files.join(":")} to ${envFile.path}`,
     );
   if (envFiles.every((name) => name === ".env")) return;
-  // Both get the same files, because the other variables lack the COMPOSE_FILE of `.env`.
+  // Both reads name the Compose files explicitly, because with --env-file Compose misses a COMPOSE_FILE in `.env`.
   const [now, then] = await Promise.all([readWith(files), readWith(files, envFiles)]);
   if (isSameFor(plan.versioned, now, then)) return;
   const others = envFiles.filter((name) => name !== ".env").join(", ");
@@ -89,7 +96,10 @@ async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan 
   );
 }
 
-/** Compares these parts and the volumes, as far as `then` has them. A project that Compose could not read is undefined. */
+/**
+ * Whether `parts` and the volumes are the same in both configurations. Entries that `then` lacks are ignored. A
+ * configuration that Compose could not read is undefined, and counts as different.
+ */
 function isSameFor(parts: readonly string[], now: Config | undefined, then: Config | undefined): boolean {
   if (now === undefined || then === undefined) return false;
   const isSame = (value: unknown, former: unknown) => former === undefined || isDeepStrictEqual(value, former);

@@ -1,4 +1,4 @@
-/** What a deploy does with each part of a Compose file. Pure. */
+/** Decides what a deploy does with each part (Compose service) of a Compose file. Pure. */
 
 import { isDeepStrictEqual } from "node:util";
 import { type Config, findNeeded, isFixedPort, type Labels, type Part, servicesOf } from "./config.ts";
@@ -7,43 +7,43 @@ import type { Container } from "./container.ts";
 /** The exit codes after SIGKILL and SIGTERM. */
 const stopCodes = [137, 143];
 
-/** What runs before the deploy. */
+/** The state of the project's containers before the deploy. */
 export interface Running {
   readonly containers: readonly Container[];
-  /** By part: the labels that its container has from its image. */
+  /** For each part (Compose service): the labels that its container has inherited from its image. */
   readonly imageLabels: ReadonlyMap<string, Labels>;
   /** All instances of the service on this member fail their checks. */
   readonly isDown: boolean;
 }
 
 export interface Plan {
-  /** The parts that provide the deployed service, with their numbers of containers. */
+  /** The "own" parts: the Compose services that provide the deployed service, each with its number of containers. */
   readonly own: ReadonlyMap<string, number>;
-  /** The services that these provide. */
+  /** The names of all serf-ts services that the parts in `own` provide. */
   readonly services: readonly string[];
-  /** The parts that the own ones depend on, also through others. */
+  /** The parts that the parts in `own` depend on, directly or indirectly. */
   readonly needed: readonly string[];
   /** The parts that must have completed before an old container stops. */
   readonly migrations: readonly string[];
-  /** The followers that start early, because the own parts or the migrations need them, and they do not run or work. */
+  /** The dependencies of `own` and `migrations` that are not running, or may be broken. They are started early. */
   readonly missing: readonly string[];
-  /** The parts that start, or get the version, after the own ones. */
+  /** The parts, such as workers, that are started or get the new version after the parts in `own`. */
   readonly followers: readonly string[];
   /** The parts that run, and are left alone. */
   readonly untouched: readonly string[];
   /** The parts whose containers are instances of other services only. */
   readonly strangers: readonly string[];
-  /** The dependencies that are built from the service's folder, but do not get the version. */
+  /** The dependencies that are built from the deployed service's folder, but do not get the new version. */
   readonly unbuilt: readonly string[];
-  /** The containers of the service that run now. Their part can be gone from the file. */
+  /** The running containers of the deployed service, including those whose part was removed from the Compose file. */
   readonly old: readonly Container[];
-  /** Whether the own parts are the same in every version. */
+  /** Whether the Compose file defines the parts in `own` identically for every value of VERSION. */
   readonly ignoresVersion: boolean;
-  /** The parts that get the version, with the own ones and the migrations. */
+  /** All parts that get the new version, including those in `own` and `migrations`. */
   readonly versioned: readonly string[];
 }
 
-/** What runs, beside what will run. */
+/** The containers from before the deploy, together with the Compose file and the plan that they are compared with. */
 export interface Comparison {
   readonly config: Config;
   readonly plan: Plan;
@@ -53,14 +53,17 @@ export interface Comparison {
   readonly upstreams: ReadonlyMap<string, readonly string[]>;
 }
 
-/** `other` is the same file with another version. Throws if no part provides the service. */
+/**
+ * Plans the deploy of `service`. `other` is `config` read with another VERSION, which shows the parts that use that
+ * variable. Throws if no part provides the service.
+ */
 export function planDeploy(service: string, config: Config, other: Config, running: Running): Plan {
   const { containers, imageLabels } = running;
   const parts = config.services;
   const names = Object.keys(parts);
   const provided = (name: string) => servicesOf({ ...imageLabels.get(name), ...parts[name]!.labels });
   const labelled = names.filter((name) => provided(name).includes(service));
-  // The label can come from an image that is not here yet.
+  // Without a label serf.service, use the part with the service's name. The label may be in an image not yet pulled.
   const own = labelled.length > 0 ? labelled : names.filter((name) => name === service);
   if (own.length === 0)
     throw new Error(
@@ -80,7 +83,7 @@ export function planDeploy(service: string, config: Config, other: Config, runni
   const alive = containers.filter(({ isStopped }) => !isStopped);
   const runs = (name: string) => alive.some(({ part }) => part === name);
   const instances = alive.filter(({ labels }) => servicesOf(labels).includes(service));
-  // A part that has lost the label must be replaced, because its container would stay an instance.
+  // A part that has lost the label serf.service must be replaced, because its old container would stay an instance.
   const stays = (name: string) => !replaced.includes(name) && !instances.some(({ part }) => part === name);
   const rest = names.filter((name) => !own.includes(name) && !migrations.includes(name));
   const untouched = rest.filter((name) => runs(name) && stays(name));
@@ -118,7 +121,8 @@ function hasCodeOf(own: Part, other: Part, isNeeded: boolean): boolean {
 
 /** Whether the present version of a dependency may keep the new containers from starting, or from passing their checks. */
 function mayBeBroken({ services }: Config, name: string, { containers, isDown }: Running): boolean {
-  // A part that nobody waits for can have the HEALTHCHECK of the web server's image, which it never passes.
+  // Health counts only if another part waits for it with service_healthy. Otherwise the part may just have inherited
+  // the HEALTHCHECK of the web server's image, which it never passes.
   const mustBeHealthy = Object.values(services).some(
     ({ depends_on }) => depends_on[name]?.condition === "service_healthy",
   );
@@ -126,15 +130,19 @@ function mayBeBroken({ services }: Config, name: string, { containers, isDown }:
   return isDown || containers.some((one) => one.part === name && !one.isStopped && fails(one));
 }
 
-/** Returns the followers that start before the cutover if the service is down. It may need them without `depends_on`. */
+/**
+ * Returns the other parts to start before the cutover if no container of the service is running. The service may need
+ * them even without `depends_on`. Parts that get the version, or depend on one that does, are left out.
+ */
 export function findCompanions(config: Config, { followers, missing, old, versioned }: Plan): string[] {
   const needsVersion = (name: string) => [name, ...findNeeded(config, [name])].some((one) => versioned.includes(one));
   return old.length > 0 ? [] : followers.filter((name) => !missing.includes(name) && !needsVersion(name));
 }
 
 /**
- * Returns the followers with the version that may run to an end. They did not run beside the other parts, nobody has
- * stopped them, and Docker would not restart them. A stopped project does not show that.
+ * Returns the followers that get the version and are probably one-off jobs. Such a part was not running before the
+ * deploy, was not stopped by a signal, and has no policy that always restarts it. If the whole project was stopped,
+ * jobs cannot be told from servers, and the list is empty.
  */
 export function findJobs({ config, containers, plan }: Comparison): string[] {
   if (containers.every(({ isStopped }) => isStopped)) return [];

@@ -18,7 +18,7 @@ export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
 
 interface Machine {
   readonly engine: Engine;
-  /** The variables of the script. */
+  /** The environment variables of the deploy's script. */
   readonly variables: Environment;
 }
 
@@ -34,7 +34,7 @@ export async function readProject(path: string, version: string, script: DeployS
   const [[config, other], deployStatus] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
   const running = containers.filter(({ isStopped }) => !isStopped);
-  // These parts were started with --profile, or are gone from the file.
+  // Running parts that `config` lacks were started with --profile, or have been removed from the Compose file.
   const hidden = running.map(({ part }) => part).filter((part) => !(part in config.services));
   if (hidden.length > 0)
     try {
@@ -47,7 +47,7 @@ export async function readProject(path: string, version: string, script: DeployS
   ignoreEnvFileChanges(other, config, envFile);
   const imageLabels = await readImageLabels(docker, containers);
   const plan = planDeploy(script.service, config, other, { containers, imageLabels, isDown: isDown(deployStatus) });
-  // To Compose, the old containers of a renamed part are orphans.
+  // Compose treats the old containers of a renamed part as orphans, and must not remove them before the cutover.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
   const neighbours = running.filter(({ part }) => !plan.own.has(part));
   return {
@@ -66,9 +66,9 @@ export async function readProject(path: string, version: string, script: DeployS
     passesEnvFile: Object.values(config.services).some((part) => getsEnvFile(part, envFile)),
     isSet: (variable: string) => Boolean(variables[variable]) || envFile.names.includes(variable),
     config,
-    /** The same file with another version. */
+    /** The Compose file read with another VERSION. A comparison with `config` shows what depends on the version. */
     other,
-    /** As they were before the deploy. */
+    /** The project's containers as they were before the deploy. */
     containers,
     upstreams: await readUpstreams(docker, neighbours),
     plan,
@@ -80,14 +80,17 @@ function explainNoFile(error: Error): never {
   throw new Error(`${error.message}. If the file is not compose.yaml, add COMPOSE_FILE=NAME to the project's .env`);
 }
 
-/** The output of Compose shows `env_file` only by its variables. */
+/**
+ * Whether a part seems to get `.env` through `env_file`. `docker compose config` prints only the resulting variables,
+ * so this checks that the part has all variables of the file.
+ */
 function getsEnvFile({ environment }: Part, envFile: EnvFile): boolean {
   return envFile.names.every((name) => name in environment);
 }
 
 /**
- * Gives `other` the values that `config` has from `.env`. A line such as RELEASE=${VERSION} there is no reason to
- * replace a database.
+ * Copies the variables that come from `.env`, except VERSION, from `config` to `other`. Otherwise a line such as
+ * RELEASE=${VERSION} in `.env` would make a database seem to depend on the version, and the deploy would replace it.
  */
 function ignoreEnvFileChanges(other: Config, config: Config, envFile: EnvFile): void {
   const keys = envFile.names.filter((key) => key !== "VERSION");
@@ -103,7 +106,10 @@ function addParts(config: Config, all: Config, parts: readonly string[]): void {
   Object.assign(config, { networks: all.networks, volumes: all.volumes });
 }
 
-/** Only the image of an instance can have a label that counts. If that image is gone, its container has the only copy. */
+/**
+ * Resolves to the labels of each part's image. Only containers with a label serf.service are examined, because no other
+ * label matters. If an image has been deleted, its container's labels are the only copy, and are used instead.
+ */
 async function readImageLabels(docker: Docker, containers: readonly Container[]) {
   const instances = containers.filter(({ labels }) => servicesOf(labels).length > 0);
   const labelsOf = async ({ imageId, labels }: Container) => (await docker.findImage(imageId))?.labels ?? labels;

@@ -9,7 +9,7 @@ interface Dependent {
   readonly needs: "recreate" | "restart" | "reload";
 }
 
-/** These proxies ask for the address of a name only when they start. */
+/** Matches the proxies that resolve a host name only once, when they start. */
 const resolvesOnce = /(^|[\s/])(nginx(-unprivileged)?|openresty|haproxy|varnishd?|httpd-foreground)($|[\s:@])/;
 const resolvesAgain = /caddy|traefik/;
 const canReload = /nginx|openresty/;
@@ -22,7 +22,10 @@ function runs(program: RegExp, { command, image }: Container): boolean {
   return program.test([image, ...command].join(" "));
 }
 
-/** Returns the parts that get the version and answer the requests, while the label is on a proxy before them. */
+/**
+ * Detects a label serf.service that is on a proxy instead of the application. Returns the parts behind that proxy,
+ * which get the version and really answer the requests.
+ */
 export function findBehindProxy({ config, containers, plan }: Comparison): string[] {
   const ownParts = [...plan.own.keys()].map((own) => config.services[own]!);
   const shared = ownParts.flatMap(sharedBy);
@@ -39,7 +42,7 @@ export function findBehindProxy({ config, containers, plan }: Comparison): strin
   });
 }
 
-/** Returns the former containers whose addresses no container of their part has now. */
+/** Returns the containers from before the deploy whose IP addresses no container of the same part has `now`. */
 export function findLostAddresses({ containers, plan }: Comparison, now: readonly Container[]): Container[] {
   const keepsAddress = ({ addresses, id, part }: Container) => {
     const stillRuns = now.some((one) => one.id === id && !one.isStopped);
@@ -48,7 +51,10 @@ export function findLostAddresses({ containers, plan }: Comparison, now: readonl
   return containers.filter((one) => !plan.migrations.includes(one.part) && !keepsAddress(one));
 }
 
-/** Returns the containers of these parts that have stayed, but hold on to a container that is gone. */
+/**
+ * Returns the running containers of `parts` that the deploy has kept, but that still refer to a removed container or
+ * its address. Each comes with the action that repairs it.
+ */
 export function findDependents(before: Comparison, now: readonly Container[], parts: readonly string[]) {
   const { config, containers } = before;
   const gone = containers.filter(({ id }) => !now.some((one) => one.id === id));
@@ -67,14 +73,18 @@ export function hasHostName({ aliases, name }: Container, host: string): boolean
   return host === name || aliases.includes(host);
 }
 
-/** Whether a container may go on using the server's former address. Only nginx can be asked, so the rest is a guess. */
+/**
+ * Whether `proxy` may keep using the former IP address of `server`. Only nginx can list the hosts that it uses. For
+ * other programs, this is a guess from the image, the command and the Compose file.
+ */
 function mayKeepAddress({ config, plan, upstreams }: Comparison, proxy: Container, server: Container): boolean {
   if (upstreams.get(proxy.id)?.some((host) => hasHostName(server, host))) return true;
   const { depends_on, extra_hosts, ports } = config.services[proxy.part]!;
   const isEntrance = ports.length > 0 && ![...plan.strangers, ...plan.needed].includes(proxy.part);
   if (server.part in depends_on) return runs(resolvesOnce, proxy) || (isEntrance && !runs(resolvesAgain, proxy));
   const isNeighbour = server.networks.some((name) => proxy.networks.includes(name));
-  // A proxy with `extra_hosts` may ask the balancer on the host. A restart would lose its requests, but a reload does not.
+  // A proxy with `extra_hosts` may send its requests to the balancer on the host, and not to `server`. So leave it
+  // alone unless it can reload: a restart would lose requests, but a reload does not.
   const isSpared = extra_hosts && !runs(canReload, proxy);
   return runs(resolvesOnce, proxy) && isEntrance && isNeighbour && !isSpared;
 }
@@ -85,7 +95,10 @@ function sharedBy({ ipc, network_mode, pid, volumes_from }: Part): string[] {
   return [...owners, ...volumes_from.map((entry) => entry.split(":")[0]!)];
 }
 
-/** Returns a container that stays, but is not in a network in which the new containers would look for it. */
+/**
+ * Returns a container that the deploy keeps, but that the new containers could not reach. The Compose file gives them a
+ * common network, but the running container is not in it.
+ */
 export function findCutOff({ config, containers, plan }: Comparison): Container | undefined {
   const networksOf = (part: string) =>
     Object.keys(config.services[part]!.networks).flatMap((key) => config.networks[key]?.name ?? []);

@@ -28,7 +28,7 @@ export async function startBeside(project: Project): Promise<void> {
   await checkUpstreams(project);
 }
 
-/** Fails if an nginx asks for a name that only the old containers have. */
+/** Throws if an nginx of the project sends requests to a host name that only the old containers have. */
 async function checkUpstreams(project: Project): Promise<void> {
   const { config, containers, docker, plan, upstreams } = project;
   const withoutOld = (all: readonly Container[]) => all.filter(({ id }) => !plan.old.some((old) => old.id === id));
@@ -44,7 +44,7 @@ async function checkUpstreams(project: Project): Promise<void> {
   }
 }
 
-/** `oldStay` says that the old containers can run during the migrations. */
+/** Replaces the service's containers without start_first. With `oldStay`, the old ones run during the migrations. */
 export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
   const { compose, config, containers, plan } = project;
   const own = [...plan.own.keys()];
@@ -70,10 +70,11 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
   await renewDependents(project, own);
 }
 
-/** Gives the version to the migrations, and to the dependencies that do not run or work. */
+/** Creates containers of the new version for the migrations, and for dependencies that are stopped or broken. */
 async function createDependencies(project: Project): Promise<void> {
   const { compose, config, plan } = project;
-  // Compose would take the migration of a cancelled deploy for this version's, or stop it halfway.
+  // Wait for a migration that still runs from a cancelled deploy. Otherwise Compose would mistake it for this version's
+  // migration, or stop it halfway.
   await awaitParts(
     project,
     plan.migrations,
@@ -83,15 +84,15 @@ async function createDependencies(project: Project): Promise<void> {
   if (parts.length > 0) await withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
 }
 
-/** Starts all that does not run, in the order of `depends_on`. It replaces nothing. */
+/** Starts the migrations, the service and its dependencies in the order of `depends_on`, keeping running containers. */
 async function migrateAndStart(project: Project, counts: Counts): Promise<void> {
   const { compose, config, plan } = project;
   await compose.show("up", "--detach", "--no-recreate", ...scaled(counts), ...plan.migrations);
-  // These come second, because a proxy among them exits if it cannot resolve the service's name.
+  // The companions start after the service, because a proxy among them exits if it cannot resolve the service's name.
   const companions = findCompanions(config, plan);
   if (companions.length > 0)
     await withVersion(project, () => compose.show("up", "--detach", ...only(config, companions)));
-  // Compose has not waited for a migration that only a worker needs.
+  // Wait for all migrations. `up` has waited only for those that the service depends on, not for those of a worker.
   const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
   reportInherited(project, ended);
   for (const one of ended) {
@@ -101,14 +102,17 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
   }
 }
 
-/** Creates the containers that inherit unnamed volumes. Compose passes these on only when it replaces a container. */
+/**
+ * Creates the new containers that take over the unnamed volumes of the old ones. Compose passes such volumes on only
+ * when it replaces a container, not when it adds one.
+ */
 async function createHeirs(project: Project, part: string): Promise<void> {
   const { compose, config, containers, docker, plan } = project;
   const former = containers.filter((one) => one.part === part);
   if (former.every((one) => unnamedMounts(config, one).length === 0)) return;
   const create = (count: number, files: readonly string[] = []) =>
     compose.with({ files }).read(...creating([[part, former.length + count]]), ...only(config, [part]));
-  // A container that never starts shows the volumes of the new image, and the files that Compose reads.
+  // Create a sample container that never starts. It shows the new image's volumes, and which files Compose reads.
   await create(1);
   const all = await docker.list(config.name);
   const sample = all.find((one) => one.part === part && isNew(project, one))!;
@@ -132,7 +136,10 @@ function overrideFor(part: string, mounts: readonly Mount[]): string {
   return JSON.stringify(override).replaceAll("$", () => "$$");
 }
 
-/** Containers that get `.env` by `env_file` would otherwise see the former version, and the next `up` would replace them. */
+/**
+ * Runs `create` with the new version in `.env`, if containers get that file through `env_file`. They would otherwise
+ * see the former version, and the next `docker compose up` would replace them.
+ */
 function withVersion({ envFile, passesEnvFile, version }: Project, create: () => Promise<void>): Promise<void> {
   return passesEnvFile ? envFile.whileVersion(version, create) : create();
 }

@@ -1,4 +1,4 @@
-/** What several steps of a deploy do with the containers of a project. */
+/** Operations on the containers of a project that several steps of a deploy share. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
@@ -16,7 +16,7 @@ export async function listParts({ config, docker }: Project, parts: readonly str
   return parts.length === 0 ? [] : (await docker.list(config.name)).filter(({ part }) => parts.includes(part));
 }
 
-/** Resolves to the containers of these parts, when `whyWait` has a reason for none of them. */
+/** Polls the containers of `parts` until `whyWait` returns false for all of them, and then resolves to them. */
 export async function awaitParts(
   project: Project,
   parts: readonly string[],
@@ -37,7 +37,7 @@ export function isNew({ containers }: Project, { id }: Container): boolean {
   return !containers.some((one) => one.id === id);
 }
 
-/** In place, a container that Compose has left as it was counts too. */
+/** Resolves to the service's new containers. Without start_first, a container that Compose has kept counts too. */
 export async function listNew(project: Project): Promise<Container[]> {
   const own = await listParts(project, [...project.plan.own.keys()]);
   return own.filter((one) => !project.startsFirst || isNew(project, one));
@@ -49,7 +49,10 @@ export function reportInherited(project: Project, containers: readonly Container
       project.script.say(`${added.name} keeps the volume ${source} at ${target}`);
 }
 
-/** Resolves to those of the parts that it has restarted or replaced. */
+/**
+ * Reloads, restarts or recreates the containers of `parts` that still refer to a replaced container. Resolves to the
+ * parts that were restarted or recreated.
+ */
 export async function renewDependents(project: Project, parts: readonly string[]): Promise<string[]> {
   const { compose, config, docker, script } = project;
   if (parts.length === 0) return [];
@@ -73,13 +76,13 @@ export async function renewDependents(project: Project, parts: readonly string[]
   return [...recreated, ...restarted];
 }
 
-/** Each container gets its stop signal and its time. */
+/** Stops the containers gracefully: `docker stop` uses each container's own stop signal and grace period. */
 export async function stop({ docker }: Project, containers: readonly Container[]): Promise<void> {
   const running = containers.filter(({ isStopped }) => !isStopped);
   if (running.length > 0) await docker.read(["stop", ...running.map(({ name }) => name)]);
 }
 
-/** Volumes stay. */
+/** Removes the containers, even running ones, but keeps their volumes. */
 export async function remove({ docker }: Project, containers: readonly Container[]): Promise<void> {
   if (containers.length > 0) await docker.read(["rm", "--force", ...containers.map(({ id }) => id)]);
 }

@@ -13,7 +13,8 @@ export async function refuseUnsetVariables({
   plan,
 }: Project): Promise<void> {
   for (const variable of config.unset) {
-    // The value 1 can make the file invalid, as in a path. Then each change counts that the version does not explain.
+    // Read the file with the variable set to 1, to see which values of a container depend on it. That can make the file
+    // invalid, for example in a path. Then every changed value is suspect, unless it depends on the version.
     const ifSet = await compose
       .with({ variables: { [variable]: "1" } })
       .config()
@@ -29,7 +30,10 @@ export async function refuseUnsetVariables({
   }
 }
 
-/** A variable of the operator's shell that has a default in the file looks like an edit. */
+/**
+ * Warns of variables whose values differ from those in the old container. The operator's shell may have overridden a
+ * default of the Compose file. That cannot be told from an edit of the file, so it is only a warning.
+ */
 export function warnOfVariables({ config, envFile, other, script }: Project, old: Container): void {
   const keys = findChangedVariables(config, old).filter(
     (key) => !envFile.names.includes(key) && !differsIn(config, other, old.part, key),
@@ -48,7 +52,7 @@ function differsIn(a: Config, b: Config, part: string, key: string): boolean {
 function findChangedVariables(config: Config, { environment, part }: Container): string[] {
   const hasChanged = ([key, value]: [string, string | null | undefined]) => {
     const former = environment.find((line) => line.startsWith(`${key}=`));
-    // Compose prints each $ twice.
+    // `docker compose config` escapes each $ as $$.
     return former !== undefined && former !== `${key}=${value?.replaceAll("$$", "$")}`;
   };
   const variables = Object.entries(config.services[part]?.environment ?? {});

@@ -16,23 +16,26 @@ export function sourceOf(config: Config, part: string, target: string): string |
   return type === "volume" ? (config.volumes[source]?.name ?? source) : posix.resolve("/", source);
 }
 
-/** Returns the writable mounts whose source the file does not name. */
+/** Returns the container's volumes and writable bind mounts for which the Compose file names no source. */
 export function unnamedMounts(config: Config, { mounts, part }: Container): Mount[] {
   const withData = mounts.filter(({ read_only, type }) => type === "volume" || !read_only);
   return withData.filter(({ target }) => !sourceOf(config, part, target));
 }
 
-/** Returns, for one successor each, the mounts that Compose would pass on. `sample` is a successor without any. */
+/**
+ * Returns one list for each new container of a part: the mounts that Compose would pass on to it from an old container.
+ * `sample` is a new container that has inherited nothing.
+ */
 export function findInheritances(config: Config, containers: readonly Container[], sample: Container): Mount[][] {
   const others = containers.filter(({ id }) => id !== sample.id);
-  // A volume that another container has comes from `volumes_from`.
+  // Find the sample's fresh, empty volumes. A volume that another container also has comes from `volumes_from`.
   const empty = unnamedMounts(config, sample).filter((one) => one.type === "volume" && !isMounted(one, others));
   const predecessors = others.filter(({ part }) => part === sample.part);
   const runningFirst = predecessors.sort((a, b) => Number(a.isStopped) - Number(b.isStopped));
   const legacyOf = ({ mounts }: Container) =>
     empty.flatMap(({ target }) => mounts.filter((one) => one.target === target));
   const legacies = runningFirst.map(legacyOf).filter((mounts) => mounts.length > 0);
-  // After an interrupted deploy, a container and its successor have the same volumes.
+  // Pass each volume on only once. After an interrupted deploy, a container and its successor have the same volumes.
   return legacies.filter((mounts, index) => !legacies.slice(0, index).some((earlier) => shareVolume(mounts, earlier)));
 }
 
@@ -57,7 +60,7 @@ export function findChangedMounts(config: Config, { mounts, part }: Container) {
     .filter(({ next, source }) => next !== source);
 }
 
-/** Returns the unnamed volumes that have no heir, because their part is gone from the file. */
+/** Returns the container's unnamed volumes if its part was removed from the Compose file, so nothing inherits them. */
 export function findOrphanedVolumes(config: Config, { mounts, part }: Container): Mount[] {
   return part in config.services ? [] : mounts.filter(({ source }) => unnamedVolume.test(source));
 }

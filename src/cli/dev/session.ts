@@ -27,7 +27,7 @@ export class DevSession {
   private readonly timer: NodeJS.Timeout;
   private cpu = process.cpuUsage();
   private cpuAtMs = performance.now();
-  /** Called after each census. */
+  /** Called at each tick, with whether all nodes have a correct member list. */
   private observers: ((agreed: boolean) => void)[] = [];
 
   constructor(cluster: LocalCluster, view: View) {

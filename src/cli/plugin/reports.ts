@@ -16,7 +16,7 @@ export function listReport(plugins: readonly PluginInstanceView[], notice: strin
   };
 }
 
-/** Sorts the plugins by name. */
+/** Returns the output of `serf plugin search`, sorted by name. */
 export function searchReport(found: readonly PluginFound[]): Report {
   const plugins = [...found].sort((a, b) => (a.name < b.name ? -1 : 1));
   const line = ({ name, description, origin }: PluginFound) =>
@@ -40,7 +40,7 @@ export function describeInstance({ instance, state, status, problem }: PluginIns
   return [`${instance} is ${state}`, status, problem].filter((part) => part !== "").join(": ");
 }
 
-/** Names the keys as the command line does. */
+/** Returns an instance for JSON output, whose keys are in snake_case. */
 export function instanceJson({ startedFor, ...view }: PluginInstanceView) {
   return { ...view, started_for: startedFor };
 }
@@ -91,7 +91,7 @@ function infoText(info: PluginInfo): string {
   return parts.join("\n\n");
 }
 
-/** The answer to the name of a plugin without an action. */
+/** Returns the message for `serf plugin NAME` without an action. It lists the plugin's actions. */
 export function describeActions(info: PluginInfo): string {
   const name = info.instance?.instance ?? info.plugin;
   if (info.instance === undefined) return `${name} is not installed. To install it, run "serf plugin install ${name}".`;

@@ -1,6 +1,7 @@
 /**
- * Loads bundles with the code that V8 compiled when the same command last ran. V8 checks only its own version and flags,
- * and would run stale or damaged code. So a cache file begins with a checksum of the source and of that code.
+ * Loads bundles with a cache of the code that V8 compiled when the same command last ran. V8 checks only its own
+ * version and flags, and would run a stale or damaged cache. So a cache file begins with a checksum of the bundle's
+ * source and of the compiled code.
  */
 
 import { lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
@@ -9,12 +10,12 @@ import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 import { readInvocation } from "./process-name.ts";
 
-/** A command that runs for longer has compiled its start by then. */
+/** A long-running command saves its cache after this time, because V8 has compiled its startup code by then. */
 const saveAfterMs = 5_000;
 const sumBytes = 4;
 const loaded = new Map<string, { exports: unknown }>();
 
-/** As `require`, for the bundles beside this one and for Node's modules. */
+/** Works like `require`, for the bundles in this folder and for Node's built-in modules. */
 export function loadBundle(name: string): unknown {
   if (!name.startsWith("./")) return require(name);
   if (!loaded.has(name)) {
@@ -47,19 +48,25 @@ function compile(name: string): Script {
   return script;
 }
 
-/** Returns undefined or throws unless only this user and root can change the folder. */
+/**
+ * Returns the path of the cache file for this bundle and command, or undefined for no cache. If anyone but this user
+ * and root can change the cache folder, it returns undefined or throws.
+ */
 function cachePath(bundle: string): string | undefined {
   const { HOME: home = "", XDG_CACHE_HOME: named = "", NODE_DISABLE_COMPILE_CACHE: isOff } = process.env;
   const [command = "", ...words] = readInvocation().words;
   const caches = isAbsolute(named) ? named : join(home, ".cache");
-  // Help would leave a cache without the code of the command's work.
+  // A call with -h gets no cache, because it would save one that lacks the code which the command normally runs.
   if (isOff || !isAbsolute(caches) || !/^[a-z-]+$/.test(command) || words.some((word) => /^--?h(elp)?$/.test(word)))
     return undefined;
   const folder = privateFolder(join(caches, "serf-ts"));
   return folder && join(folder, `${bundle}.${command}`);
 }
 
-/** Creates at most `missingMax` folders, so that a user without a home gets none. Returns the real path. */
+/**
+ * Returns the real path of a folder that only this user and root can change, or else undefined. Creates at most
+ * `missingMax` missing levels of the path, so that it does not create a home for a user who has none.
+ */
 function privateFolder(path: string, missingMax = 2): string | undefined {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {
     if (missingMax === 0 || !privateFolder(dirname(path), missingMax - 1)) return undefined;
@@ -70,7 +77,10 @@ function privateFolder(path: string, missingMax = 2): string | undefined {
   return undefined;
 }
 
-/** In a sticky folder such as /tmp, others can add entries, but not replace ours. Always false on Windows. */
+/**
+ * Whether this user owns the path, and no other user can write to it. A parent folder (`isAbove`) may also belong to
+ * root, or be sticky like /tmp, where others can add entries but not replace this user's. Always false on Windows.
+ */
 function isPrivate(path: string, isAbove = false): boolean {
   const { mode, uid } = lstatSync(path);
   const isOwned = uid === process.geteuid?.() || (isAbove && uid === 0);
@@ -82,15 +92,15 @@ function write(path: string, code: Buffer, sumOf: (code: Buffer) => number): voi
   sum.writeUInt32LE(sumOf(code));
   rmSync(path, { force: true });
   try {
-    // A reader of half the file finds a wrong checksum.
+    // The write need not be atomic: a process that reads a half-written file finds a wrong checksum.
     writeFileSync(path, Buffer.concat([sum, code]), { flag: "wx", mode: 0o600 });
   } catch {
-    // It must not keep the last room of a full disk.
+    // Remove the partial file, so that it does not take up the last space of a full disk.
     rmSync(path, { force: true });
   }
 }
 
-/** The cache only saves time, so no error of it matters. */
+/** Runs `work` and ignores its errors. The cache only saves time, so the command must work without it. */
 function attempt<T>(work: () => T): T | undefined {
   try {
     return work();

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 
-/** The script `serf` of a clone passes its own path in this first argument. */
+/** In a git clone, the wrapper script `serf` passes its own path in a first argument with this prefix. */
 const calledAs = "--called-as=";
 
 /** The path by which the command was started, and its arguments. */
@@ -23,6 +23,6 @@ export function nameProcess(path: string, words: readonly string[]): void {
     // Setting the title also sets the process name, to the first 15 bytes of the title.
     writeFileSync("/proc/self/comm", "serf");
   } catch {
-    // Without /proc, these programs do not work either.
+    // Ignore the error: without /proc, `pidof` and `pgrep` do not work anyway.
   }
 }

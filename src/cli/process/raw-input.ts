@@ -19,7 +19,7 @@ const thisProcess: RawSource = {
   read: (file) => readFileSync(`/proc/self/${file}`),
 };
 
-/** Returns the arguments after the command's name, or undefined if the original bytes cannot be read. */
+/** Returns the command-line arguments `words` with their original bytes, or undefined if these cannot be read. */
 export function rawWords(words: readonly string[], source: RawSource = thisProcess): readonly string[] | undefined {
   // Windows passes Unicode text, so U+FFFD was really typed.
   if (source.platform === "win32" || !words.some((word) => word.includes(replaced))) return words;

@@ -1,9 +1,9 @@
-/** What each member of a deploy does, and why it waits. */
+/** Tracks which step of a deploy each member is in, and why it waits, for the progress display. */
 
 import type { RunPhase } from "../../rpc/runs.ts";
 
 const askEveryMs = 1_000;
-/** The line of progress names no more members. */
+/** The maximum number of members whose checks are polled at once. The progress line shows no more names than this. */
 const askedMax = 3;
 
 const phaseTexts: Readonly<Record<Exclude<RunPhase, "waiting">, string>> = {
@@ -33,7 +33,7 @@ export class DeploySteps {
     this.healthTimeoutMs = healthTimeoutMs;
   }
 
-  /** "waiting" also stands for a member that has its result. */
+  /** Records that a member has entered a phase. Pass "waiting" also for a member that has finished. */
   enter(node: string, phase: RunPhase): void {
     if (phase === this.steps.get(node)?.phase) return;
     this.steps.delete(node);
@@ -48,7 +48,7 @@ export class DeploySteps {
     this.steps.clear();
   }
 
-  /** Returns the words for a member that waits for its checks, such as "42s left, HTTP 503". */
+  /** Describes the wait of a member for its checks, such as "42s left, HTTP 503". Undefined in any other phase. */
   describeWait(node: string): string | undefined {
     const step = this.steps.get(node);
     if (step?.phase !== "checking") return undefined;
@@ -61,7 +61,7 @@ export class DeploySteps {
     const lasts = () => this.steps.get(node) === step;
     for (;;) {
       await new Promise((resolve) => setTimeout(resolve, askEveryMs).unref());
-      // The deploy does not depend on this answer.
+      // The result is only for display, so a failed request keeps the last result.
       const failure = lasts() ? await this.askCheck(node).catch(() => step.failure) : "";
       if (!lasts()) break;
       const isNews = failure !== "" && headOf(failure) !== headOf(step.failure);
@@ -72,7 +72,7 @@ export class DeploySteps {
   }
 }
 
-/** Leaves out the count of passes, which differs in each result. */
+/** Returns a check's result without the count of passes after the comma, which would make every result look new. */
 function headOf(result: string): string {
   return result.split(", ")[0]!;
 }

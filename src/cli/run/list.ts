@@ -12,7 +12,6 @@ import { padColumns, printableJson } from "../output.ts";
 const titles = ["ID", "HANDLER", "STARTED", "BY", "STATE", "RESULTS"];
 const namesMax = 5;
 
-/** Returns the exit code. */
 export function printRunList({ runs, unanswered }: RunList, format: string, terminal: Terminal): number {
   if (format === "json") terminal.print(printableJson({ runs: runs.map(runJson), unanswered }));
   else if (runs.length === 0) terminal.print("No member that answered remembers a run.");
@@ -47,7 +46,7 @@ function runJson(run: ListedRun) {
   };
 }
 
-/** A member can send any number. */
+/** Formats a time without milliseconds. Returns "unknown" for an invalid time, because a member can send any number. */
 function timeOf(ms: number): string {
   return (new Date(ms).toJSON() ?? "unknown").replace(/\.\d+Z$/, "Z");
 }

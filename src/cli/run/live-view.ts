@@ -8,7 +8,7 @@ import type { Terminal } from "../command.ts";
 import type { DeploySteps } from "./deploy-steps.ts";
 import { LabelledOutput } from "./output-lines.ts";
 
-/** A line without an end is printed in parts of about this length. */
+/** Output that has no line break is printed in pieces of about this length. */
 const lineLengthMax = 64 * 1024;
 const eraseLine = "\r\x1b[K";
 
@@ -25,11 +25,11 @@ export class LiveView {
   private notOk = 0;
   /** Set while the line of progress is shown. */
   private ticker: NodeJS.Timeout | undefined;
-  /** Until the first step of a signed run, `ssh-keygen` may be asking at the terminal. */
+  /** True until the first step of a signed run. No progress is drawn then, because `ssh-keygen` may be prompting. */
   private isSigning: boolean;
   private readonly steps: DeploySteps | undefined;
 
-  /** With `steps`, the run is a deploy. Without a line of progress, each of its steps goes to standard error. */
+  /** `steps` is given only for a deploy. If no progress line is shown, each step is printed to standard error. */
   constructor(name: string, terminal: Terminal, isSigned = false, steps?: DeploySteps) {
     this.steps = steps;
     if (steps) steps.onChange = (line) => this.reportStep(line);
@@ -82,12 +82,12 @@ export class LiveView {
     this.ticker = undefined;
   }
 
-  /** A dry run and JSON have no `lines`, and stay quiet. */
+  /** Prints a deploy's step if no progress line is shown. In a dry run or with JSON, `lines` is unset: no output. */
   private reportStep(line: string): void {
     if (this.lines !== undefined && this.ticker === undefined) this.terminal.printError(escapeUnprintable(line));
   }
 
-  /** A pipe gets only the summary, which scripts read. */
+  /** Counts a failure, and prints it at once on a terminal. A pipe gets it only in the summary, which scripts read. */
   private reportFailure({ node, reason, status }: RunResult): void {
     this.notOk += 1;
     if (this.terminal.screen === undefined || this.lines === undefined || status === "skipped") return;
@@ -107,7 +107,7 @@ export class LiveView {
 
   private addOutput(node: string, text: string): void {
     const all = (this.rests.get(node) ?? "") + text;
-    // A final carriage return waits, because a line feed can follow it.
+    // Hold back a carriage return at the very end, because the next chunk may begin with its line feed.
     const lineEnd = Math.max(all.lastIndexOf("\n"), all.slice(0, -1).lastIndexOf("\r")) + 1;
     const end = all.length - lineEnd > lineLengthMax ? all.length : lineEnd;
     this.rests.set(node, all.slice(end));

@@ -1,4 +1,4 @@
-/** The flags of `serf run` and `serf deploy`, and which go together. */
+/** The flags of `serf run` and `serf deploy`, and the checks for invalid combinations of them. */
 
 import { boolean, durationMs, integer, text, texts } from "../../base/options/options.ts";
 import { deployDrainMsDefault, drainTimeoutMsDefault, runWaitMsMax } from "../../rpc/runs.ts";

@@ -1,13 +1,13 @@
-/** Prints the output of scripts. It escapes control characters also in a pipe, because that often ends at a terminal. */
+/** Prints the output of scripts. Control characters are escaped even in a pipe, which often leads to a terminal. */
 
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { type Terminal, takesColour } from "../command.ts";
 
 const esc = "\x1b";
-/** GCC and grep erase to the end of the line after each colour. */
+/** Matches an ANSI style code, and the code "erase to end of line" that GCC and grep print after each colour. */
 const styles = new RegExp(`(${esc}\\[[\\d;:]{0,40}m)(?:${esc}\\[K)?`);
 const reset = `${esc}[0m`;
-/** Of the styles that last into a member's next line. */
+/** The limit on the length of the style codes that are carried over to a member's next line. */
 const carriedLengthMax = 200;
 
 export class LabelledOutput {
@@ -35,7 +35,10 @@ export class LabelledOutput {
       );
   }
 
-  /** A style ends with its line, so that it cannot reach the names or the lines of others. */
+  /**
+   * Returns a line with its colours. Resets the style at the end, so that it cannot affect the names or other members'
+   * lines, and resumes it on this member's next line.
+   */
   private inColour(node: string, line: string): string {
     const before = this.carried.get(node) ?? "";
     let style = before;
@@ -51,7 +54,10 @@ export class LabelledOutput {
 
 const escapes = new Map<string, string>();
 
-/** Keeps tabs and line feeds. Binary output has millions of control characters, often in a row. */
+/**
+ * Escapes control characters except tabs and line feeds. For speed, it caches the escapes and replaces repeats at once,
+ * because binary output has millions of control characters, often in a row.
+ */
 function escapeControls(text: string): string {
   return text.replace(/([^\P{Cc}\n\t])\1{0,255}/gu, (row, character: string) => {
     if (!escapes.has(character)) escapes.set(character, escapeUnprintable(character));

@@ -33,7 +33,8 @@ export async function withTargets(
     ...(options.nodes.length > 0 && { nodes: options.nodes }),
     ...(options.tags.length > 0 && { tags }),
   };
-  // A closed pipe ends the process at once, as in `serf run deploy | head -1`. That is not a success.
+  // A closed pipe ends the process at once, as in `serf run deploy | head -1`. That must not look like a success, so
+  // the exit code is 1 until the run has ended.
   const { exitCode } = process;
   process.exitCode = 1;
   const code = await withAgent(options, terminal, failure, (client) => use(client, targets));
@@ -55,7 +56,7 @@ export async function follow(
   start: (options: RunOptions) => Promise<RunReport>,
 ): Promise<RunReport> {
   const { dryRun, pauseMs, timeoutMs, waitHealthy, healthTimeoutMs } = options;
-  // The client checks the size.
+  // The batch size is a number or a string such as "25%". The client validates it.
   const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
   const { askCheck } = subject;
   const steps = askCheck && new DeploySteps(askCheck, healthTimeoutMs);

@@ -22,7 +22,7 @@ export function summaryLines(results: readonly RunResult[], dryRun: boolean): st
   });
 }
 
-/** Returns one line for each URL that a deploy has seen work. The others have had a warning. */
+/** Returns one line for each URL that worked when the deploy checked it. The other URLs have had a warning already. */
 export function describeCheckedUrls({ urls = [] }: RunReport): string[] {
   return urls.flatMap(({ answers, state, url }) =>
     state === "works" ? `Checked ${url}: ${[...new Set(Object.values(answers))].join(", ")}` : [],

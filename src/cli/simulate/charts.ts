@@ -12,7 +12,7 @@ export function agreementChart(samples: readonly Sample[]): string {
   const line: [number, number][] = [];
   const spanMs = last.atMs - first.atMs;
   let next = 0;
-  // Each column shows the lowest value of its time.
+  // Each column shows the lowest agreement among the samples in its time span.
   for (let column = 0; column < width; column++) {
     const untilMs = first.atMs + (spanMs * (column + 1)) / width;
     let worst = 1;

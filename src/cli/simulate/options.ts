@@ -107,7 +107,7 @@ export const simulateOptions = {
 
 export type SimulateOptions = ResolvedOptions<typeof simulateOptions>;
 
-/** "5%" or "0.05". */
+/** The option type for a share below 100%, written as "5%" or "0.05". */
 function share(): OptionType<number> {
   return {
     name: "percentage",

@@ -124,7 +124,7 @@ function load([first]: readonly Observations[]): PlotLine["points"] {
   });
 }
 
-/** The share of nodes that knew it, over time. */
+/** Returns the points of a curve over time: the percentage of nodes that had learned of an event or a failure. */
 function cumulative(
   all: readonly { readonly afterMs: readonly number[]; readonly receivers?: number; readonly observers?: number }[],
 ): PlotLine["points"] {

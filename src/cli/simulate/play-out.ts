@@ -1,6 +1,6 @@
 import type { Terminal } from "../command.ts";
 
-/** The longest time without a pause for signals. */
+/** The longest time that the simulation runs before it yields to the event loop, so that Ctrl-C is handled. */
 const turnMs = 50;
 const progressMs = 200;
 

@@ -8,7 +8,7 @@ use([LineChart, GridComponent, LegendComponent, TitleComponent, SVGRenderer]);
 export interface PlotLine {
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];
-  /** Keeps an identical line behind this one visible. */
+  /** Draws the line dashed, so that an identical line behind it stays visible. */
   readonly isDashed?: boolean;
 }
 

@@ -6,7 +6,7 @@ import { type MemberlistOptions, memberlistOptions } from "../../memberlist/opti
 import type { ForecastOptions } from "../../simulator/forecast.ts";
 import type { SimulateOptions } from "./options.ts";
 
-/** Translates the flags. Throws INVALID_OPTION for a wrong setting. */
+/** Converts the flags of `serf simulate` to the simulator's options. Throws INVALID_OPTION for a wrong setting. */
 export function toForecastOptions(options: SimulateOptions): ForecastOptions {
   const { nodes, seed, profile, loss, latencyMs, jitterMs, kill, powerLoss, event, quietMs, join } = options;
   return {
@@ -20,7 +20,8 @@ export function toForecastOptions(options: SimulateOptions): ForecastOptions {
     quietMs,
     memberlist: readSettings(options.set),
     latency: jitterMs === 0 ? latencyMs : { kind: "normal", meanMs: latencyMs, deviationMs: jitterMs },
-    // Joining takes most of the time, and does not change the other results.
+    // With -event or -kill, start with a formed cluster unless -join is given. Simulating the joins takes most of the
+    // time, and does not change the other results.
     formed: !join && (event || kill > 0),
   };
 }

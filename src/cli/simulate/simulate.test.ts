@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { runCommandLine } from "../command-line.ts";
-// The command loads it when it runs. Here, that would count as time of a test.
+// Load the simulator in advance. The command imports it on demand, which would count against a test's time limit.
 import "./simulate.ts";
 
 test.each([

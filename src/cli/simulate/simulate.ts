@@ -19,7 +19,7 @@ import { estimateTimeLeft, phases } from "./progress.ts";
 import { toForecastOptions } from "./settings.ts";
 import { compareSettings } from "./versus.ts";
 
-/** As in shells: 128 plus the number of the signal. */
+/** The exit code after Ctrl-C. As in shells, it is 128 plus the number of SIGINT. */
 const interruptedExitCode = 130;
 
 /** The results of a run, ready to print. */
@@ -103,7 +103,7 @@ async function play(
   };
 }
 
-/** "Simulating day.json: 12.3 s (41 s elapsed)" */
+/** Returns a function that describes the progress, such as "Simulating day.json: 12.3 s (41 s elapsed)". */
 function describeProgress(what: string, simulation: { readonly nowMs: number }): () => string {
   const beganMs = performance.now();
   return () => {

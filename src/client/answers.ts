@@ -8,7 +8,7 @@ import type { RecordOf } from "../rpc/commands.ts";
  * the reader.
  */
 export function iterableAtOnce(asked: Promise<Subscription<ReceivedAnswer>>): AsyncIterable<ReceivedAnswer> {
-  // Prevents an unhandled rejection if there is no reader.
+  // Prevents an unhandled rejection if the answers are never iterated.
   asked.catch(() => undefined);
   const iterate = (): AsyncIterator<ReceivedAnswer> => ({
     next: async () => (await asked).next(),

@@ -44,7 +44,7 @@ export type { QueryAnswer } from "../api/answers.ts";
 export type { AgentEvent } from "./events.ts";
 export type { MemberFilter } from "./options.ts";
 
-/** The number of unread answers that are kept. Answers arrive in a burst, before their reader can run. */
+/** The most unread answers that a query keeps. Many can arrive in a burst, before the program can read any. */
 const queryAnswersMax = 65_536;
 
 /**
@@ -97,7 +97,7 @@ export class SerfClient extends InstanceCalls {
     return (await untilAborted(signal, () => this.link.call("join", request))).Num;
   }
 
-  /** @internal For the commands that the script of a deploy calls. */
+  /** @internal The connection to the agent, for the commands that the script of a deploy calls. */
   get agentLink(): AgentLink {
     return this.link;
   }
@@ -119,8 +119,8 @@ export class SerfClient extends InstanceCalls {
 
   /**
    * Sends a user event. With `coalesce` (the default), members may report only the last of several events with this
-   * name in a short time. Resolves when the agent has sent the event. In a burst, the agent waits until the cluster can
-   * take it.
+   * name in a short time. Resolves when the agent has sent the event. In a burst of events, the agent delays each one
+   * until the cluster has capacity for it.
    */
   async userEvent(
     name: string,
@@ -214,7 +214,10 @@ export class SerfClient extends InstanceCalls {
     return toMetrics(await this.link.call("telemetry", undefined));
   }
 
-  /** Returns the health checks of the agent's node, or of another member. Older agents fail as with `telemetry`. */
+  /**
+   * Returns the health checks of the agent's node, or of another member. An agent that is too old for this call rejects
+   * with AGENT_ERROR ("Unsupported command") and closes the connection.
+   */
   async checks(node = ""): Promise<readonly CheckView[]> {
     return JSON.parse((await this.link.call("checks", { Node: node })).Checks);
   }
@@ -333,7 +336,7 @@ export class SerfClient extends InstanceCalls {
     return this.runs.cancel("cancel", id, options);
   }
 
-  /** As `cancelRun`, but scripts that have begun continue. */
+  /** Does the same as `cancelRun`, but scripts that have already started continue. */
   stopRun(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user"> = {}): Promise<RunReport> {
     return this.runs.cancel("stop", id, options);
   }

@@ -14,8 +14,8 @@ import {
 import { decodeFrame, encodeFrame, FrameReader } from "../rpc/framing.ts";
 
 /**
- * Far more than ten thousand members need. The agent is trusted, so this only limits the memory that a faulty one can
- * use.
+ * The largest message that the client accepts: far more than a list of ten thousand members needs. The agent is
+ * trusted, so this only limits the memory that a faulty agent can make the client use.
  */
 const frameBytesMax = 64 * 1024 * 1024;
 
@@ -49,14 +49,13 @@ export interface StreamReceiver<C extends CommandName> {
   rejected(reason: SerfError): void;
   /** Returns true for the last record. */
   record(record: RecordOf<C>): boolean;
-  /** The connection has ended. There is no failure if its owner closed it. No other call follows. */
+  /** The connection has ended. `failure` is undefined if the client closed it. No other call follows. */
   closed(failure: SerfError | undefined): void;
 }
 
-/** Commands that stream records. */
 export type StreamingCommand = "monitor" | "plugin-logs" | "query" | "run" | "stream";
 
-/** A response body with the error that came with it, or an empty string. */
+/** A response body, and the error that came with it. `error` is empty if there was none. */
 export interface Reported<C extends CommandName> {
   readonly error: string;
   readonly body: ResponseOf<C>;
@@ -64,7 +63,7 @@ export interface Reported<C extends CommandName> {
 
 /** Sends commands to an agent. */
 export interface AgentLink {
-  /** Never rejects. */
+  /** Resolves with the reason when the link has ended for good. Never rejects. */
   readonly ended: Promise<ConnectionEnd>;
   /** Rejects with AGENT_ERROR or CONNECTION_CLOSED. */
   call<C extends CommandName>(command: C, request: RequestOf<C>): Promise<ResponseOf<C>>;
@@ -86,7 +85,7 @@ interface Expectation {
   answered: boolean;
   answer(error: string, body: unknown): void;
   record(body: unknown): void;
-  /** The connection has ended. There is no failure if its owner closed it. */
+  /** The connection has ended. `failure` is undefined if the client closed it. */
   closed(failure: SerfError | undefined): void;
 }
 
@@ -270,12 +269,14 @@ export class RpcConnection implements AgentLink {
   }
 }
 
-/** HashiCorp Serf's message, whichever side closed the connection. */
+/** Returns the error for a closed connection. It has HashiCorp Serf's text, whichever side has closed it. */
 export function connectionClosed(): SerfError {
   return new SerfError("CONNECTION_CLOSED", "client closed");
 }
 
-/** @internal Repeats a call once if its connection has closed. The call must then use the next connection. */
+/**
+ * @internal Repeats `call` once if it rejects with CONNECTION_CLOSED. `call` itself must switch to a new connection.
+ */
 export function againIfClosed<T>(call: () => Promise<T>): Promise<T> {
   return call().catch((error: unknown) => {
     if (error instanceof SerfError && error.code === "CONNECTION_CLOSED") return call();

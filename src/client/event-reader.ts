@@ -9,7 +9,7 @@ import { openSubscription, subscribe } from "./subscribe.ts";
 
 type Respond = (id: number, payload: Uint8Array | string) => Promise<void>;
 
-/** Reads the events of an agent for loops and listeners. */
+/** Delivers the events of an agent to `for await` loops and to listeners. */
 export class EventReader {
   readonly listeners = new Listeners<ClientEvent>((count) => this.listen(count > 0));
   private readonly link: AgentLink;
@@ -30,7 +30,10 @@ export class EventReader {
     });
   }
 
-  /** Returns events whose queries have no `respond`. Resolves when the agent has accepted the request. */
+  /**
+   * Streams events as `read` does, but query events have no `respond`. Resolves when the agent has accepted the
+   * request.
+   */
   subscribe(filter: string, options: StreamOptions): Promise<Subscription<AgentEvent | MissedEvents>> {
     const reading = { ...eventReading(options), convert: toEvent };
     return subscribe(this.link, "stream", streamRequest(filter), reading);

@@ -45,7 +45,7 @@ export async function openConnection(
   }
 }
 
-/** The usual cause is the address of the gossip port. */
+/** Returns the error for a server that does not speak the RPC protocol. Usually the user has given the gossip port. */
 function notRpc(address: string, cause: unknown): SerfError {
   const [, port] = rpcAddressDefault.split(":");
   return new SerfError("CONNECTION_CLOSED", `${address} is not an RPC port. The default RPC port is ${port}`, {

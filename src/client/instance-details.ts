@@ -11,10 +11,10 @@ import { endpointsMax, type MemberRoutes } from "../services/consumers/routes.ts
 import type { SerfClient } from "./client.ts";
 
 export interface DetailedInstance extends ListedInstance {
-  /** Its own check, and the failing checks of its whole node. */
+  /** The instance's own check, and the failing checks of its whole node. */
   readonly checks: readonly CheckView[];
   readonly balancers: readonly BalancerView[];
-  /** The files of templates that have it, or should. `pool` is the path. */
+  /** The files written by templates that list the instance, or should list it. `pool` is the file's path. */
   readonly files: readonly BalancerView[];
 }
 
@@ -22,14 +22,17 @@ export interface InstanceDetails {
   readonly services: readonly DetailedInstance[];
   /** Members and balancers that could not answer, each in a sentence. */
   readonly problems: readonly string[];
-  /** Members and plugins that may have further routes, such as "dns on lb-1". */
+  /** Members and plugins that cannot confirm whether they send requests to the instances, such as "dns on lb-1". */
   readonly unconfirmed: readonly string[];
 }
 
-/** Each member takes one request of the client. Beyond this, only members with an unavailable instance are asked. */
+/**
+ * The most members that are asked for their checks, because each needs a request of its own. Members with an
+ * unavailable instance are asked first.
+ */
 const membersMax = 100;
 
-/** The agent must be serf-ts. It asks all members for their balancers. */
+/** Adds the checks and the balancers to each instance. The agent must be serf-ts, and asks all members for them. */
 export async function readDetails(client: SerfClient, instances: readonly ListedInstance[]): Promise<InstanceDetails> {
   const problems: string[] = [];
   const recordProblem = (error: unknown) => void problems.push(messageOf(error));
@@ -59,7 +62,10 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
   return { services, problems: [...problems, ...(answers ?? []).flatMap(problemsIn), ...stranded], unconfirmed };
 }
 
-/** Asks all members. Call it as the last use of the client: an agent before 0.6.0 closes the connection. */
+/**
+ * Asks all members where their consumers route these instances' requests. Make it the last call of the client, because
+ * an agent before 0.6.0 closes the connection.
+ */
 export async function askAllConsumers(
   client: SerfClient,
   instances: readonly ListedInstance[],
@@ -87,7 +93,10 @@ function viewsByInstance(pools: readonly Pool[]) {
   return views;
 }
 
-/** DNS and templates never know their routes, and older members may have no balancer. Neither is news. */
+/**
+ * Returns the problems in a member's answer that are worth showing. Two cases are normal and left out: DNS and
+ * templates never know their routes, and an older member that cannot answer may have no balancer at all.
+ */
 function problemsIn(answer: MemberRoutes): string[] {
   const { member } = answer;
   if ("absence" in answer) return answer.absence === "silent" ? [`${member} has not answered: ${answer.problem}`] : [];

@@ -12,11 +12,14 @@ import type { AgentLink } from "./connection.ts";
 
 /** The result of a change of instances. */
 export interface InstanceChange {
-  /** Whether it survives a restart of the agent. That needs `data_dir`, and room on its disk. */
+  /** Whether the change survives a restart of the agent. That needs `data_dir`, and free space on its disk. */
   readonly saved: boolean;
 }
 
-/** Older agents reject the changes with AGENT_ERROR ("Unsupported command"), and close the connection. */
+/**
+ * The calls for instances. Older agents reject the calls that change instances with AGENT_ERROR ("Unsupported
+ * command"), and close the connection.
+ */
 export class InstanceCalls {
   /** @internal */
   protected readonly link: AgentLink;
@@ -46,7 +49,10 @@ export class InstanceCalls {
     return { saved: (await this.link.call("deregister", { ID: checkId(options.id), Service: service })).Saved };
   }
 
-  /** Begins or ends the maintenance of one instance. Without `id`, it is that of all instances of the service on the node. */
+  /**
+   * Begins or ends the maintenance of one instance. Without `id`, it applies to all instances of the service on the
+   * agent's node.
+   */
   async setMaintenance(
     service: string,
     enable: boolean,
@@ -59,13 +65,16 @@ export class InstanceCalls {
     return { saved: (await this.link.call("maintenance", request)).Saved };
   }
 
-  /** @internal For `serf doctor` and `serf services`. Without `members`, all are asked. */
+  /**
+   * @internal Asks members how their consumers route to some endpoints, for `serf doctor` and `serf services`. If
+   * `members` is empty, all members are asked.
+   */
   routes(question: RouteQuestion, members: readonly string[]): Promise<readonly MemberRoutes[]> {
     return askForRoutes(this.link, question, members);
   }
 }
 
-/** @internal Asks members what they do with some endpoints. Without `Nodes`, the agent asks all. */
+/** @internal Asks members how their consumers route to some endpoints. Without `Nodes`, the agent asks all members. */
 export async function askForRoutes(link: AgentLink, question: RouteQuestion, Nodes: readonly string[] = []) {
   const { draining, endpoints, isSurvey = false, owner = "", services } = question;
   const request = {

@@ -2,8 +2,8 @@ import { SerfError } from "../base/errors.ts";
 import { type RecordOf, type RequestOf, rpcErrors } from "../rpc/commands.ts";
 
 /**
- * Numbers queries across connections. An agent numbers the queries that it sends to a client from 1, for each
- * connection. Unique numbers prevent an answer to an old query from reaching a new one.
+ * Gives received queries numbers that stay unique across reconnects. The agent starts again at 1 on each connection, so
+ * a late answer to an old query could otherwise reach a new query with the same number.
  */
 export class QueryNumbers {
   /** The last number that earlier connections used. */

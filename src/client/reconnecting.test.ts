@@ -158,7 +158,7 @@ describe("a reconnecting client", () => {
 
   test("a reconnecting client authenticates again, and ends with an error if the key has changed", async () => {
     const { server, timers, client } = await connect({}, { authKey: "secret" });
-    // Must not cause an unhandled rejection at the end.
+    // This listener must not cause an unhandled rejection when the client ends with an error.
     client.on("user", () => undefined);
     server.stop();
     server.start();

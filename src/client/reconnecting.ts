@@ -14,7 +14,7 @@ import {
 import type { ReconnectOptions } from "./options.ts";
 import { QueryNumbers } from "./query-numbers.ts";
 
-/** Opens usable connections. */
+/** The settings and functions that a `ReconnectingLink` needs to connect again. */
 export interface Reconnector {
   readonly address: string;
   readonly limits: Required<ReconnectOptions>;
@@ -97,7 +97,10 @@ export class ReconnectingLink implements AgentLink {
     this.finish({ reason: "closed" });
   }
 
-  /** The client cannot know whether the agent sent the query to the members, so it does not send it again. */
+  /**
+   * Opens the stream of a query, which is not opened again after a reconnect. The client cannot know whether the agent
+   * has already sent the query to the members.
+   */
   private openOnce<C extends StreamingCommand>(command: C, request: RequestOf<C>, receiver: StreamReceiver<C>) {
     let isWanted = true;
     let stop = async (): Promise<void> => {
@@ -254,7 +257,9 @@ export class ReconnectingLink implements AgentLink {
   }
 }
 
-/** Whether further attempts would fail too. */
+/**
+ * Whether the agent has refused the client for a lasting reason, such as a wrong key. Further attempts would fail too.
+ */
 function isRefusal({ code, message }: SerfError): boolean {
   return code === "AGENT_ERROR" && message !== rpcErrors.tooManyClients;
 }

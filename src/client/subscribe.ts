@@ -14,10 +14,11 @@ export interface SubscriptionReading<C extends StreamingCommand, T>
 }
 
 /**
- * Returns a subscription that can be read at once. If the agent rejects the request, the error is thrown to the reader.
+ * Returns a subscription that can be read at once. If the agent rejects the request, reading throws the error.
  *
- * `settled` is called when the agent has accepted the request, or with the error. Only its first call counts. Throws
- * the signal's reason if it has already fired.
+ * `settled` is called without an argument when the agent has accepted the request, and with the error if the stream
+ * fails. It can be called again later, and only its first call counts. Throws the signal's reason if it has already
+ * fired.
  */
 export function openSubscription<C extends StreamingCommand, T>(
   link: AgentLink,

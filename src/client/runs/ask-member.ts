@@ -13,8 +13,8 @@ const allOutputBytesMax = 32 * outputBytesMax;
 export const agentLost = "the connection to the local agent was lost";
 
 /**
- * Resolves with the result, and gives earlier records to `receive`. Never rejects. The link must not reconnect, because
- * it would send the request again.
+ * Sends the request, and resolves with the member's result record. `receive` gets the records that come before it.
+ * Never rejects. The link must not reconnect, because it would send the request again.
  */
 export function askMember(
   link: Pick<AgentLink, "open">,

@@ -8,9 +8,9 @@ const askEveryMs = 250;
 export interface Patience {
   /** The longest time that the target may be silent. */
   readonly limitMs: number;
-  /** The bytes of output that have arrived live. */
+  /** The number of output bytes that the caller received before contact was lost. */
   readonly seenBytes: number;
-  /** Resolves to false if the caller does not wait any more. */
+  /** Sleeps. Resolves to false if the caller of the run has stopped waiting for results. */
   sleep(ms: number): Promise<boolean>;
 }
 

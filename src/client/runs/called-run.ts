@@ -32,7 +32,9 @@ const failureMsMax = 15_000;
 const watchFailureMs = 500;
 
 /**
- * An agent answers the requests of one connection in turn. So a silent consumer must not share one with the renewals.
+ * The connections of a run to the local agent. An agent answers the requests of one connection in order. So questions
+ * to consumers use `toConsumers`: a consumer that does not answer must not delay the renewals of reservations on
+ * `side`.
  */
 interface RunLinks {
   readonly connection: RpcConnection;
@@ -53,7 +55,7 @@ export class CalledRun {
   });
   /** Fires with the reason when no more scripts may start. */
   private readonly stop = new AbortController();
-  /** Fires when the caller does not wait any more. */
+  /** Fires when the caller stops waiting for results. Running scripts continue. */
   private readonly left = new AbortController();
   private request: RunRequest;
   private problem: string;
@@ -62,7 +64,7 @@ export class CalledRun {
   private latecomers: readonly RunResult[] = [];
   /** The number of targets that were ok, and have failed since. */
   private fallen = 0;
-  /** The promises of `onProgress` that have not settled. */
+  /** The number of `onProgress` calls whose promise has not settled. */
   private unread = 0;
   private hasWarnedOfOutage = false;
   private hasWarnedOfPlainRun = false;
@@ -90,7 +92,9 @@ export class CalledRun {
     };
     this.consumers = new RunConsumers({
       askForRoutes: (question, members) => {
-        // After a stop, such as by a restart of the local agent, the scripts that have run still need their proof.
+        // A stop of the run aborts an open question. A question that begins after the stop is still asked, because the
+        // deploy must still check that the balancers take the members whose scripts have run. A restart of the local
+        // agent causes such a stop.
         const { signal } = this.stop.signal.aborted ? this.left : this.stop;
         const ask = () => toConsumers.use((link) => askConsumers(link, question, members));
         return untilAborted(signal, ask).catch(() => undefined);
@@ -124,13 +128,13 @@ export class CalledRun {
     return this.writeReport();
   }
 
-  /** Frees the targets, and gives each its verdict. */
+  /** Ends the targets' reservations, and sends each target the caller's verdict for its record of the run. */
   private release(reservations: Reservations): Promise<void> {
     const problem = this.problem || this.describeMissed();
     const { hasBegun, results } = this;
     const areAllOk = results.length === this.targets.size && results.every(({ status }) => status === "ok");
     const hasSucceeded = this.spec.deploy !== undefined && problem === noProblem && areAllOk;
-    // A run that never began adds nothing to the records.
+    // If no target has a record of the run, no verdict is sent, so that the run leaves no records.
     return reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
   }
 
@@ -155,7 +159,8 @@ export class CalledRun {
       void this.report({ kind: "result", result });
     };
     void this.report({ kind: "targets", id: this.request.ID, nodes: targets.nodes });
-    // Failed members miss the run, but do not count against `maxFailures`. One would block every deploy for a day.
+    // Failed members miss the run, but do not count against `maxFailures`. Otherwise one dead machine would block every
+    // deploy for the day that it stays in the member list.
     for (const node of targets.failed)
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
@@ -179,7 +184,10 @@ export class CalledRun {
     this.problem ||= problem;
   }
 
-  /** Waits until a silent member is marked as failed. A machine that has just died must not stop a deploy. */
+  /**
+   * Waits for a member that does not answer to be marked as failed, and resolves to whether that has happened in time.
+   * A machine that has just died must not stop a deploy.
+   */
   private async awaitFailure(node: string): Promise<boolean> {
     this.notify({ kind: "waiting", reason: `${node} does not answer, and may have failed` });
     const endMs = performance.now() + failureMsMax;
@@ -193,7 +201,8 @@ export class CalledRun {
   }
 
   /**
-   * Warns if the only member of a service will replace it in place. The reply to "try" or "reserve" shows that first.
+   * Passes on the result of `asked`. Warns of an outage if the service's only member will replace its instances in
+   * place. The reply to "try" or "reserve" is the first that shows how the member deploys.
    */
   private async warnOfOutage<T extends RunResult | undefined>(node: string, asked: Promise<T>): Promise<T> {
     const result = await asked;
@@ -304,11 +313,15 @@ export class CalledRun {
     };
   }
 
-  /** Names the members whose records cannot show that the run is incomplete. */
+  /**
+   * Returns a sentence that names the members that the run has missed, or an empty string. The other targets save it in
+   * their records, because the missed members' own records cannot show that the run is incomplete.
+   */
   private describeMissed(): string {
     const { deploy, targets } = this.spec;
-    // After a deploy, a member without the service is not asked for its record.
-    // A deploy that has stopped after a failure leaves out the other members on purpose. Its records show the failure.
+    // A deploy also names its skipped and unreachable targets. These may lack the service, and then a later look-up of
+    // the deploy does not ask them for their records.
+    // If the deploy has stopped after a failure, it has skipped targets on purpose, and the records show that failure.
     const hasStopped = this.results.some(({ status }) => status === "failed" || status === "timeout");
     const isMissed = ({ status }: RunResult) => (status === "skipped" && !hasStopped) || status === "unreachable";
     const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);

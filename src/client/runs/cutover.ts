@@ -1,4 +1,7 @@
-/** The script's part of a start-first deploy: waits for the new instances and the balancers, and asks for each step. */
+/**
+ * The part of a start-first deploy that its script calls. It waits for the new instances and the balancers, and asks
+ * the local agent to take each step of the cutover.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -28,10 +31,10 @@ import { watchWork } from "./watch-work.ts";
 
 const pollMs = 50;
 const watchMs = 200;
-/** The interval at which a drain asks for the pools. Each time, every balancer connects to the new instances. */
+/** How often the pools are checked during the drain. Each check makes every balancer connect to the new instances. */
 const watchPoolsMs = 1_000;
 const connectMsMax = 2_000;
-/** The time for which the last question before the end of a cutover is repeated. */
+/** How long the last check before the end of a cutover is repeated if a balancer does not answer. */
 const answerMsMax = 10_000;
 /** The command reports only waits above this time. */
 const quietMs = 3_000;
@@ -41,25 +44,28 @@ export interface CutoverOptions {
   readonly id: string;
   /** The script's SERF_RUN_TOKEN. The agent's owner needs none. */
   readonly token: string;
-  /** The new instances, if the script has started them all. One that is not an instance then fails at once. */
+  /**
+   * The IDs of the new instances, if the script has already started them all. If the agent does not list one of these
+   * IDs, the cutover fails at once.
+   */
   readonly newIds?: readonly string[];
   /** Further services that the same instances provide. */
   readonly services?: readonly string[];
-  /** Makes the cutover fail. Its reason is the message. */
+  /** When it fires, the cutover fails, with the signal's reason as the message. */
   readonly signal?: AbortSignal;
   /** Receives progress and warnings. */
   say(line: string): void;
 }
 
 export type CutoverResult =
-  /** The script may stop the old instances. */
+  /** The new instances have taken over. The script may stop the old instances. */
   | { readonly kind: "done"; readonly oldIds: readonly string[] }
-  /** The script may stop the new instances. */
+  /** The new instances have not taken over, and the script may stop them. */
   | { readonly kind: "failed"; readonly reason: string }
-  /** Any instance may get requests, so the script must stop none. */
+  /** Both old and new instances may still get requests, so the script must stop none. */
   | { readonly kind: "unknown"; readonly reason: string };
 
-/** The new instances have not taken over. */
+/** Thrown if the new instances cannot take over. `perform` then moves the requests back to the old instances. */
 class Failure extends Error {}
 
 /** One cutover, as the script leads it. Its link must reconnect, because a cutover outlasts a restart of the agent. */
@@ -71,7 +77,7 @@ export class CalledCutover {
   private noted = "";
   /** The pools as they were when old and new instances served. */
   private view: PoolsView = { pools: [], unknown: [], behind: [] };
-  /** See `CutoverStatus`. */
+  /** The keys of the old and new instances whose check fails, from the agent's last `CutoverStatus`. */
   private down: readonly string[] = [];
 
   constructor(link: AgentLink, options: CutoverOptions) {
@@ -100,7 +106,7 @@ export class CalledCutover {
 
   private awaitChecks(first: CutoverStatus): Promise<CutoverStatus> {
     return this.until(first, async ({ fresh, problem }) => {
-      // The agent has just read the containers, so a named one that it lacks will not come.
+      // The agent has just listed the containers. So if it lacks an ID of `newIds`, waiting will not help.
       const isListed = (id: string) => fresh.some((one) => one.id === id);
       if (this.options.newIds?.every(isListed) === false) throw new Failure(problem);
       return problem === noProblem ? undefined : { reason: problem };
@@ -119,7 +125,8 @@ export class CalledCutover {
   }
 
   /**
-   * Waits until all balancers can follow the members, before the new instances get a request. A repair does not wait.
+   * Waits until every balancer can update its servers, before the new instances get a request. It does not wait in a
+   * repair, where all old instances are down.
    */
   private async awaitFollowing(ready: CutoverStatus, consumers: RunConsumers): Promise<void> {
     if (this.isRepair(ready)) return;
@@ -139,7 +146,7 @@ export class CalledCutover {
     await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
   }
 
-  /** Keeps the old and the new instances in the zone, until the clients of DNS know both. */
+  /** Waits while the DNS zone has both the old and the new instances, so that DNS clients learn of the new ones. */
   private async awaitDns({ minimumMs }: CutoverTimes): Promise<void> {
     const overlapMs = dnsOverlapMs(this.view, minimumMs || deployDrainMsDefault);
     if (overlapMs >= quietMs) this.options.say("Waiting: the clients of DNS must learn of the new instances");
@@ -151,11 +158,13 @@ export class CalledCutover {
   }
 
   /**
-   * Drains the old instances. Fails if a new one goes down meanwhile, by its own check or in a pool that had taken it.
+   * Drains the old instances. Fails if a new instance goes down meanwhile: its own check fails, or a pool that sent it
+   * requests cannot reach it any more.
    */
   private async drainOld(status: CutoverStatus, consumers: RunConsumers, minimumMs: number) {
     const { fresh, node, old } = status;
-    // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
+    // The agent drains an old instance by putting it into maintenance, but only if a new instance serves. So old
+    // instances that still serve count too. The remaining old instances get no requests, and need no drain.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
     const instances = { drained, others: fresh, isDown: this.isDown };
     let lookedMs = performance.now();
@@ -177,7 +186,10 @@ export class CalledCutover {
     if (why !== undefined) throw new Failure(why);
   }
 
-  /** The last look before the old instances may stop. Each balancer must answer it, except in a repair. */
+  /**
+   * Checks the pools a last time before the old instances may stop. Resolves to the reason why the cutover fails, if
+   * there is one. Each balancer must answer, unless all old instances are down.
+   */
   private async whyUnconfirmed(status: CutoverStatus, consumers: RunConsumers): Promise<string | undefined> {
     const beganMs = performance.now();
     for (;;) {
@@ -208,13 +220,15 @@ export class CalledCutover {
     return old.length > 0 && old.every(this.isDown);
   }
 
-  /** Puts the old instances back. If the new ones have had requests, it waits until these have ended. */
+  /**
+   * Puts the old instances back into their pools. If the new instances may have requests, it waits for these to end.
+   */
   private async retreat(cause: string): Promise<CutoverResult> {
     const before = await this.take("look");
     const status = await this.take("retreat");
     const { sourceProblem, fresh, node, old, plan } = status;
     const reason = `${cause}${sourceProblem && ` (${sourceProblem})`}`;
-    // Without an old instance that serves, the new ones stay in their pools.
+    // The agent drains the new instances only if an old instance serves. Otherwise they stay in their pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
     const mayHaveRequests = before.plan?.phase !== "holding" && drained.length > 0;
     if (!plan?.asks || !mayHaveRequests) return { kind: "failed", reason };
@@ -225,7 +239,10 @@ export class CalledCutover {
     return { kind: "unknown", reason: `${reason}. A balancer may still use the new instances too` };
   }
 
-  /** Resolves when `whyWait` has no reason any more. All waits together have the time of `-health-timeout`. */
+  /**
+   * Polls the cutover's status until `whyWait` returns undefined. Throws a Failure after `-health-timeout`, which
+   * counts from the start of the cutover and so covers all its waits together.
+   */
   private async until(
     first: CutoverStatus,
     whyWait: (status: CutoverStatus) => Promise<Obstacle | undefined>,
@@ -300,8 +317,9 @@ export class CalledCutover {
 }
 
 /**
- * Fails if a balancer of the last cutover still runs, but has not answered. No tag shows such a balancer if its agent is
- * of 0.6.0, if the tags are full, or if its plugin is disabled.
+ * Fails if a balancer that took part in the last cutover still accepts connections, but its plugin has not answered.
+ * Its port is probed, because no tag announces a balancer whose agent is 0.6.0, whose member's tags are full, or whose
+ * plugin is disabled.
  */
 async function refuseUnannounced({ formerFronts }: CutoverStatus, consumers: RunConsumers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));

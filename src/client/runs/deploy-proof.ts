@@ -1,4 +1,7 @@
-/** Decides whether the balancers take what a deploy has started. A member's own checks do not show that. */
+/**
+ * Decides whether the balancers send requests to the instances that a deploy has started. A member's own checks do not
+ * show that. A member is "proved" once the balancers have confirmed it.
+ */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -27,9 +30,9 @@ import {
   takes,
 } from "./pool-rules.ts";
 
-/** The time that a pool gets to add an instance, if it may rightly leave it out. */
+/** How long the deploy waits for a pool to add an instance, if that pool is not required to have it. */
 const followMsMax = 5_000;
-/** The time that a balancer's check gets after its interval has passed. */
+/** Added to the interval of a balancer's own check, to give that check time to finish. */
 const checkSlackMs = 500;
 
 interface ProofDeps {
@@ -40,14 +43,14 @@ interface ProofDeps {
   /** The instances of all members that count in the deploy. */
   instances(): readonly ListedInstance[];
   keepsServing?(node: string): boolean;
-  /** The pools that have not taken a target again since an earlier deploy. */
+  /** The pools that used the target before an earlier deploy, and have not sent it requests since. */
   inheritedPools?(node: string): readonly FormerPool[];
   warn(text: string): void;
 }
 
 export class DeployProof {
   private readonly deps: ProofDeps;
-  /** By member: the pools that took it before its script. */
+  /** By member: the pools that sent it requests before its script. */
   private readonly expected = new Map<string, readonly FormerPool[]>();
   /** By member: when its own checks were first known to pass again. */
   private readonly healthyMs = new Map<string, number>();
@@ -63,27 +66,36 @@ export class DeployProof {
     this.expected.set(node, former.map(toFormerPool));
   }
 
-  /** A pool that has rejected the last attempt does not use the member any more, and must still take it again. */
+  /**
+   * Returns the pools that must send requests to the member again after its script. They include the pools that have
+   * rejected it after an earlier deploy, although these do not use it now.
+   */
   formerPoolsOf(node: string): FormerPool[] {
     const pools = [...(this.deps.inheritedPools?.(node) ?? []), ...(this.expected.get(node) ?? [])];
     return [...new Map(pools.map((pool) => [pool.name, pool])).values()];
   }
 
-  /** A member that already had the version needs a proof only if the deploy of that version has left none. */
+  /**
+   * Whether the member needs no further confirmation from the balancers. A member that is skipped because it already
+   * has the version needs none, unless a pool has not used it again since the deploy of that version.
+   */
   isProved(node: string): boolean {
     if (this.proved.has(node)) return true;
     const hasHadItsTurn = this.expected.has(node);
     return !hasHadItsTurn && this.formerPoolsOf(node).length === 0;
   }
 
-  /** Resolves to undefined once each pool that used the healthy member has taken it again. */
+  /**
+   * For a member whose own checks pass: resolves to the reason why the deploy must still wait for the balancers.
+   * Resolves to undefined once each pool that used the member before its script sends it requests again.
+   */
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
     const { keepsServing, limitMs, lookAtPools, nowMs } = this.deps;
     if (this.isProved(node)) return undefined;
     if (instances.some(({ reason }) => isServiceDrain(reason))) return { reason: "its drain has not ended" };
     if (!this.healthyMs.has(node)) this.healthyMs.set(node, nowMs());
     const ageMs = nowMs() - this.healthyMs.get(node)!;
-    // Waits that only give the balancers time must end before the limit.
+    // A grace period for the balancers lasts at most half the time limit, so that it cannot fail the deploy by itself.
     const isWithin = (ms: number) => ageMs < Math.min(ms, limitMs / 2);
     const serving = instances.filter((one) => one.serving);
     const view = serving.length > 0 ? await lookAtPools(serving, node) : { behind: [], pools: [], unknown: [] };
@@ -91,14 +103,16 @@ export class DeployProof {
     const owed = keepsServing?.(node) ? formerPools : await this.withoutNewLeaders(formerPools, view);
     const whyNotIn = (pool: Pool): ConsumerNote | undefined => {
       const { kind, member, name, problem, consumer, servers } = pool;
-      // In place, the last result of the balancer's check can still be that of the former version.
+      // After a deploy in place, the last result of the balancer's own check can still be that of the former version.
       const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
       if (mayBeStale && !keepsServing?.(node)) return { member, consumer, reason: "waits for its own check" };
       if (isWithin(followMsMax) && servers.some(isPending)) return whyNotTaken(pool, servers);
       const isOwed = owed.some((one) => one.name === describePool(pool));
       if (!isOwed || pool.isStopped || servers.some(takes)) return undefined;
       if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
-      // The new version may belong in another pool. With an own template, only a problem of the plugin shows a lack.
+      // The pool has no active server of this member. That can be right: the new version may belong in another pool, or
+      // the operator's own template may omit it. So after the grace period, the deploy waits only if the balancer's
+      // plugin reports a problem.
       const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== noProblem);
       return mayLack ? { member, consumer, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
@@ -115,7 +129,10 @@ export class DeployProof {
     return undefined;
   }
 
-  /** Leaves out the pools that reject the member of the view, and in which a standby has begun to work in its place. */
+  /**
+   * Returns the former pools, except those whose leader has changed. Such a pool rejects the deployed member, and sends
+   * its requests to a former standby. The second argument is the view of the deployed member's instances.
+   */
   private async withoutNewLeaders(formerPools: readonly FormerPool[], { pools }: PoolsView) {
     const rejecting = new Set(pools.filter(({ servers }) => servers.some(isUnreachable)).map(describePool));
     const standbys = new Set(formerPools.filter(({ name }) => rejecting.has(name)).flatMap((one) => one.standbys));
@@ -159,10 +176,10 @@ export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obst
   const whyNotServed = (pool: Pool): ConsumerNote | undefined => {
     const isStuck = pool.problem !== noProblem && isEmpty(pool) && pool.servers.some(isPending);
     if (isStuck) return whyNotTaken(pool, pool.servers);
-    // Without a problem of the plugin, a server is missing only because the operator holds it back.
+    // Missing servers do not count here. Unless the plugin reports a problem, the operator is holding them back.
     const tested = pool.servers.filter((server) => server.use !== "missing" && targetsOf(server).length > 0);
     if (pool.kind !== "balancer" || tested.some(takes)) return undefined;
-    // If another balancer takes the member, the fault lies with this one, and a warning is enough.
+    // A member that another balancer uses does not fail the deploy. This balancer is at fault, and a warning is enough.
     const shutOut = tested.filter((server) => !targetsOf(server).some((node) => taken.has(node)));
     return whyNotTaken(pool, shutOut);
   };

@@ -5,7 +5,10 @@ import type { RunResult } from "./types.ts";
 import { watchWork } from "./watch-work.ts";
 
 const lookEveryMs = 200;
-/** A restart of its agent begins a target's drain anew. After this many waits, the target refuses the run. */
+/**
+ * The most waits for the drain of one batch. If a target's agent restarts, its drain begins anew and needs another
+ * wait. After the last wait, a target whose drain is still incomplete refuses the run.
+ */
 const waitsMax = 3;
 
 export interface DrainSteps {
@@ -22,7 +25,10 @@ export interface DrainSteps {
   sleep(ms: number): Promise<unknown>;
 }
 
-/** After "undone", the batch can be chosen and drained again. "stuck" has undone the drain too, and ends the run. */
+/**
+ * How the drain of a batch has ended. After "undone", the batch can be chosen and drained again. "stuck" means that a
+ * consumer has kept routing to the batch: the drain is undone too, and the run ends.
+ */
 export type DrainedBatch =
   | { readonly kind: "drained"; readonly nodes: readonly string[] }
   | { readonly kind: "undone" | "stuck"; readonly reason: string };
@@ -37,7 +43,7 @@ export async function drainBatch(
   const drained = new Set(batch.filter((node) => steps.isNeeded?.(node) ?? true));
   const remaining = new Set(batch);
   for (let waits = 0; ; waits++) {
-    // After a wait, this step shows whether each drain has lasted without a break.
+    // The first round begins the drains. After a wait, `begin` returns 0 unless the target's drain was interrupted.
     let leftMs = 0;
     await forEachTarget([...drained], async (node) => {
       const left = await steps.begin(node);

@@ -7,18 +7,21 @@ import { isServiceDrain } from "../../services/drain-marks.ts";
 import type { SerfClient } from "../client.ts";
 import type { ListedRun } from "./types.ts";
 
-/** Each service takes a request to each of its members. */
+/** The most services that are looked up, because each needs a request to every member that has it. */
 const servicesMax = 8;
 
 export interface FailedDeploy {
   readonly service: string;
-  /** The members whose version is unknown since. */
+  /** The members whose version of the service is unknown since that deploy. */
   readonly nodes: readonly string[];
-  /** "the deploy of 3 has failed (ID). To go back: serf deploy shop 2" */
+  /** The explanation, such as "the deploy of 3 has failed (run ID). To go back: serf deploy shop 2". */
   readonly text: string;
 }
 
-/** Asks the members only if a version is unknown. Leaves out a service whose members do not answer. */
+/**
+ * Finds the failed deploys that have left instances with an unknown version. It asks the members only if there is such
+ * an instance, and leaves out a service whose members do not answer.
+ */
 export async function findFailedDeploys(
   client: Pick<SerfClient, "listRuns">,
   instances: readonly ListedInstance[],
@@ -39,7 +42,7 @@ export async function findFailedDeploys(
   return found;
 }
 
-/** Returns one command for each version that the targets had before. */
+/** Returns the `serf deploy` commands that roll a deploy back: one for each version that its targets had before. */
 export function commandsToGoBack({ deploy, name = "deploy" }: Partial<Pick<ListedRun, "deploy" | "name">>): string[] {
   const handler = name === "deploy" ? [] : [`-handler=${name}`];
   return [...new Set(Object.values(deploy?.former ?? {}))].map((version) =>

@@ -1,4 +1,4 @@
-/** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
+/** Chooses each batch of a run by the health of the cluster, and notices deployed members that go down again. */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -49,11 +49,11 @@ export interface GateDeps extends Plan {
   checks(node: string): Promise<readonly CheckView[] | undefined>;
   /** See `RunConsumers.look`. Absent if the run asks no balancers. */
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
-  /** A deployed member is ok only when the balancers take it. */
+  /** If true, a deployed member is ok only when the balancers send it requests. */
   readonly needsProof?: boolean;
-  /** Only for a deploy that waits for checks. */
+  /** Checks the URLs of the deployed instances. Set only for a deploy that waits for checks. */
   readonly site?: Pick<SiteProof, "conclude" | "whyUnproved"> | undefined;
-  /** See `DeployProof`. */
+  /** The pools that used the target before an earlier deploy, and have not sent it requests since. */
   inheritedPools?(node: string): readonly FormerPool[];
   /** The targets that are ok so far. */
   deployed(): readonly string[];
@@ -67,7 +67,7 @@ export interface GateDeps extends Plan {
 }
 
 export class HealthGate {
-  /** Only for a deploy whose members are ok when the balancers take them. */
+  /** Checks that the balancers send requests to the deployed members. Undefined if the run does not require that. */
   readonly proof: DeployProof | undefined;
   private readonly deps: GateDeps;
   private readonly tracked = new Map<string, Tracked>();
@@ -75,10 +75,10 @@ export class HealthGate {
   private readonly askedTags = new Map<string, string>();
   private readonly awaitedResults = new Set<string>();
   private hasAskedForRoles = false;
-  /** What the balancers said when the last batch was chosen. */
+  /** The pools as the balancers last reported them, such as when the last batch was chosen. */
   private view: PoolsView | undefined;
   private whyUnserved: WhyUnserved | undefined;
-  /** By deployed member: when it was first seen healthy. A later "down" is not old gossip. */
+  /** By deployed member: when it was first seen healthy. A "down" after that is a new failure, not delayed gossip. */
   private readonly seenHealthy = new Map<string, number>();
 
   constructor(deps: GateDeps) {
@@ -88,19 +88,23 @@ export class HealthGate {
     this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, instances, lookAtPools }) : undefined;
   }
 
-  /** The instances that count in this run, as of the last look. */
+  /** The instances that count in this run, as of the last poll of the members. */
   get instances(): readonly ListedInstance[] {
     return [...this.tracked.values()].flatMap(({ member }) => countedIn(member, this.deps));
   }
 
-  /** Whether the instance's own check fails, as of the last look. Its health would only show its drain. */
+  /**
+   * Whether the instance's own check fails, as of the last poll. Its `health` cannot show that during a drain, where it
+   * is "maintenance".
+   */
   isDown({ id, node, service }: ListedInstance): boolean {
     const announced = announcedBy(this.tracked.get(node)!.member);
     return announced.some((one) => one.service === service && one.id === id && one.verdict === "down");
   }
 
   /**
-   * Waits until the pools can spare some of the pending targets. Resolves to these, or to the reason why the run stops.
+   * Waits until some pending targets can leave their pools without an outage. Resolves to these targets as the next
+   * batch, or to the reason why the run stops.
    */
   async choose(
     pending: readonly string[],
@@ -135,8 +139,8 @@ export class HealthGate {
   }
 
   /**
-   * Checks the finished members while scripts run. One whose instances have ended fails at once, so that cutovers can
-   * go back.
+   * Checks the deployed members while other scripts run. A member whose instances are missing or down fails at once, so
+   * that the cutovers under way can still return to their old instances.
    */
   async watch(): Promise<void> {
     const { deployed, fall } = this.deps;
@@ -150,7 +154,7 @@ export class HealthGate {
     }
   }
 
-  /** Resolves to the reason why the last batch would not be chosen any more, if there is one. */
+  /** Checks during a drain that the pools can still do without the batch. Resolves to the reason if they cannot. */
   async review(size: number): Promise<string | undefined> {
     const doubt = await this.look(false);
     if (doubt !== undefined) return doubt;
@@ -192,14 +196,17 @@ export class HealthGate {
       warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
   }
 
-  /** Chooses a batch. The balancers' pools count only in a run that drains, so not for the only member of a service. */
+  /**
+   * Chooses a batch. The balancers' pools limit it only in a run that drains. By default, a deploy to the only member
+   * of a service does not drain.
+   */
   private chooseAmong(all: readonly Tracked[], pending: readonly string[], size: number) {
     return chooseBatch(all, this.deps, pending, size, this.deps.drains ? this.view : undefined);
   }
 
   /**
-   * Finds a balancer that cannot follow the members. It stops a deploy, unless the batch only repairs instances that
-   * are down. No run goes on without the answer of its own agent.
+   * Returns an obstacle if a balancer cannot update its servers. That stops only a deploy, and not if all instances of
+   * the batch are down anyway. If the local agent has not answered, that stops every run.
    */
   private whyStranded(batch: readonly string[]): Obstacle | undefined {
     if (this.view === undefined) return undefined;
@@ -209,7 +216,10 @@ export class HealthGate {
     return obstacleOf(needsAllAnswers ? findStranded(this.view) : findFailedQuestion(this.view));
   }
 
-  /** Whether the batch would leave only members that have just returned to the zone. */
+  /**
+   * Whether the batch must wait for DNS clients. It must if all members that go on serving its pools have only just
+   * returned to the DNS zone.
+   */
   private needsDnsOverlap({ batch, reliedOn }: Extract<NextBatch, { batch: unknown }>): boolean {
     const { drainMs = 0, keepsServing, limitMs, nowMs } = this.deps;
     if (this.view === undefined || batch.every((node) => keepsServing?.(node))) return false;
@@ -234,8 +244,8 @@ export class HealthGate {
   }
 
   /**
-   * Asks the members without a role whether a failed check has removed it, which tags do not show. It asks once in a
-   * run.
+   * Asks the members that lack the tag `role` whether a failed check has removed it, which their tags do not show.
+   * Resolves to true if it finds such a member. It asks only once in a run.
    */
   private async findLostRoles(): Promise<boolean> {
     if (this.hasAskedForRoles) return false;
@@ -253,7 +263,8 @@ export class HealthGate {
   }
 
   /**
-   * Finds a member whose check has no result yet. One without the tag `check` may have restarted just before the run.
+   * Finds a member among `names` whose node check has no result yet. It asks only members without the tag `check`,
+   * because these may have restarted just before the run.
    */
   private async findUnchecked(names: readonly string[]): Promise<string | undefined> {
     for (const name of names) {
@@ -272,12 +283,18 @@ export class HealthGate {
     return undefined;
   }
 
-  /** A run needs no connection to a member that is not a target. So after a second failure, only its tags count. */
+  /**
+   * Asks a member for its checks, with one retry. If both attempts fail, it returns none, and only the member's tags
+   * count. A run must not depend on reaching a member that is not a target.
+   */
   private async checksOfBystander(node: string): Promise<readonly CheckView[]> {
     return (await this.deps.checks(node)) ?? (await this.deps.checks(node)) ?? [];
   }
 
-  /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
+  /**
+   * Waits until each deployed member is healthy or has failed, and `whyWait` returns undefined. If the time limit
+   * passes first, it resolves to the reason why the run stops.
+   */
   private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
     const { limitMs, lookAtPools, reportWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
@@ -298,7 +315,10 @@ export class HealthGate {
     }
   }
 
-  /** Updates the records, and fails deployed members that are down. Resolves to a reason to wait, if there is one. */
+  /**
+   * Polls the members, updates `tracked`, and fails deployed members that are down. Resolves to a reason to wait, if
+   * there is one.
+   */
   private async look(isLate: boolean): Promise<string | undefined> {
     const members = await this.deps.members();
     if (members === undefined) return "the local agent does not answer";
@@ -315,7 +335,7 @@ export class HealthGate {
   private async judge(one: Tracked, isLate: boolean): Promise<string | undefined> {
     const { name, status } = one.member;
     const why = whyNotHealthy(one, this.deps);
-    // The plugin `check` can show a failure in any tag.
+    // The plugin `check` can show a failure in any tag. So the member is asked for its checks whenever a tag changes.
     const tags = JSON.stringify(one.member.tags);
     const isKnown = this.askedTags.get(name) === tags || maintenanceOf(one.member) !== undefined;
     if (why === undefined && isKnown) return this.prove(one, isLate);
@@ -331,7 +351,10 @@ export class HealthGate {
     return undefined;
   }
 
-  /** The rest of `judge`, for a member that is healthy by its own checks. */
+  /**
+   * For a member whose own checks pass: checks that the balancers use it, and that its URLs work. Resolves to a reason
+   * to wait, if there is one. Fails the member if the time is up or the problem is final.
+   */
   private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
     const { name } = member;
     if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, this.deps.nowMs());

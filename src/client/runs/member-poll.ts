@@ -8,7 +8,7 @@ export class MemberPoll {
   private known: ReadonlyMap<string, AgentMember> = new Map();
 
   async read(link: AgentLink): Promise<readonly AgentMember[]> {
-    // Another read can end before this one.
+    // Keeps the map that this request is based on, because a concurrent read can replace `this.known` meanwhile.
     const { known } = this;
     const request = { Instances: true, Known: [...known.keys()], Name: "", Status: "", Tags: {} };
     const { Digests, Members } = await link.call("members-filtered", request);

@@ -35,7 +35,7 @@ const tagsOf: Record<string, Record<string, string>> = {
   "-": { check: "down" },
 };
 
-/** Each letter is a member, named by its place. "f" and "g" have failed, and "l" and "L" have left. */
+/** Each letter is a member, whose name is its index. "f" and "g" have failed, and "l" and "L" have left. */
 function choose(letters: string, given: Partial<Situation>) {
   const members = [...letters].map((letter, at) => ({
     name: String(at),

@@ -1,9 +1,10 @@
 /**
- * Which targets of a rolling run can go next without taking a service down. Pure.
+ * Chooses the targets of a rolling run that can go next without taking a service down. These functions are pure.
  *
- * A run takes a member whose services are all down even if its pool is at the default minimum, unless it has the tag
- * `check=up`. With `-service`, a minimum above 1 applies to services, and not to roles. If at most four instances would
- * remain, the run waits for the first result of their plugin `check`.
+ * Each pool must keep a minimum of available instances. There are three special cases:
+ * - The default minimum does not hold back a member whose services are all down, unless it has the tag `check=up`.
+ * - With `-service`, a minimum above 1 applies to services, and not to roles.
+ * - If at most four members would remain in a pool, the run waits until their plugin `check` has its first result.
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -23,8 +24,10 @@ import { isShutOut, takes } from "./pool-rules.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
 
 /**
- * `emptied`: the pools from which the batch takes the last available instance. `emptiedAtBalancers`: the same for the
- * balancers' own pools. `reliedOn`: the members that go on serving its pools, where those are few.
+ * The next batch, or the reason why no target can go yet.
+ * - `emptied`: the services and roles whose last available instance is in the batch.
+ * - `emptiedAtBalancers`: the balancers' own pools whose last available instance is in the batch.
+ * - `reliedOn`: the members that go on serving the batch's pools, for each pool that keeps at most `fewMax` members.
  */
 export type NextBatch =
   | {
@@ -56,7 +59,10 @@ interface BalancerPool extends CountedPool {
 const namedMax = 3;
 const fewMax = 4;
 
-/** `all` includes members that are no targets, because they serve too. `pending` are the targets that have not begun. */
+/**
+ * Chooses up to `size` of the `pending` targets, which are those that have not begun. `all` includes members that are
+ * not targets, because they serve too.
+ */
 export function chooseBatch(
   all: readonly Tracked[],
   plan: Plan,
@@ -117,7 +123,7 @@ function poolsWithout(one: Tracked, pools: ReadonlyMap<string, CountedPool>, bal
   return [...shares].map(([pool, share]) => ({ pool, left: pool.available - share }));
 }
 
-/** The default minimum does not protect a member that gets no requests anyway. */
+/** Whether a member may go even if its pools are at the default minimum, because it gets no requests anyway. */
 function needsNoMinimum(one: Tracked, { isDeploy, minAvailable }: Plan, view: PoolsView | undefined): boolean {
   if (minAvailable !== undefined) return false;
   return isBroken(one) || (isDeploy === true && view !== undefined && isShutOut(view, one.member.name));
@@ -135,7 +141,8 @@ function countPools(all: readonly Tracked[], plan: Plan, size: number): Readonly
   const pools = [...byPool].map(([name, members]) => {
     const isOneBatch = size >= targets.size && members.every(({ member }) => targets.has(member.name));
     const usual = members.length === 1 || (isOneBatch && !plan.isDeploy) ? 0 : 1;
-    // Roles such as "canary" are small. The operator's minimum is meant for the services of their members.
+    // `-min-available` is meant for services. It must not block a small role such as "canary", whose members are in
+    // other pools too. So such a role's minimum is at most the default.
     const isSecondary = name.startsWith(rolePrefix) && (service !== undefined || members.length === 1);
     const hasOtherPools = members.some(({ memberships }) => memberships.size > 1);
     const minimum = Math.min(minAvailable ?? usual, isSecondary && hasOtherPools ? usual : Infinity);
@@ -146,7 +153,10 @@ function countPools(all: readonly Tracked[], plan: Plan, size: number): Readonly
   return new Map(pools);
 }
 
-/** A balancer's pool can be a part of a service, such as one region. Health that is newer than the view counts too. */
+/**
+ * Counts the available servers in each pool of the balancers. Such a pool can be only a part of a service, such as one
+ * region. A server must also be healthy by its member's latest state, which can be newer than the view.
+ */
 function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan, size: number): BalancerPool[] {
   const { isDeploy, minAvailable, targets } = plan;
   const byName = new Map(all.map((one) => [one.member.name, one]));
@@ -154,11 +164,13 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
     .filter(({ kind }) => kind !== "program")
     .map((pool) => {
       const shares = countShares(pool, byName);
-      // The question has named all serving instances. So only a pool by tag can have further servers that work.
+      // `unlisted` counts the servers that the run has not asked about. It has asked about all serving instances, so in
+      // the pool of a service none of these works. In a pool that selects members by tag, they count as available.
       const others = pool.service === "" ? pool.unlisted : 0;
       const available = [...shares.values()].reduce((sum, share) => sum + share, others);
       const usual = pool.members <= 1 || (size >= targets.size && !isDeploy) ? 0 : 1;
-      // The operator's minimum is meant for the whole service, and must not lock a smaller pool for good.
+      // `-min-available` is meant for the whole service. A smaller pool could never meet it, so the minimum is capped
+      // at the pool's members minus one, but not below 1.
       const minimum = Math.min(minAvailable ?? usual, Math.max(1, pool.members - 1));
       const note = whyNotTaken(pool, pool.servers);
       const explain = () => (note ? ` (${describeNote(note)})` : "");
@@ -191,7 +203,10 @@ function rankOf({ memberships }: Tracked): number {
   return all.every(({ available, mayServe }) => available > 0 || mayServe) ? 1 : 0;
 }
 
-/** Whether all services of a member are down, and no check says that it serves its role. No minimum delays its fix. */
+/**
+ * Whether all services of a member are down, and no tag `check=up` shows that it still serves its role. The default
+ * minimum does not delay the repair of such a member.
+ */
 function isBroken({ member }: Tracked): boolean {
   const instances = servicesOf(member).filter(({ id }) => id !== crashedId);
   return instances.length > 0 && instances.every(({ health }) => health === "down") && member.tags[healthTag] !== "up";

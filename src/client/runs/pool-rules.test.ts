@@ -1,4 +1,4 @@
-/** The table of evidence in RUNS.md, case by case. */
+/** Tests the table "What the balancers must show" of RUNS.md, case by case. */
 
 import { expect, test } from "vitest";
 import { viewPools } from "../../services/consumers/pools.ts";
@@ -52,15 +52,15 @@ test.each<[string, MemberRoutes, string]>([
 interface Deploy extends Pick<Partial<GateDeps>, "inheritedPools" | "keepsServing" | "minAvailable"> {
   readonly cluster?: ReturnType<typeof member>[];
   readonly before: MemberRoutes[];
-  /** The number of questions that fail first. */
+  /** The number of requests for the balancers' routes that fail before one is answered. */
   readonly lost?: number;
   /** Further targets, which are ok when the script of web-1 has ended. */
   readonly finished?: string[];
-  /** The answers from each second after the script on. */
+  /** The balancers' answers after the script. Each key is the second from which its answers apply. */
   readonly after?: Record<number, MemberRoutes[]>;
 }
 
-/** Deploys web-1 in place. Returns what the operator reads. */
+/** Deploys web-1 in place. Returns the messages for the operator, in one line. */
 async function deploy({
   cluster = [1, 2, 3, 4].map((host) => member(host)),
   before,

@@ -1,4 +1,4 @@
-/** What the balancers' pools mean for a run. Pure. RUNS.md has these rules as a table. */
+/** The rules by which a run judges the balancers' pools. These functions are pure. RUNS.md has the rules as a table. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -18,10 +18,13 @@ import {
 import { programConsumer } from "../../services/consumers/routes.ts";
 import { instanceKey } from "../../services/instances.ts";
 
-/** The most consumers in a line of the terminal. */
+/** The most consumers that one message names, so that it fits a line of the terminal. */
 const namedMax = 3;
 const lookEveryMsMax = 1_000;
-/** The default TTL of the plugin `dns`, and two of HAProxy's intervals between questions. */
+/**
+ * The longest time that old and new instances must be in the DNS zone together: the default TTL of the plugin `dns`,
+ * plus two of HAProxy's intervals between DNS queries.
+ */
 const dnsOverlapMsMax = 7_000;
 
 /**
@@ -36,7 +39,7 @@ export function takes({ use }: PoolServer): boolean {
   return use === "takes";
 }
 
-/** The server is on its way into the pool. */
+/** Whether the balancer has yet to add the server, or to see it pass the balancer's own check. */
 export function isPending({ use }: PoolServer): boolean {
   return use === "missing" || use === "checking";
 }
@@ -54,26 +57,28 @@ export function findStranded({ unknown }: PoolsView): ConsumerNote[] {
 }
 
 /**
- * Returns the time for which the zone must have a new instance before another leaves. If one answer replaces all
- * servers, HAProxy has none for a moment. An operator who sets a shorter drain has a shorter TTL.
+ * Returns how long a new instance must be in the DNS zone before an old one leaves, or 0 without the plugin `dns`. If
+ * one DNS answer replaces all servers, HAProxy has none for a moment. The time is at most `drainMs`, because an
+ * operator who sets a shorter drain has a shorter TTL.
  */
 export function dnsOverlapMs({ unknown }: PoolsView, drainMs: number): number {
   return unknown.some(({ isDns }) => isDns) ? Math.min(dnsOverlapMsMax, drainMs) : 0;
 }
 
-/** Returns a note if the question has not reached the local agent. The view then has no pools. */
+/** Returns a note if the local agent has not answered the request for the pools. The view then has no pools. */
 export function findFailedQuestion(view: PoolsView): ConsumerNote[] {
   return findStranded(view).filter(({ member }) => member === "");
 }
 
-/** Whether the pools of the view are all the ways that requests take, apart from those through dead machines. */
+/** Whether the view has every pool that can send requests. Balancers that are off and failed members do not count. */
 function isComplete({ unknown }: PoolsView): boolean {
   return unknown.every(({ kind, reason }) => kind === "off" || reason === absenceReasons.failed);
 }
 
 /**
- * Returns the consumers that could not do without the old instances yet. The view has only these and the `fresh` ones.
- * A pool in which no old instance works loses nothing, so it only has to follow.
+ * Returns the consumers that still need the old instances. The view must have only the old instances and the new ones,
+ * which are `fresh`. A pool that sends no requests to an old instance loses nothing when these stop. It only has to
+ * finish adding the new instances that belong in it.
  */
 export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): ConsumerNote[] {
   const endpoints = new Set(fresh.map(formatEndpoint));
@@ -81,7 +86,7 @@ export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): 
     const { kind, member, name, problem, consumer, servers } = pool;
     const added = servers.filter(({ endpoint }) => endpoints.has(endpoint));
     const usesOld = servers.some((one) => !endpoints.has(one.endpoint) && getsRequests(one));
-    // A template may list only some instances, so only its own rendering says that a file lacks one.
+    // A template may omit instances on purpose. So a file lacks a new instance only if the template would list it.
     if (kind === "file") return usesOld ? whyNotTaken(pool, added) : undefined;
     if (!usesOld) return whyNotTaken(pool, added.filter(isPending));
     if (added.some(({ use }) => use !== "idle")) return whyNotTaken(pool, added);
@@ -92,8 +97,9 @@ export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): 
 }
 
 /**
- * Returns a function that says why an instance cannot stand in for another: no pool takes it, although one takes
- * others. A program tests no instance, so its pool says nothing.
+ * Returns a function that gives the reason why a healthy instance does not count as available: no pool sends it
+ * requests, although one of its pools sends requests to other instances. The pools of programs are ignored, because a
+ * program does not test its instances.
  */
 export function findUnserved({ pools }: PoolsView): (instance: ListedInstance) => string | undefined {
   const keyOf = (one: ListedInstance) => `${instanceKey(one)} ${one.node}`;
@@ -121,7 +127,7 @@ export function describeNotes(notes: readonly ConsumerNote[]): string {
   return listAbridged(notes.map(describeNote), namedMax, "; ", "; and ");
 }
 
-/** Returns the ways forward after a stop because of this consumer. */
+/** Returns the advice for the operator if the run has stopped because of this consumer. */
 export function adviseOn({ member, consumer }: ConsumerNote): string {
   const accept = "To skip these checks, which can take the site down, use -drain 0";
   if (member === "") return `Check the agent. ${accept}`;

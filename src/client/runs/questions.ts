@@ -1,4 +1,7 @@
-/** The questions of a run that older agents do not know. "Too old" is an answer. Any other failure rejects. */
+/**
+ * The RPC calls of a run that older agents do not support. If an agent is too old, they resolve to a fallback value.
+ * They reject for any other failure.
+ */
 
 import { messageOf } from "../../base/errors.ts";
 import { type CheckView, checksUnsupported, readChecks } from "../../rpc/checks.ts";
@@ -16,7 +19,9 @@ export async function askConsumers(link: AgentLink, question: RouteQuestion, mem
   }
 }
 
-/** A member that cannot report its checks has none. Resolves to undefined if the answer is invalid. */
+/**
+ * Resolves to a member's checks: an empty list if it is too old to report them, or undefined if its answer is invalid.
+ */
 export async function askForChecks(link: AgentLink, Node: string): Promise<readonly CheckView[] | undefined> {
   try {
     return readChecks((await link.call("checks", { Node })).Checks);

@@ -1,4 +1,6 @@
-/** Looks at runs from outside: their results, their list, and cancelling. The targets' records are the only source. */
+/**
+ * Reads the results of runs, lists runs, and cancels them, from any client. All facts come from the targets' records.
+ */
 
 import { noProblem, SerfError } from "../../base/errors.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
@@ -77,8 +79,9 @@ async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected)
 }
 
 /**
- * Only the caller knew the list of targets. Each target knows their number, which shows whether one is missing. That does
- * not matter if the caller of a deploy has reported the success of all.
+ * Builds the report of a run from the members' answers. Only the run's caller knew the list of targets, but each record
+ * has their number, which shows whether an answer is missing. A missing answer does not matter if the caller of a
+ * deploy has reported that all targets were ok.
  */
 function reportOf(
   id: string,
@@ -124,7 +127,10 @@ function isWaiting(record: RunRecord): boolean {
   return phase === "waiting" || phase === "draining";
 }
 
-/** Throws NOT_SUPPORTED if the local agent is too old. It answers a request without a member itself, with its version. */
+/**
+ * Throws NOT_SUPPORTED if the local agent is too old. To learn its version, this sends a request that names no member,
+ * which the agent answers itself.
+ */
 export async function expectVersion(link: AgentLink, what: string, needed: number): Promise<void> {
   const { Version } = await askMember(link, runRequest("result", "version"));
   if (Version >= needed) return;

@@ -24,7 +24,7 @@ export function describeDeploy(
 export function describePlainRun(handler: string, services: readonly string[]): string {
   const flags = handler === "deploy" ? [] : [`-handler=${handler}`];
   const service = services.length === 1 ? services[0]! : "SERVICE";
-  // A member names the service, and an operator may paste the command.
+  // The command is quoted, because the service's name comes from another member and an operator may paste it.
   const command = ["serf", "deploy", ...flags, service, "VERSION"].map(shellQuote).join(" ");
   return `the handler run:${handler} deploys ${services.join(", ")}. A plain run lacks the protection of a deploy, and makes the version unknown. Use "${command}"`;
 }

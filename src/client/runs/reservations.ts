@@ -7,11 +7,17 @@ import type { Target } from "./target.ts";
 
 const renewMs = runReservationMs / 5;
 const renewDrainsMs = 500;
-/** For one target that drains. With packet loss, a new connection is often quicker than one that waits for a repeat. */
+/**
+ * The most renewals under way at once for one draining target. With packet loss, a renewal on a new connection is often
+ * quicker than one that waits for a retransmission.
+ */
 const renewalsAtOnceMax = 8;
-/** A larger batch would need too many connections for several renewals at once. */
+/** The largest batch whose targets get several renewals at once. A larger batch would need too many connections. */
 const smallBatchMax = 16;
-/** A silent target must not delay the end of the command. Its reservation lapses by itself. */
+/**
+ * How long `release` waits for the next answer. A target that does not answer must not delay the end of the command,
+ * and its reservation expires by itself.
+ */
 const silenceMs = 1_000;
 
 export class Reservations {
@@ -21,7 +27,7 @@ export class Reservations {
   private readonly timers: readonly NodeJS.Timeout[];
   private isOver = false;
 
-  /** Renews until `release`. */
+  /** Starts to renew the targets' reservations and drains, until `release` is called. */
   constructor(targets: readonly Target[]) {
     this.targets = targets;
     const renewAll = () => void this.renew(this.reserved);
@@ -29,14 +35,14 @@ export class Reservations {
     this.timers = [setInterval(renewAll, renewMs).unref(), setInterval(renewDrains, renewDrainsMs).unref()];
   }
 
-  /** Resolves when all targets have answered, or none has for a second. */
+  /** Ends the reservations. Resolves when all targets have answered, or when no answer has come for a second. */
   async release(verdictOf: (target: Target) => RunRequest["Verdict"]): Promise<void> {
     this.isOver = true;
     for (const timer of this.timers) clearInterval(timer);
     let answers = 0;
     const all = forEachTarget(this.reserved, async (target) => {
       const verdict = verdictOf(target);
-      // A renewal that arrives later would make the reservation anew.
+      // Waits for the renewals under way. One that arrived after the release would reserve the target again.
       await Promise.all(this.renewing.get(target) ?? []);
       await target.release(verdict);
       answers += 1;

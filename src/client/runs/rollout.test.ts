@@ -4,7 +4,10 @@ import type { RunOptions, RunResult } from "./types.ts";
 
 const willing = { try: async (node: string) => emptyResult(node, "skipped", ""), reserve: async () => undefined };
 
-/** A letter is a start, "." its end, and a space a pause. Upper-case nodes fail. */
+/**
+ * In a sequence, a letter is the start of that node's script, "." the end of a script, and a space a pause between
+ * batches. Upper-case nodes fail.
+ */
 test.each<[string, RunOptions, string]>([
   ["aBCde", {}, "aBCde....."],
   ["abcde", { batch: 2 }, "ab.. cd.. e."],

@@ -23,13 +23,13 @@ export interface RolloutSteps {
   readonly hasFailed?: ((node: string) => Promise<boolean>) | undefined;
   /** Waits between two batches. */
   pause(): Promise<void>;
-  /** Returns the reason to start no more, if there is one. */
+  /** Returns the reason why no more scripts may start, if there is one. */
   whyStop(): string | undefined;
   /** Receives the result of each target, once. */
   settle(result: RunResult): void;
   /** Signs the request for these targets. If it rejects, so does the rollout. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
-  /** The gate chooses the batches by health, and its `pause` replaces the one above. */
+  /** Chooses the batches by health. If there is a gate, its `pause` is used in place of this interface's `pause`. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
   readonly drain?: DrainSteps | undefined;
   readonly cutovers?: CutoverSteps | undefined;
@@ -39,7 +39,10 @@ export interface RolloutSteps {
   readonly last?: string | undefined;
 }
 
-/** A start-first target keeps its old instances until late in its script, and can go back to them. */
+/**
+ * The steps for start-first targets. Such a target keeps its old instances until late in its script, so the run can
+ * still make it return to them, with `recall`.
+ */
 export interface CutoverSteps {
   startsFirst(node: string): boolean;
   /** Looks for finished members that have failed since. */
@@ -87,12 +90,15 @@ class Rollout {
   }
 
   private async tryAll(): Promise<void> {
-    // A request for no target starts nothing, but each target can tell whether it trusts the key.
+    // Signed for no target, the request cannot start a script. Each target can still check that it trusts the key.
     if (this.open.size > 0) await this.steps.sign?.([]);
     await this.askAll("try");
   }
 
-  /** A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin. */
+  /**
+   * Reserves the handler on all targets before any script starts. So a run does not begin if it would stop halfway, at
+   * a target that lacks the handler or does not support the options.
+   */
   private async reserveAll(): Promise<void> {
     const { batch, waitRestart } = this.options;
     const { sign } = this.steps;

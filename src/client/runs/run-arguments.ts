@@ -75,7 +75,7 @@ export function checkRunOptions(options: RunOptions): void {
   }
 }
 
-/** Returns the parts of a deploy as a run. */
+/** Checks the arguments of a deploy, and turns them into the handler, the options and the `Deploy` field of a run. */
 export function readDeploy(
   service: string,
   version: string,
@@ -147,7 +147,7 @@ export function runPayload(payload: Uint8Array | string | undefined): Uint8Array
   const isOpenLine = typeof payload === "string" && payload !== "" && !payload.endsWith("\n");
   const bytes = payloadBytes(isOpenLine ? `${payload}\n` : payload);
   expect(bytes.length <= runPayloadBytesMax, runPayloadTooLarge);
-  // The caller can change its bytes while they are being sent.
+  // Returns a copy, because the program could change its buffer while the bytes are being sent.
   return new Uint8Array(bytes);
 }
 

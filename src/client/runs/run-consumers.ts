@@ -1,6 +1,6 @@
 /**
- * What a run learns from the consumers of its instances: whom they serve, and when they have stopped using drained
- * ones.
+ * Asks the consumers, for a run, which instances they send requests to, and whether they have stopped using the drained
+ * instances.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
@@ -25,7 +25,7 @@ const listedMax = 20;
 
 interface RunConsumersDeps {
   readonly askForRoutes: AskForRoutes;
-  /** Empty for a plain run, which drains all services of a member. */
+  /** The services that are deployed. Empty for a plain run, which drains all services of a member. */
   readonly services: readonly string[];
   readonly plan: DrainPlan;
   notify(notice: RunNotice): void;
@@ -40,7 +40,7 @@ interface DrainedInstances {
 }
 
 export class RunConsumers {
-  /** A report for each drain that was not undone early. */
+  /** A report for each drain, except those that the run gave up before they had an outcome. */
   readonly reports: DrainReport[] = [];
   private readonly consumers: Consumers;
   private readonly deps: RunConsumersDeps;
@@ -51,7 +51,10 @@ export class RunConsumers {
     this.consumers = new Consumers(deps.askForRoutes);
   }
 
-  /** Resolves to the pools that can have these instances, without fixed servers. `owner` is their one member. */
+  /**
+   * Asks the consumers for the pools that can have these instances. Leaves out the servers that the operator has
+   * written into a configuration by hand. If all instances are on one member, `owner` names it.
+   */
   async look(instances: readonly ListedInstance[], owner = ""): Promise<PoolsView> {
     const { services } = this.deps;
     const view = await this.consumers.look(
@@ -78,13 +81,15 @@ export class RunConsumers {
   ): Promise<string | undefined> {
     const { notify, plan, services } = this.deps;
     const question = { endpoints: drainedEndpoints(drained, others), services, draining: nodes };
-    // Another service can share the port, as virtual hosts do, and keeps serving.
+    // Only routes of the drained services count. Another service can share the port, as a virtual host does, and keeps
+    // serving.
     const counts = ({ service }: Route) => concernsServices(service, services);
     const judge = async () => {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
       const status = await this.consumers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
-      // A plain run also drains servers of pools by tag, whose health is unknown.
+      // If all drained instances are down, the drain does not wait for the routing to stop. That applies only to a
+      // deploy: a plain run also drains the servers of pools that select by tag, whose health is unknown.
       const isRepair = services.length > 0 && drained.every(isDown);
       return isRepair ? { ...status, routing: [] } : status;
     };

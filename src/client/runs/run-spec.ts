@@ -17,7 +17,7 @@ export interface RunSpec {
 
 export function requestOf({ cutover, deploy, name, options, targets }: RunSpec): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
-  // Not a secret, and loading node:crypto would slow the start of every command.
+  // The ID is not a secret, so Math.random is enough. Loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)
     .toString(16)
     .padStart(12, "0");

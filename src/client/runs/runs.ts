@@ -1,6 +1,6 @@
 /**
- * The runs of a client. Each has a connection of its own: it is paused for a slow reader, it never reconnects, and an
- * agent without runs closes it.
+ * The runs of a client. Each run has a connection of its own, for three reasons: that connection is paused while
+ * `onProgress` is slow, it must never reconnect, and an agent that does not support runs closes it.
  */
 
 import { onAbort } from "../../api/abort.ts";
@@ -18,7 +18,7 @@ import { type Connect, SideLink } from "./side-link.ts";
 import { findTargets } from "./targets.ts";
 import type { DeployOptions, RunList, RunOptions, RunReport, RunTargets } from "./types.ts";
 
-/** Half of the agent's limit for a request. */
+/** The size of the parts in which a payload is sent: half of the agent's limit for one request. */
 const partBytes = 512 * 1024;
 
 export class Runs {

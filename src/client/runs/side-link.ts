@@ -5,8 +5,8 @@ import { agentLost, askMember } from "./ask-member.ts";
 export type Connect = (signal?: AbortSignal) => Promise<RpcConnection>;
 
 /**
- * A run's second connection, for questions that can be asked again. A slow reader of output does not pause it, and it
- * comes back after a restart of the local agent.
+ * A run's second connection to the local agent, for requests that are safe to repeat. Unlike the main connection, it is
+ * not paused while `onProgress` is slow, and it reconnects after a restart of the agent.
  */
 export class SideLink {
   private readonly connect: Connect;
@@ -27,7 +27,7 @@ export class SideLink {
     return againIfClosed(attempt).catch(() => undefined);
   }
 
-  /** As `use`, for a step of a run. */
+  /** Sends a request of the run to its target, and repeats it once if the connection is lost. Never rejects. */
   async ask(request: RunRequest): Promise<RunRecord> {
     const attempt = () => this.use((connection) => askMember(connection, request));
     const first = await attempt();

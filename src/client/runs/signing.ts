@@ -28,7 +28,7 @@ export async function signRun(
 }
 
 export async function signRequest(request: RunRequest, key: string): Promise<RunRequest> {
-  // A shell leaves the tilde in -sign=~/.ssh/id_ed25519.
+  // Expands the tilde, because a shell does not expand it in -sign=~/.ssh/id_ed25519.
   const path = key.replace(/^~(?=\/)/, () => homedir());
   const sign = isatty(0) ? signAtTerminal : sshKeygen;
   const signed = await sign(["sign", "-f", path, "-n", signatureNamespace], signedText(request));
@@ -36,7 +36,10 @@ export async function signRequest(request: RunRequest, key: string): Promise<Run
   return { ...request, Signature: signed.output };
 }
 
-/** As git does, it passes a file. With the request on standard input, `ssh-keygen` asks in a window, or not at all. */
+/**
+ * Signs so that `ssh-keygen` can ask for a passphrase at the terminal. The text is passed in a file, as git does it.
+ * With the text on standard input, `ssh-keygen` would ask in a window, or not at all.
+ */
 async function signAtTerminal(args: readonly string[], text: string): Promise<KeygenResult> {
   let folder: string | undefined;
   try {
@@ -47,7 +50,7 @@ async function signAtTerminal(args: readonly string[], text: string): Promise<Ke
     const [code] = await once(child, "exit");
     return code === 0 ? { output: await readFile(`${file}.sig`, "utf8") } : { problem: "ssh-keygen failed" };
   } catch {
-    // This needs no disk, and names a missing program.
+    // Falls back to signing over standard input, which needs no temporary file and reports a missing `ssh-keygen`.
     return await sshKeygen(args, text);
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });

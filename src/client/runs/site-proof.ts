@@ -1,4 +1,4 @@
-/** Decides whether visitors get what a deploy has started. Each target requests its own URLs. */
+/** Decides whether the URLs of the deployed instances work for visitors. Each target requests its own URLs. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
@@ -22,7 +22,7 @@ const advice =
   "The old instances are gone. Either this version fails for visitors, or a proxy has not followed the new ones";
 
 export class SiteProof {
-  /** Empty until the end of the deploy. */
+  /** The result of the final check of each URL. Empty until the end of the deploy. */
   checked: readonly CheckedUrl[] = [];
   private readonly deps: SiteProofDeps;
   private readonly proved = new Set<string>();
@@ -32,8 +32,8 @@ export class SiteProof {
   }
 
   /**
-   * For a member that is back in its pools. Resolves to undefined if the URLs that worked before still do. A member without
-   * URLs is not asked, because it can be older than 0.8.0.
+   * Checks the URLs of a member that is back in its pools. Resolves to undefined if those that worked before the deploy
+   * still work. A member without URLs is not asked, because it can be older than 0.8.0 and not know that request.
    */
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof judgeFormerUrls>> {
     const urls = urlsOf(instances);
@@ -46,7 +46,10 @@ export class SiteProof {
     return obstacle;
   }
 
-  /** The last look, with the instances of all members. Resolves to a problem if nobody sees a deployed URL work. */
+  /**
+   * Checks the URLs at the end of the deploy. `instances` are those of all members. Resolves to a problem if no member
+   * reports that a deployed URL works.
+   */
   async conclude(instances: readonly ListedInstance[], deployed: readonly string[]): Promise<string | undefined> {
     const targets = new Set(deployed);
     const own = instances.filter(({ node, url }) => url !== undefined && targets.has(node));
@@ -92,8 +95,9 @@ function urlsOf(instances: readonly ListedInstance[]): string[] {
 }
 
 /**
- * The result in a target's list can be from before the deploy. So it counts only if the answer was too long to have all
- * URLs: those that it leaves out work.
+ * Returns the instance with the URL result that its target has just reported. The instance's own `urlResult` can be
+ * from before the deploy. It is kept only if the answer is at its size limit and omits the URL, because a target omits
+ * working URLs first.
  */
 function withAnswer(one: ListedInstance, visits: readonly UrlVisit[] | undefined): ListedInstance {
   const { urlResult: listed, ...rest } = one;

@@ -12,7 +12,10 @@ import { emptyResult } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
 import type { RunNotice, RunProgress, RunResult } from "./types.ts";
 
-/** These need no signature, whose tickets grow with the number of targets. */
+/**
+ * The steps that are sent without the signature. They do not need it, and a signed request is large: it has a ticket
+ * for each target.
+ */
 const unsignedSteps: readonly CallerStep[] = ["renew", "revisit", "visit", "release"];
 
 /** What the targets of one run share. */
@@ -59,7 +62,7 @@ export class Target {
     return this.reservation !== undefined;
   }
 
-  /** The fields that show the target that a request is from the caller of its reservation. */
+  /** The fields of a request that prove to the target that the sender is the caller who has reserved it. */
   get proof(): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
     const { nonce = "", sinceMs = performance.now() } = this.reservation ?? {};
     return { HeldMs: Math.floor(performance.now() - sinceMs), Node: this.node, Nonce: nonce };
@@ -113,12 +116,15 @@ export class Target {
     await this.askAside("undrain");
   }
 
-  /** Makes a cutover that is under way go back. Targets of 0.6.0 ignore that. */
+  /** Makes the target abort a cutover that is under way, and keep its old instances. Targets of 0.6.0 ignore this. */
   async recall(): Promise<void> {
     await this.askAside("undrain");
   }
 
-  /** Starts the script, and resolves to its result. If the target's agent restarts meanwhile, it asks the next one. */
+  /**
+   * Starts the script, and resolves to its result. If the target's agent restarts meanwhile, the restarted agent is
+   * asked for the result.
+   */
   async run(formerPools: readonly FormerPool[] = []): Promise<RunResult> {
     const { node } = this;
     const { connection, hasLeft, limitMs, notify, report, side, sleep } = this.deps;
@@ -143,17 +149,23 @@ export class Target {
     return output.conclude(node, reply);
   }
 
-  /** Makes the target request its URLs: with "revisit" only those that worked before. Undefined if it does not answer. */
+  /**
+   * Makes the target request its URLs, or with "revisit" only those that worked before the deploy. Resolves to the
+   * results, or to undefined if the target does not answer.
+   */
   async visit(step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined> {
     return decodeVisits(await this.askAside(step));
   }
 
-  /** Frees the handler. The verdict goes into the target's record. */
+  /** Ends the reservation of the handler. The target saves the verdict in its record of the run. */
   async release(Verdict: RunRequest["Verdict"]): Promise<void> {
     await this.deps.side.ask({ ...this.requestFor("release"), ...(Verdict && { Verdict }) });
   }
 
-  /** Turns the reply to "try" or "reserve" into a result. "skipped" means that the script would run, or a cancel. */
+  /**
+   * Turns the reply to "try" or "reserve" into a result. Its status is "skipped" if the script would run, and also if
+   * the run was cancelled.
+   */
   private judgeReadiness(step: CallerStep, reply: RunRecord): RunResult {
     this.former = reply.Deployed ?? this.former;
     if (reply.Replaces) this.deps.warnOfPlainRun(reply.Replaces);
@@ -163,7 +175,7 @@ export class Target {
     return new MemberOutput(1).conclude(this.node, reply);
   }
 
-  /** Asks for a step over the second connection, which a slow reader of output does not pause. */
+  /** Sends a step to the target over the side link, which is not paused while `onProgress` is slow. */
   private async askAside(step: CallerStep): Promise<RunRecord> {
     const reply = await this.deps.side.ask(this.requestFor(step));
     this.stopIfAsked(step, reply);

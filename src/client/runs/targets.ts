@@ -9,27 +9,34 @@ import type { AgentLink } from "../connection.ts";
 import { membersWithInstances } from "../instances.ts";
 import type { RunTargets } from "./types.ts";
 
-/** Tags have 512 bytes, and keep a part free for verdicts and maintenance. Above this, a service may not have fitted. */
+/**
+ * If a member's tags are longer than this, they may have had no space for one of its services. Tags are limited to 512
+ * bytes, and a part of that is reserved for check results and maintenance.
+ */
 const roomyTagsLengthMax = 256;
 
 /**
- * Whether a member has a service. It is "maybe" if the member is not alive, and its tags can hide the service. It is
- * "blank" if, in addition, none of its services is known. It is an error if a living member's list cannot be fetched.
+ * Whether a member has a service. Besides true and false:
+ * - "maybe": the member is not alive, and it may have the service although its tags do not show it.
+ * - "blank": the same, and none of the member's services is known.
+ * - An error: the member is alive, but its list of instances cannot be fetched.
  */
 type HasService = boolean | "maybe" | "blank" | SerfError;
 
 export interface Selected {
-  /** Sorted, with web-2 before web-10. Members that leave or have left are not targets. */
+  /**
+   * The names of the targets, sorted with web-2 before web-10. Members that are leaving or have left are not targets.
+   */
   readonly nodes: readonly string[];
   /** The targets that are marked as failed. */
   readonly failed: ReadonlySet<string>;
-  /** Why there is no target, or which name is missing among them. Otherwise empty. */
+  /** The message if no member matches, or if a given name matches no member. Otherwise empty. */
   readonly problem: string;
-  /** The members that are left out, although they were named, have the service or may have it. */
+  /** Sentences about the members that are left out, although they were named, have the service or may have it. */
   readonly notes: readonly string[];
   /** There is one target, and no other member is known to have its service. */
   readonly isAlone?: boolean;
-  /** In addition, that target has the service already. */
+  /** `isAlone` is true, and the one target already has the service. */
   readonly isOnlyOwner?: boolean;
 }
 
@@ -51,8 +58,8 @@ export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy
 }
 
 /**
- * A deploy also takes a member without the service if `nodes` spells out its name. A run also takes a failed member of
- * which no service is known. Without `kind`, neither applies.
+ * Resolves to the members that match the selection. With the `kind` "deploy", a member without the service is also a
+ * target if `nodes` has its exact name. With "run", a failed member is also a target if none of its services is known.
  */
 export async function select(
   link: AgentLink,
@@ -102,7 +109,8 @@ async function matchSelection(
   tags: NonNullable<RunTargets["tags"]>,
 ) {
   const byName = new Map(everyone.filter(isPresent).map((member) => [member.Name, [member]]));
-  // A repeated run can name thousands of members, and the agent would compare each name with each member.
+  // Plain names are looked up here, not by the agent. A repeated run can name thousands of members, and the agent would
+  // compare each name with each member.
   const matchName = (name: string) =>
     isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(link, asWhole(name));
   const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [everyone];
@@ -131,11 +139,15 @@ function isPresent({ Status, Tags }: MemberRecord): boolean {
   return (Status === "alive" || Status === "failed") && !isProgram({ tags: Tags });
 }
 
-/** Only a living member can be asked for its list. If the list of another is unknown, the test judges by its tags. */
+/**
+ * Returns a function that judges whether a member has the service. Only a live member can be asked for its list of
+ * instances. If the list of a failed or left member is unknown, the function judges by that member's tags.
+ */
 async function serviceTest(link: AgentLink, members: readonly MemberRecord[], service: string) {
   const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
   const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
-  // Tags hide an instance at another address or without a port. The instances of one service are usually alike.
+  // Tags do not show an instance that has another address or no port. If one member has such an instance of the
+  // service, a member whose list is unknown may have one too, because the instances of a service are usually alike.
   const isHiddenElsewhere = [...listed.values()].some(
     ({ instances, tags }) =>
       instances?.some((one) => one.service === service) && !serviceNamesIn(tags).includes(service),
@@ -179,7 +191,7 @@ function namesIn(expression: string): string[] {
   return choices.every((choice) => /^(\\?\.|[\w-])+$/.test(choice)) ? choices.map(unescaped) : [];
 }
 
-/** A dot in `name` matches any character. */
+/** Whether one of `names` matches `name`, in which a dot stands for any character. */
 function isAmong(name: string, names: ReadonlySet<string>): boolean {
   return names.has(name) || (name.includes(".") && [...names].some((other) => fits(other, name)));
 }
@@ -198,7 +210,8 @@ async function expectCluster(
 ): Promise<string | undefined> {
   const stats = await link.call("stats", undefined);
   const name = stats["agent"]?.["name"];
-  // A run on this node needs no cluster. But with two nodes of one name, it would not reach the one that the members use.
+  // This check comes first, although a run on this node alone needs no cluster. If the members list another node under
+  // this name, the run would miss the node that they use.
   const unlisted = whyNotJoined({ serf: stats["serf"] });
   if (unlisted !== undefined)
     throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
@@ -207,7 +220,8 @@ async function expectCluster(
   const why = whyNotJoined(stats);
   if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
   if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
-  // Members before 0.4.0, and those behind a partition, take longer to find a restarted seed than it waits for them.
+  // The state "first" does not prove that this seed is alone. After its restart, members before 0.4.0 and members
+  // behind a partition take longer to find it than it waits for them.
   if (stats["join"]?.["state"] === "first")
     throw new SerfError(
       "AGENT_ERROR",

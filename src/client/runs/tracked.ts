@@ -1,9 +1,12 @@
 /**
- * What a rolling run knows of one member. A member never leaves a pool in which the run has seen it, and only a passed
- * check ends "down". These functions are pure.
+ * The state that a rolling run keeps for each member. These functions are pure.
  *
- * A member that loses its service or role during the run stays in its pool, and counts as down. Without a drain, its
- * own script may remove them. One that has lost its role by a failed check counts only while its agent runs.
+ * A member stays in each pool in which the run has seen it. If it loses its service or role during the run, it counts
+ * as down in that pool. The exception is a run without a drain, where the member's own script may remove its service or
+ * role. A member whose node check has failed stays down until that check passes.
+ *
+ * If a failed check has removed a member's role before the run, the member counts in that role's pool only while its
+ * agent runs.
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -38,19 +41,25 @@ export type WhyUnserved = (instance: ListedInstance) => string | undefined;
 /** A member's part in one pool. */
 export interface PoolMembership {
   readonly available: number;
-  /** Also true if only a drain, a restart of its agent or an outdated list hides its instances. */
+  /**
+   * Whether the member may be serving requests. Also true if its instances only seem unavailable, because of a drain, a
+   * restart of its agent or an outdated list of instances.
+   */
   readonly mayServe: boolean;
   /** Why a balancer does not use one of its instances, which therefore does not count as available. */
   readonly unserved?: string | undefined;
 }
 
 export interface Tracked {
-  /** Its status is "forgotten" if the agent no longer lists it. */
+  /** The member as last seen. Its status is "forgotten" if the agent does not list it any more. */
   readonly member: ServiceProvider;
-  /** By pool. In a pool that the member has lost, it is down, so that the rest does not pass for a single server. */
+  /**
+   * By pool name. The member stays, as down, in a pool that it has lost. Otherwise the last remaining member would look
+   * like a pool with a single server, whose default minimum is 0.
+   */
   readonly memberships: ReadonlyMap<string, PoolMembership>;
   readonly hasLostPool: boolean;
-  /** A check of the whole node has failed. A restart of its agent removes the tag, but does not change this. */
+  /** A check of the whole node has failed. This stays true if a restart of the agent removes the tag `check`. */
   readonly isDown: boolean;
   readonly isDeployed: boolean;
   /** For a member of the last batch: its record from before its drain. */
@@ -69,7 +78,7 @@ export function observe(before: Tracked | undefined, member: ServiceProvider, pl
   const isDown = hasFailedCheck(member) || staysDown;
   const isDrained = isAlive && isInDrain(member, whenChosen);
   const isDeployed = wasDeployed || (isOk && isAlive && !isDrained);
-  // Without a drain, its own script may move it to other pools.
+  // In a run without a drain, a member's script may move it to other pools. Its former pools are then forgotten.
   const hasMoved = isDeployed && !wasDeployed && !hasLostPool && !plan.drains;
   const former = hasMoved ? [] : [...(before?.memberships.keys() ?? [])];
   const memberships = membershipsOf(member, plan, former);
@@ -116,13 +125,14 @@ function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): bo
 }
 
 /**
- * Returns a member's pools: its services and its role, since balancers select by either. Other targets form one pool.
+ * Returns a member's pools: its services and its role, because balancers select by either. Targets that have neither
+ * form one common pool.
  */
 function membershipsOf(given: ServiceProvider, plan: Plan, former: readonly string[]): Map<string, PoolMembership> {
   const member = plan.drains && given.status === "left" ? { ...given, status: "failed" } : given;
   if (member.status === "left") return new Map();
   const isTarget = plan.targets.has(member.name);
-  // The list of a failed target can be unknown.
+  // A target starts as down in the selected service's pool, because the instances of a failed target can be unknown.
   const memberships = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
   for (const instance of countedIn(member, plan)) {
     const { service, available, health, outdated, reason, weight } = instance;

@@ -27,35 +27,41 @@ export interface RunOptions extends RunTargets {
   readonly waitHealthy?: boolean | undefined;
   /** The time limit of `waitHealthy` for each target. Default: one minute. */
   readonly healthTimeoutMs?: number | undefined;
-  /** With `drainMs`, or `batch` and `waitHealthy`: the available instances that each service keeps. Default: 1. */
+  /**
+   * The number of instances of each service that must stay available. Needs `drainMs`, or `batch` and `waitHealthy`.
+   * Default: 1.
+   */
   readonly minAvailable?: number | undefined;
   /**
    * Takes a target out of its pools before its script, and until its checks pass. The script starts after this time at
    * the earliest, and when the load balancers send it no more requests.
    */
   readonly drainMs?: number | undefined;
-  /** The longest wait of a drain for requests under way. Default: `drainMs` if you give that, otherwise 30 seconds. */
+  /** How long a drain waits for open requests to end. Default: `drainMs` if you give that, otherwise 30 seconds. */
   readonly drainTimeoutMs?: number | undefined;
   /** A target is ok only when its agent has started anew. The client's own member goes last. */
   readonly waitRestart?: boolean | undefined;
-  /** The longest wait for a target that restarts or is silent. Default: 10 minutes with `waitRestart`, otherwise one. */
+  /**
+   * The longest wait for a target that restarts or does not answer. Default: 10 minutes with `waitRestart`, otherwise
+   * one minute.
+   */
   readonly restartTimeoutMs?: number | undefined;
-  /** The path of an SSH key that signs the request. A public key stands for its private one in ssh-agent. */
+  /** The path of an SSH key that signs the request. If it is a public key, ssh-agent must hold the private key. */
   readonly sign?: string | undefined;
   /** Runs nothing. Targets that would run are "skipped", and the report is ok if all would. */
   readonly dryRun?: boolean | undefined;
   /** The caller's name in the logs of the agents. Default: the user of this process. */
   readonly user?: string | undefined;
-  /** Starts no more scripts, and waits for the running ones. */
+  /** When it fires, the run starts no more scripts, and waits for the running ones. */
   readonly stopSignal?: AbortSignal | undefined;
-  /** Resolves the run at once. Running scripts continue, and their status is "unknown". */
+  /** When it fires, the run resolves at once. Running scripts continue, and their status is "unknown". */
   readonly signal?: AbortSignal | undefined;
   /**
    * Receives progress and live output. While a promise that it returns is pending, no more is read from the agent. If
    * it throws or rejects, the run ends as with `signal`.
    */
   readonly onProgress?: ((progress: RunProgress) => unknown) | undefined;
-  /** Receives the news that `onProgress` has no kind for. */
+  /** Receives the updates that `onProgress` does not: waits, warnings, changes of phase and revised results. */
   readonly onNotice?: ((notice: RunNotice) => void) | undefined;
 }
 
@@ -67,16 +73,22 @@ export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart
   readonly force?: boolean | undefined;
 }
 
-/** "waiting": why the run does not go on. "revised": a result that replaces an earlier one, or one of a new target. */
+/**
+ * An update for `onNotice`. "waiting" has the reason why the run is held up. "revised" has a result that replaces an
+ * earlier one, or the result of a member that came to match during the run.
+ */
 export type RunNotice =
   | { readonly kind: "waiting" | "warning"; readonly reason: string }
   | { readonly kind: "phase"; readonly node: string; readonly phase: RunPhase }
   | { readonly kind: "revised"; readonly result: RunResult };
 
-/** "unknown": nothing is known to have failed, but a result is missing. */
+/** The state of a whole run. "unknown" means that nothing is known to have failed, but a result is missing. */
 export type RunState = "running" | "ok" | "failed" | "unknown";
 
-/** A step of a run. "targets" comes first, and each target has one "result". "checking": it waits for its checks. */
+/**
+ * A step of a run. "targets" comes first, and each target has one "result". "checking" means that the target waits for
+ * its checks to pass.
+ */
 export type RunProgress =
   | { readonly kind: "targets"; readonly id: string; readonly nodes: readonly string[] }
   | { readonly kind: "started" | "checking"; readonly node: string }
@@ -97,7 +109,7 @@ export interface RunResult {
   readonly outputCut: boolean;
   /** The time of the script and of the wait for checks. 0 if it is not known. */
   readonly durationMs: number;
-  /** Set if the status is "unknown" only because the run is under way. */
+  /** What the target is doing now. Set if the status is "unknown" only because the run is under way. */
   readonly phase?: RunPhase;
 }
 
@@ -105,7 +117,9 @@ export interface RunResult {
 export interface DrainReader {
   /** Empty for the client's own agent. */
   readonly member: string;
-  /** The instance of a plugin, or "program". Empty for the member as a whole. */
+  /**
+   * The name of the plugin instance, or "program" for a program with `node.service`. Empty for the member as a whole.
+   */
   readonly reader: string;
   /** Such as "still routes to 10.0.0.2:8000". */
   readonly reason: string;
@@ -114,21 +128,27 @@ export interface DrainReader {
 /** What the load balancers and programs have said about the drain of one batch. Its lists have at most 20 entries. */
 export interface DrainReport {
   readonly nodes: readonly string[];
-  /** "unconfirmed": only the time has counted for some readers. "undone": one still routed, and no script has started. */
+  /**
+   * "unconfirmed": some consumers could not confirm the drain, so it only waited for its time to pass. "undone": a
+   * consumer still routed to the batch, so the drain was undone and no script has started.
+   */
   readonly state: "confirmed" | "unconfirmed" | "undone";
   readonly durationMs: number;
   /** The requests and WebSockets that were still open at the end. */
   readonly cutRequests: number;
-  /** The readers that are the cause if the state is not "confirmed". */
+  /** The consumers that are the cause if the state is not "confirmed". */
   readonly readers: readonly DrainReader[];
-  /** The readers that the drain has waited for noticeably. */
+  /** The consumers that have delayed the drain noticeably. */
   readonly waitedFor: readonly DrainReader[];
 }
 
 /** A `url` of the deployed instances, as the members see it at the end of a deploy. */
 export interface CheckedUrl {
   readonly url: string;
-  /** "partly": it fails on some members. "down": it works on none. "redirects" proves nothing. */
+  /**
+   * "partly": the URL fails on some members. "down": it works on none. "redirects": it answers with a redirect, which
+   * does not show whether the service works.
+   */
   readonly state: "works" | "partly" | "down" | "redirects" | "unknown";
   /** By member: the status or the kind of error, such as "HTTP 200". */
   readonly answers: Readonly<Record<string, string>>;
@@ -146,24 +166,27 @@ export interface RunReport {
   readonly state?: RunState;
   /** The handler, if it is known. */
   readonly name?: string;
-  /** What the caller should know besides, such as members that are left out. */
+  /** Further remarks on the run, such as which members are left out. */
   readonly notes?: readonly string[];
-  /** Only for a deploy. `former` has the other version that each target had before, if that is known. */
+  /** Only for a deploy. `former` has each target's previous version, if that is known and differs from `version`. */
   readonly deploy?: {
     readonly service: string;
     readonly version: string;
     readonly former?: Readonly<Record<string, string>>;
   };
-  /** Only from `runResult`, as in `ListedRun`. */
+  /** This and the next three fields are set only by `runResult`. `ListedRun` describes them. */
   readonly startedMs?: number;
   readonly signer?: string;
   readonly user?: string;
   readonly from?: string;
-  /** Only for the caller of a run that has drained. */
+  /** A report of each drain. Only the caller of a run that has drained gets these. */
   readonly drains?: readonly DrainReport[];
-  /** Only for the caller of a deploy that has come to its end, if its instances have a `url`. */
+  /**
+   * The final check of each `url` of the deployed instances. Only the caller of a deploy that has reached its end gets
+   * these.
+   */
   readonly urls?: readonly CheckedUrl[];
-  /** Set if `stopRun` would end the run early without a signature. */
+  /** Set if targets still wait for their turn, and `stopRun` needs no signature to keep them from starting. */
   readonly stoppable?: true;
 }
 
@@ -171,11 +194,13 @@ export interface RunReport {
 export interface ListedRun extends Omit<RunReport, "notes" | "drains" | "urls"> {
   readonly state: RunState;
   readonly name: string;
-  /** In milliseconds since 1970. */
+  /** When the run started, in milliseconds since 1970. */
   readonly startedMs: number;
-  /** The verified name. Empty if the request was not signed. */
+  /** The verified name of the request's signer. Empty if the request was not signed. */
   readonly signer: string;
-  /** The caller's user and member, as it claims. */
+  /**
+   * The user who started the run. `from` is the caller's member. Both are the caller's own claims, and not verified.
+   */
   readonly user: string;
   readonly from: string;
 }
@@ -184,6 +209,6 @@ export interface ListedRun extends Omit<RunReport, "notes" | "drains" | "urls"> 
 export interface RunList {
   /** Newest first. */
   readonly runs: readonly ListedRun[];
-  /** The members that could not tell, with the reason. */
+  /** The members that could not list their runs, each with the reason. */
   readonly unanswered: readonly Pick<RunResult, "node" | "reason">[];
 }

@@ -1,6 +1,9 @@
 type Watched<T> = { readonly result: T } | { readonly whyGivenUp: string };
 
-/** Calls `whyGiveUp` after each pause while `work` runs. If that has a reason, or rejects, the work's signal fires. */
+/**
+ * Runs `work`, and calls `whyGiveUp` after each pause until the work ends. If `whyGiveUp` returns a reason or rejects,
+ * the work is aborted through its signal.
+ */
 export async function watchWork<T>(
   work: (signal: AbortSignal) => Promise<T>,
   pause: () => Promise<unknown>,

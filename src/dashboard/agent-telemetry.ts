@@ -3,7 +3,7 @@
 import type { AgentMetric } from "../rpc/views.ts";
 import type { Family } from "./metric-family.ts";
 
-/** Names that end with something variable, which becomes a label. */
+/** Prefixes of metric names that end with a variable part, each with the label that this part becomes. */
 const labels: readonly (readonly [prefix: string, label: string])[] = [
   ["agent.invoke.", "script"],
   ["agent.mdns.rejected.", "reason"],
@@ -15,7 +15,7 @@ const labels: readonly (readonly [prefix: string, label: string])[] = [
   ["serf.rejected.", "reason"],
 ];
 
-/** Names of metrics that are not events or times. */
+/** The units of the metrics that neither count events nor measure time. */
 const units: Readonly<Record<string, string>> = {
   "memberlist.queue.broadcasts": "messages",
   "memberlist.size.remote": "bytes",
@@ -28,7 +28,7 @@ const units: Readonly<Record<string, string>> = {
   "serf.queue": "messages",
 };
 
-/** One metric of the agent. Several can have the same name, with different labels. */
+/** Converts one metric of the agent. Several results can have the same name, with different labels. */
 export function telemetryFamily(metric: AgentMetric): Family {
   const { source, labels, name, perUnit } = translate(metric);
   const help = `${source} of the agent's telemetry, see docs/reference/TELEMETRY.md.`;
@@ -48,7 +48,7 @@ function translate({ kind, name: whole }: AgentMetric) {
   const nanoseconds = /[._]ns$/.test(source);
   const isTime = nanoseconds || (kind === "sample" && units[source] === undefined);
   const unit = units[source] ?? (isTime ? "seconds" : undefined);
-  // The sum over all names has a metric of its own.
+  // "by_name" keeps the counts for each event or query name apart from their sum, which is a metric of its own.
   const by = label === "name" ? "by_name" : undefined;
   const total = kind === "counter" ? "total" : undefined;
   const words = [source.replace(/^(agent|serf)\.|[-_](ms|ns)$/g, ""), by, unit, total].filter(

@@ -3,11 +3,11 @@ import { forEachLimited } from "../host/for-each-limited.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
-/** Warnings change slowly, and each member costs a connection. */
+/** The results are cached this long, because warnings change slowly, and asking a member costs a connection. */
 const cacheMs = 60_000;
 const callsAtOnce = 4;
 const callMsMax = 6_000;
-/** A scrape does not wait longer for new results. */
+/** A Prometheus scrape waits at most this long for new results, and then gets the cached ones. */
 const waitMsMax = 2_000;
 
 export interface CheckWarning {
@@ -15,7 +15,7 @@ export interface CheckWarning {
   readonly check: string;
 }
 
-/** The checks that pass with a warning. Tags do not show that, so the members are asked when someone needs it. */
+/** Lists the checks that pass with a warning. Tags do not show warnings, so it asks the members on demand. */
 export class CheckWarnings {
   private readonly pool: Pick<ConnectionPool, "use">;
   private readonly watch: Pick<ClusterWatch, "members" | "selfName" | "isSerfTs">;

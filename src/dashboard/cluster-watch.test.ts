@@ -53,7 +53,7 @@ test("an older member list does not undo a newer member event in the dashboard",
     return lists.shift()!;
   };
   async function* events(): AsyncGenerator<ClientEvent> {
-    await new Promise((resolve) => setTimeout(resolve, 2_500)); // the second list is under way
+    await new Promise((resolve) => setTimeout(resolve, 2_500)); // the second member list is being read
     yield { kind: "member-join", members: [two("alive")] };
   }
   const started = ClusterWatch.start({ stats: async () => ({}), members, events } as unknown as Cluster);

@@ -22,7 +22,7 @@ import type { Member } from "./page/member.ts";
 export type EventCounts = Readonly<Record<string, number>>;
 
 export interface WatchOptions {
-  /** The shortest time between two questions to the agent. */
+  /** The shortest time between two polls of the agent. */
   readonly pollMs?: number;
   /** An agent that takes longer to answer counts as not connected. */
   readonly answerMs?: number;
@@ -32,7 +32,7 @@ const pollMsDefault = 2_000;
 const answerMsDefault = 5_000;
 /** The agent and this process spend at most this share of their time on complete member lists. */
 const listShareMax = 0.02;
-/** A list is at most this old, whatever it costs. */
+/** The member list is read at least this often, even if that exceeds `listShareMax`. */
 const listAgeMsMax = 60_000;
 const journalLimits = { entriesMax: 4_096, charactersMax: 8_000_000 };
 
@@ -65,10 +65,10 @@ export class ClusterWatch {
   private timer: NodeJS.Timeout | undefined;
   private polling: Promise<void> | undefined;
   private listDueMs = 0;
-  /** Events may have been lost since the last list. */
+  /** True if events may have been lost since the member list was last read. */
   private hasMissed = false;
   private listedConnection = 0;
-  /** The members with an event while the agent is asked for a list. The event may be newer than the list. */
+  /** The members that had an event while the member list was being read. Such an event may be newer than the list. */
   private newer: Set<string> | undefined;
 
   private constructor(
@@ -93,7 +93,10 @@ export class ClusterWatch {
     return watch;
   }
 
-  /** Resolves when the instances are known. They need another connection, because the agent can wait for them. */
+  /**
+   * Starts to follow the members' instances, and resolves when they are known. They are read over a connection of
+   * `pool`, because the agent may have to wait for them before it answers.
+   */
   async followInstances(pool: ConnectionPool): Promise<void> {
     this.pool = pool;
     await this.readLists();
@@ -113,7 +116,7 @@ export class ClusterWatch {
     this.lists.onChange = ({ name }) => this.recordInstances(name);
   }
 
-  /** The agent's statistics of a moment ago. */
+  /** The agent's statistics from the last poll. */
   get stats(): AgentStats {
     return this.latestStats;
   }
@@ -133,7 +136,7 @@ export class ClusterWatch {
     return this.latestProblem;
   }
 
-  /** Why the member list says nothing about the cluster now; undefined if it does. */
+  /** Why the member list may not reflect the cluster now. Undefined if the list can be trusted. */
   get doubt(): string | undefined {
     if (this.latestProblem !== undefined) return `The agent does not answer: ${this.latestProblem}`;
     const why = whyNotJoined(this.latestStats);
@@ -145,7 +148,7 @@ export class ClusterWatch {
     return this.roster.missing;
   }
 
-  /** The members that the agent does not know since its restart. Its own results leave them out. */
+  /** The members that the agent has forgotten in a restart. The agent's answers leave them out. */
   get unlisted(): readonly Member[] {
     return this.roster.unlisted;
   }
@@ -158,7 +161,7 @@ export class ClusterWatch {
     await this.readLists();
   }
 
-  /** Stops expecting those of the members that the agent does not list. */
+  /** Forgets each named member that only the dashboard remembers. Members that the agent lists stay. */
   forget(names: readonly string[]): void {
     this.applyChange({ kind: "member-reap", members: this.roster.forget(names) });
   }
@@ -173,7 +176,7 @@ export class ClusterWatch {
     this.stopping.abort();
   }
 
-  /** Continues from the members of an earlier process, so that the changes since then are reported. */
+  /** Starts from the members that the previous dashboard process saved, and reports the changes since then. */
   private async resume(): Promise<void> {
     const { present } = this.roster;
     this.members.replace(present);
@@ -239,7 +242,10 @@ export class ClusterWatch {
     }
   }
 
-  /** While a member has no list, the changes of its tags tell everything. */
+  /**
+   * Adds the changes of a member's instances to the history. If the member has no instance list and had none, nothing
+   * is added, because the events for its tags show every change.
+   */
   private recordInstances(name: string, hadList = false): void {
     const listed = this.members.get(name);
     if (listed === undefined) {
@@ -288,7 +294,7 @@ export class ClusterWatch {
     this.timer = setTimeout(() => void this.poll(), delayMs);
   }
 
-  /** Asks the agent for its statistics, and for the member list if it is due. Once at a time. */
+  /** Asks the agent for its statistics, and for the member list if it is due. Concurrent calls share one poll. */
   private poll(): Promise<void> {
     this.polling ??= this.ask().finally(() => {
       this.polling = undefined;
@@ -325,7 +331,8 @@ export class ClusterWatch {
     this.newer = newer;
     try {
       const list = await this.cluster.members();
-      // After the list: if that came over a new connection, the stream of events has reported it by then.
+      // The statistics are read after the list. If the list came over a new connection, the event stream has reported
+      // the reconnect by the time they arrive.
       this.latestStats = await this.cluster.stats();
       const current = [
         ...list.filter(({ name }) => !newer.has(name)),

@@ -1,6 +1,6 @@
 import type { SerfClient } from "../client/client.ts";
 
-/** The calls that hold up no others on a shared connection. The rest goes through the `ConnectionPool`. */
+/** The client's calls that can share one connection, as they delay no other call. The rest use `ConnectionPool`. */
 export type Cluster = Pick<
   SerfClient,
   | "coordinate"

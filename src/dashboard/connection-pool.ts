@@ -2,7 +2,7 @@ import { messageOf } from "../base/errors.ts";
 import type { SerfClient } from "../client/client.ts";
 import { Problem } from "./problem.ts";
 
-/** Some connections stay open, because agents log each new one. */
+/** This many idle connections stay open for reuse, because agents log each new connection. */
 const idleMax = 4;
 
 /** An agent answers the calls of a connection in order. So each call that can take long gets a connection to itself. */
@@ -18,11 +18,14 @@ export class ConnectionPool {
     this.connect = connect;
   }
 
-  /** The signal closes the connection, so there are never more of them than callers that wait. */
+  /**
+   * Runs `call` on a connection that no other call uses. An abort of `signal` closes the connection, so no more
+   * connections are in use than callers are waiting.
+   */
   async use<T>(signal: AbortSignal, call: (client: SerfClient) => Promise<T>): Promise<T> {
     while (this.idle.size === 0) {
       signal.throwIfAborted();
-      // One at a time, because agents accept few clients that have not authenticated yet.
+      // Opens one connection at a time, because agents accept few clients that have not authenticated yet.
       this.opening ??= this.open().finally(() => {
         this.opening = undefined;
       });
@@ -39,7 +42,7 @@ export class ConnectionPool {
       return result;
     } finally {
       signal.removeEventListener("abort", close);
-      // Also after an error: agents close the connection for a command that they do not know.
+      // A failed call's connection is not reused: agents close it for a command that they do not know.
       if (!this.idle.has(client)) close();
     }
   }

@@ -3,13 +3,13 @@ import { forEachLimited } from "../host/for-each-limited.ts";
 import type { Cluster } from "./cluster.ts";
 import type { MemberMap } from "./member-map.ts";
 
-/** Coordinates change slowly, and a listing takes one call for each member. */
+/** Coordinates are cached at least this long: they change slowly, and reading them takes one call per member. */
 const cacheMsMin = 30_000;
-/** At most this share of the time is spent on reading them. */
+/** At most this share of the time is spent on reading coordinates. A slow read makes the cache last longer. */
 const readShareMax = 0.02;
 const callsAtOnce = 64;
 
-/** Where a living member stands in the network. */
+/** The network coordinate of a living member. */
 export interface Place {
   readonly name: string;
   readonly coordinate: Coordinate;
@@ -27,7 +27,10 @@ export class Coordinates {
     this.members = members;
   }
 
-  /** At most 30 seconds old, or older in clusters of thousands. Empty if the agent has no coordinates. */
+  /**
+   * Returns the cached coordinates. They are at most 30 seconds old, or older in clusters of thousands. The list is
+   * empty if the agent has no coordinates.
+   */
   list(): Promise<readonly Place[]> {
     if (this.places === undefined || performance.now() > this.staleAtMs) {
       this.staleAtMs = Number.POSITIVE_INFINITY;

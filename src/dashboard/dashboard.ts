@@ -10,7 +10,7 @@ import type { ClusterMetrics } from "./metrics.ts";
 import type { PoolWatch } from "./pool-watch.ts";
 import type { ServedRuns } from "./served-runs.ts";
 
-/** What the routes work with. */
+/** The state and the components of the server, which every route handler receives. */
 export interface Dashboard {
   readonly cluster: Cluster;
   readonly pool: ConnectionPool;
@@ -23,7 +23,7 @@ export interface Dashboard {
   readonly diagnostics: Diagnostics;
   readonly runs: ServedRuns;
   readonly directory: DataDirectory | undefined;
-  /** Begins the ids of events, so that an id of an earlier process is recognized. */
+  /** A random prefix of event ids. It differs for each process, so an id of an earlier process is recognized. */
   readonly epoch: string;
   readonly rpcAddress: string;
   readonly publicUrl: URL | undefined;

@@ -4,11 +4,14 @@ import type { Diagnosis } from "../doctor/finding.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
-/** If more members fail at once, the history has the reasons of the first. The others are read on request. */
+/**
+ * The most failed members that wait for their cause to be added to the history. If more fail at once, the causes of the
+ * others are read only on request.
+ */
 const waitingMax = 32;
 const diagnosisMsMax = 30_000;
 
-/** Asks the agent why things are wrong. */
+/** Asks the agent why members have failed, and runs the examination of `serf doctor`. */
 export class Diagnostics {
   private readonly pool: ConnectionPool;
   private readonly watch: ClusterWatch;
@@ -22,7 +25,7 @@ export class Diagnostics {
     this.closed = closed;
   }
 
-  /** Callers at the same time share one examination, because it asks many members. */
+  /** Examines the cluster. Concurrent callers share one examination, because it asks many members. */
   diagnose(): Promise<Diagnosis> {
     const expected = this.watch.unlisted.map(({ name }) => name);
     this.diagnosis ??= this.pool
@@ -39,7 +42,7 @@ export class Diagnostics {
     return (await this.ask(name, signal).catch(() => undefined)) ?? (last && JSON.parse(last.json).event.failure);
   }
 
-  /** Adds the reasons to the history, because the agent forgets them when it restarts. Never rejects. */
+  /** Adds the causes of these members' failures to the history, as a restart of the agent loses them. Never rejects. */
   async recordFailures(names: readonly string[]): Promise<void> {
     const isBusy = this.waiting.size > 0;
     for (const name of names.slice(0, waitingMax - this.waiting.size)) this.waiting.add(name);
@@ -52,7 +55,7 @@ export class Diagnostics {
           this.watch.history.add("failures", { timeMs: Date.now(), kind: "failure", name, failure });
       }
     } catch {
-      this.waiting.clear(); // the agent is away, or does not know the command
+      this.waiting.clear(); // the agent is unreachable, or does not know the command
     }
   }
 

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { type Endpoint, parseEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 
-/** Who can reach the server, and with what. */
+/** The options that decide who can reach the server, and how it is protected. */
 export interface Exposure {
   /** "127.0.0.1:7380" */
   readonly listen: string;
@@ -11,7 +11,10 @@ export interface Exposure {
   readonly hasTls: boolean;
 }
 
-/** Other machines get in only with a token, and the token travels only over TLS. Throws INVALID_OPTION. */
+/**
+ * Returns the endpoint to listen on. An address that other machines can reach needs a token, and TLS to protect that
+ * token. Throws INVALID_OPTION.
+ */
 export function checkExposure({ hasTls, listen, token }: Exposure): Endpoint {
   const endpoint = parseEndpoint(listen);
   if (endpoint === undefined)
@@ -30,7 +33,7 @@ export function checkExposure({ hasTls, listen, token }: Exposure): Endpoint {
   );
 }
 
-/** Reads the address at which a proxy offers the server. Its path ends with a slash. Throws INVALID_OPTION. */
+/** Parses the URL at which a reverse proxy serves the dashboard, and ends it with a slash. Throws INVALID_OPTION. */
 export function readPublicUrl(text: string): URL | undefined {
   if (text === "") return undefined;
   if (/^https?:\/\/[^/?#@]+(\/[\w.~%-]+)*\/?$/i.test(text) && URL.canParse(text))

@@ -41,17 +41,17 @@ export interface DashboardOptions extends WatchOptions {
   /** The address and key of the agent, for further connections. */
   readonly rpcAddress: string;
   readonly rpcAuthKey?: string;
-  /** The address at which a proxy offers the server. */
+  /** The URL at which a reverse proxy serves the dashboard. */
   readonly publicUrl?: string;
-  /** Empty: everyone on this machine may use the server. */
+  /** The token that clients must present. If it is empty, everyone on this machine may use the server. */
   readonly token?: string;
   readonly readOnly?: boolean;
   /** Certificate and key in PEM. */
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;
-  /** Keeps history and members across restarts. Empty: they are only in memory. */
+  /** The directory that keeps history and members across restarts. If it is empty, they are only in memory. */
   readonly dataDirectory?: string;
   readonly warn?: (message: string) => void;
-  /** @internal The time between two questions to the load balancers, and two looks at the URLs. */
+  /** @internal The interval at which the balancers are asked for their pools, and the URLs are judged. */
   readonly surveyMs?: number;
   readonly limits?: Partial<Limits>;
 }
@@ -59,7 +59,7 @@ export interface DashboardOptions extends WatchOptions {
 export interface DashboardServer {
   /** "http://127.0.0.1:7380" */
   readonly url: string;
-  /** Everyone on this machine can use the server. */
+  /** True if no token is set, so everyone on this machine can use the server. */
   readonly isOpen: boolean;
   /** @internal Returns the events of the history since this time, the newest first. */
   history(sinceMs: number): readonly LogEntry[];
@@ -82,7 +82,7 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
   const socketOptions = { maxHeaderSize: limits.headerBytesMax, headersTimeout: headersMs, requestTimeout: requestMs };
   const server = tls === undefined ? createHttpServer(socketOptions) : createHttpsServer({ ...socketOptions, ...tls });
   server.maxConnections = limits.connectionsMax;
-  // First the port: a second server with the same options must not touch the files of the first.
+  // Binds the port first, so that a second server with the same options fails before it touches the data files.
   await bind(server, endpoint);
   const closing = new AbortController();
   setMaxListeners(0, closing.signal);
@@ -156,7 +156,8 @@ async function openDashboard(
     directory?.repair();
   });
   await watch.followInstances(pool);
-  // Before the first survey, a service with an empty pool would count as up.
+  // Services are judged only after the first survey of the balancers. Until then, a service with an empty pool would
+  // count as up.
   void balancers.survey().then(() => (isInformed = true));
   const runs = new ServedRuns(cluster, watch, closed);
   void recordRuns({ cluster, runs, watch }, closed);

@@ -3,7 +3,7 @@ import type { ConnectionPool } from "./connection-pool.ts";
 import { type InstanceList, type ListChanges, stampOf, withList } from "./page/instance-list.ts";
 import type { Member } from "./page/member.ts";
 
-/** Beyond this length of a pattern for names, all members with the same status are read. */
+/** If the pattern of member names is longer than this, the request omits it and reads all members with that status. */
 const patternLengthMax = 900;
 const callMsMax = 15_000;
 const pauseMsMax = 30_000;
@@ -12,7 +12,7 @@ interface Entry {
   readonly list: InstanceList;
   readonly revision: number;
   readonly changedMs: number;
-  /** When to ask again, although the member is the same. */
+  /** When to read the list again, even if the member has not changed. */
   readonly dueMs: number;
 }
 
@@ -23,7 +23,7 @@ interface Entry {
  * that its tags show.
  */
 export class InstanceLists {
-  /** A higher number after each change. */
+  /** A counter that grows with each change of a list. */
   revision = 0;
   onChange: ((list: InstanceList) => void) | undefined;
   private readonly members: () => readonly Member[];
@@ -41,7 +41,7 @@ export class InstanceLists {
     return withList(member, this.entries.get(member.name)?.list);
   }
 
-  /** Returns whether the member's list is known or on its way. An agent before 0.5.0 answers without it. */
+  /** Whether the member's instance list is known or can be fetched. An agent before 0.5.0 does not send these lists. */
   isExpected({ tags }: Member): boolean {
     return Object.hasOwn(tags, listTag) && !this.isAgentOlder;
   }
@@ -54,12 +54,12 @@ export class InstanceLists {
     };
   }
 
-  /** Call it when the agent may have restarted, perhaps with another version. */
+  /** Marks all lists for reading again. Call it when the agent may have restarted, perhaps with another version. */
   expire(): void {
     for (const [name, entry] of this.entries) this.entries.set(name, { ...entry, dueMs: 0 });
   }
 
-  /** Never rejects: after an error, the lists stay due. */
+  /** Reads the lists that are due. Never rejects: after an error, the lists stay due. */
   async refresh(pool: Pick<ConnectionPool, "use">): Promise<void> {
     this.isAskedAgain = this.isReading;
     if (this.isReading) return;
@@ -74,7 +74,7 @@ export class InstanceLists {
     for (const name of this.entries.keys()) if (!wanted.has(name) && this.entries.delete(name)) this.revision += 1;
     const due = [...wanted.values()].filter((member) => this.isDue(member));
     for (const status of new Set(due.map((one) => one.status))) {
-      // A pattern cannot express every name, and it may match too many.
+      // A pattern cannot express every name, so unusual characters become ".+". It may then match extra members.
       const names = due.flatMap((one) => (one.status === status ? one.name.replace(/[^\w-]+/g, ".+") : [])).join("|");
       const filter = { instances: true, status, name: names.length > patternLengthMax ? "" : `(?s:${names})` };
       const found = await pool.use(AbortSignal.timeout(callMsMax), (client) => client.members(filter));
@@ -93,12 +93,13 @@ export class InstanceLists {
     const nowMs = performance.now();
     const old = this.entries.get(name);
     if (Object.hasOwn(member.tags, listTag)) this.isAgentOlder = (member.instances ?? outdated) === undefined;
-    // A restarted agent has no list until its owner answers.
+    // After a restart, the agent lacks a member's list until that member answers. The old list is kept meanwhile.
     const instances = member.instances ?? (outdated === undefined ? undefined : old?.list.instances);
     const list = { name, stamp: stampOf(member), instances, outdated };
     const isSame = old !== undefined && JSON.stringify(old.list) === JSON.stringify(list);
     const { revision, changedMs } = isSame ? old : { revision: ++this.revision, changedMs: nowMs };
-    // No event reports that a list has arrived, or that pools begin or cease to keep an instance.
+    // Such lists are polled: no event reports that a list has arrived, or that pools begin or cease to keep an
+    // instance. The longer a list stays the same, the longer the pause.
     const mayChange = status === "failed" || outdated !== undefined || instances?.some(({ kept }) => kept);
     const dueMs = mayChange ? nowMs + Math.min(pauseMsMax, (nowMs - changedMs) / 4) : Infinity;
     this.entries.set(name, { list, revision, changedMs, dueMs });
@@ -106,7 +107,11 @@ export class InstanceLists {
   }
 }
 
-/** Pools can keep the instances of a failed member, and those that are "starting" after its restart. */
+/**
+ * Whether a member's instances must be read from the agent, because its tags do not show everything. That is so if it
+ * has an instance list, if it has failed, or if an instance is "starting" after a restart. In the last two cases, only
+ * the agent knows whether pools keep the instances.
+ */
 export function needsList({ status, tags }: Member): boolean {
   return (
     Object.hasOwn(tags, listTag) ||

@@ -9,7 +9,7 @@ export interface Batch {
 
 export interface JournalLimits {
   readonly entriesMax: number;
-  /** Of all entries together. */
+  /** The most characters in all entries together. */
   readonly charactersMax: number;
 }
 
@@ -37,7 +37,7 @@ export class Journal {
     return this.oldest + this.entries.length - 1;
   }
 
-  /** The number of the newest entry that is gone; 0 if all are there. */
+  /** The number of the newest entry that was dropped; 0 if none was. */
   get forgotten(): number {
     return this.oldest - 1;
   }
@@ -54,7 +54,10 @@ export class Journal {
     this.waiting.clear();
   }
 
-  /** The entries after number `after`, as they come, until the signal fires. A batch without entries after each `pauseMs` in which none came. */
+  /**
+   * Yields the entries after number `after` as they come, until the signal fires. Yields an empty batch after each
+   * `pauseMs` without a new entry.
+   */
   async *follow(after: number, pauseMs: number, signal: AbortSignal): AsyncGenerator<Batch> {
     let next = after + 1;
     while (!signal.aborted) {

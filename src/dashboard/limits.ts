@@ -4,15 +4,17 @@ export interface Limits {
   readonly bodyBytesMax: number;
   /** Bytes in a request line and its headers. */
   readonly headerBytesMax: number;
-  /** Connections at the same time. One more is closed. */
+  /** Connections at the same time. Any further connection is closed. */
   readonly connectionsMax: number;
   /** Open streams of events, logs and query answers at the same time. */
   readonly streamsMax: number;
-  /** Requests per second to one route, of all clients together. Those without the token have as many again. */
+  /**
+   * Requests per second to one route, of all clients together. Clients without the token have a second, equal quota.
+   */
   readonly requestsPerSecond: number;
-  /** Requests that can come at once after a pause. */
+  /** The burst size of the rate limit: how many requests can come at once after a pause. */
   readonly requestsAtOnceMax: number;
-  /** A client that takes nothing of an answer for this time is disconnected. */
+  /** A client that reads nothing of a response for this time is disconnected. */
   readonly stalledMsMax: number;
 }
 
@@ -26,5 +28,8 @@ export const limitsDefault: Limits = {
   stalledMsMax: 60_000,
 };
 
-/** If the agent restarts, requests wait only briefly, and the gap in events ends soon after it is back. */
+/**
+ * How the dashboard reconnects to its agent. The times are short, so that requests wait only briefly while the agent
+ * restarts, and events resume soon after it is back.
+ */
 export const reconnect = { callWaitMs: 1_000, delayMaxMs: 1_000 };

@@ -16,10 +16,13 @@ export interface LogLine {
 export type LogPart = readonly LogLine[] | { readonly missed: number };
 
 const journalLimits = { entriesMax: 2_048, charactersMax: 1_000_000 };
-/** The log is followed this long for a reader that may ask again. */
+/** After `recent`, the subscription to the agent's log stays open this long, because the client may ask again. */
 const lingerMs = 10_000;
 
-/** The agent's log for any number of readers: an agent sends it only once to a client. It is read only while someone looks. */
+/**
+ * Shares the agent's log among any number of readers, because an agent allows each client only one subscription. It is
+ * subscribed only while there is a reader.
+ */
 export class LogFeed {
   private readonly cluster: Pick<Cluster, "monitor" | "stats">;
   private journal = new Journal(journalLimits);
@@ -30,7 +33,7 @@ export class LogFeed {
     this.cluster = cluster;
   }
 
-  /** The lines that are still known, then those to come. Rejects if the agent refuses. */
+  /** Returns the buffered lines, and then new lines as they come. Rejects if the agent refuses. */
   async open(level: LogLevel, pauseMs: number, signal: AbortSignal): Promise<AsyncIterable<LogPart>> {
     this.readers += 1;
     signal.addEventListener("abort", () => this.leave(), { once: true });
@@ -43,7 +46,7 @@ export class LogFeed {
     this.readers += 1;
     setTimeout(() => this.leave(), lingerMs).unref();
     await this.connect();
-    await this.cluster.stats(); // its answer follows the stored lines
+    await this.cluster.stats(); // the agent sends its stored lines before this answer
     await setImmediate();
     return linesOf(this.journal.read(0).entries, level);
   }
@@ -92,11 +95,11 @@ async function copy(lines: AsyncIterable<string>, journal: Journal): Promise<voi
   try {
     for await (const line of lines) journal.append(toJson({ level: levelOf(line), line }));
   } catch {
-    // The connection has ended, which the watch of the cluster reports.
+    // The connection has ended. `ClusterWatch` reports that.
   }
 }
 
-/** Lines without a level continue another one. */
+/** Returns the level of a log line. A line without one continues an earlier line, and counts as INFO. */
 function levelOf(line: string): LogLevel {
   const [, level = ""] = /\[([A-Z]+)\]/.exec(line) ?? [];
   return parseLogLevel(level) ?? "INFO";

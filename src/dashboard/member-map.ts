@@ -36,7 +36,7 @@ export class MemberMap {
   private entries = new Map<string, Entry>();
   private changes = 0;
 
-  /** Another number after each change. */
+  /** A counter that grows with each change. */
   get revision(): number {
     return this.changes;
   }
@@ -60,7 +60,7 @@ export class MemberMap {
     return texts;
   }
 
-  /** Applies an event. Returns only the members that were different before. */
+  /** Applies an event. Returns changes only for the members that it has really changed. */
   apply({ kind, members }: MemberChange): readonly AppliedChange[] {
     const before = new Map(members.map(({ name }) => [name, this.get(name)]));
     const changed = members.filter((member) =>
@@ -69,7 +69,7 @@ export class MemberMap {
     if (changed.length > 0) this.changes += 1;
     const kindFor = (member: Member) => {
       const old = before.get(member.name);
-      // A poll can list a member before the agent reports its join.
+      // A poll can list a member before the agent reports its join. That late event must not count as a second join.
       const hasJoined = old !== undefined && isLiving(old) && old.unlistedSinceMs === undefined;
       return kind === "member-join" && hasJoined ? kindOf(old, member) : kind;
     };
@@ -78,7 +78,7 @@ export class MemberMap {
     return [...found].map(([kind, members]) => ({ kind, members, before }));
   }
 
-  /** Takes over a complete list. Returns the differences as the events that would have caused them. */
+  /** Replaces all members with `list`. Returns the differences as the events that would have caused them. */
   replace(list: readonly Member[]): readonly AppliedChange[] {
     const found: ByKind = new Map();
     const before = this.entries;
@@ -99,7 +99,10 @@ export class MemberMap {
     }));
   }
 
-  /** Events have no suspicions. An update of the tags does not end one. */
+  /**
+   * Stores a member, and returns whether it has changed. The agent's events carry no suspicion. So a tag update, which
+   * does not end a suspicion, keeps the old one with `keepsSuspicion`.
+   */
   private update(member: Member, keepsSuspicion: boolean): boolean {
     const old = this.entries.get(member.name);
     const suspicion = keepsSuspicion ? old?.member.suspicion : undefined;
@@ -118,7 +121,7 @@ function add(found: ByKind, kind: MemberChange["kind"], member: Member): void {
   else members.push(member);
 }
 
-/** With its tags in alphabetical order, because agents in Go send them in a random one. */
+/** Pairs a member with its JSON. The tags are sorted, because HashiCorp Serf sends them in random order. */
 function toEntry(member: Member): Entry {
   const { suspicion, ...rest } = member;
   const tags = Object.fromEntries(Object.entries(member.tags).sort(([one], [other]) => (one < other ? -1 : 1)));

@@ -24,7 +24,10 @@ export function counter(name: string, help: string, values: number | readonly Sa
   return { ...gauge(name, help, values), type: "counter" };
 }
 
-/** The text format of Prometheus. Samples with the same labels are added up, also if they differ in bytes that are not UTF-8. */
+/**
+ * Renders metrics in the text format of Prometheus. Samples with the same labels are added up. Labels that differ only
+ * in bytes that are not UTF-8 count as the same.
+ */
 export function renderFamilies(families: readonly Family[]): Promise<string> {
   const summed = families
     .filter(({ values }) => values.length > 0)

@@ -27,7 +27,7 @@ const memberEvents = ["join", "leave", "failed", "update", "reap"] as const;
 const recentMs = 15 * 60_000;
 const roundTripBounds = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
-/** Numbers among the statistics of an agent, by their key there. HashiCorp Serf agents have the same. */
+/** The agent's statistics that become gauges: key, metric name and help. HashiCorp Serf has the same keys. */
 const agentGauges = {
   health_score: ["serf_agent_health_score", "Lifeguard's score of the agent's own health. 0 is healthy."],
   intent_queue: ["serf_agent_intent_queue_messages", "Join and leave messages that wait to be sent."],
@@ -123,7 +123,10 @@ export class ClusterMetrics {
     ];
   }
 
-  /** Only members in trouble have a series, so a large cluster that is well has few. */
+  /**
+   * Returns the gauges of members and services. Only a member in trouble gets a series of its own, so a large healthy
+   * cluster has few.
+   */
   private nameTroubles(): readonly Family[] {
     const { history, lists, missing } = this.watch;
     const members = [...this.watch.members].map((one) => lists.complete(one));
@@ -131,7 +134,8 @@ export class ClusterMetrics {
     const those = (test: (member: Member) => boolean) => members.filter(test).map(({ name }) => named(name));
     const failures = history.find({ topic: ["failures"], kind: ["member-failed"], since: Date.now() - recentMs });
     const failed = failures.flatMap(({ json }): Member[] => JSON.parse(json).event.members);
-    // A missing member has failed or left, so it serves nothing. Before the join, all are missing.
+    // A missing member has failed or left, so it serves nothing and counts as left here. That applies only after the
+    // agent has joined, because until then all members are missing.
     const vanished =
       this.watch.doubt === undefined ? this.watch.unlisted.filter(({ status }) => status === "alive") : [];
     const services = groupServices([
@@ -176,7 +180,10 @@ export class ClusterMetrics {
     ];
   }
 
-  /** Empty for an agent that has no telemetry to read. Such agents close the connection, so they are asked only once. */
+  /**
+   * Returns the agent's telemetry, or nothing. An agent that lacks the command closes the connection, so it is asked
+   * only once.
+   */
   private async readTelemetry(): Promise<readonly AgentMetric[]> {
     const { isSerfTs, problem } = this.watch;
     if (!isSerfTs || problem !== undefined || !this.hasTelemetry) return [];
@@ -188,7 +195,7 @@ export class ClusterMetrics {
     }
   }
 
-  /** Each reading of the coordinates counts once. */
+  /** Adds the round-trip times to the histogram, but only if the coordinates were read anew since the last call. */
   private async observeRoundTrips(): Promise<void> {
     const places = await this.coordinates.list().catch(() => this.observed);
     if (places === this.observed) return;
@@ -225,7 +232,10 @@ function serviceGauges(services: readonly Service[]): readonly Family[] {
   ];
 }
 
-/** The answers have their own metric, so that a new answer does not restart an alert. */
+/**
+ * Returns the gauges of URLs. The answer that a URL gives is a label only of a separate metric, so that a change of the
+ * answer does not restart an alert on the state.
+ */
 function siteGauges(sites: readonly Site[]): readonly Family[] {
   return [
     gauge(

@@ -109,7 +109,7 @@ function operationId({ method, path }: Route): string {
   return method.toLowerCase() + words.map((word) => word[0]!.toUpperCase() + word.slice(1)).join("");
 }
 
-/** Named schemas become references. */
+/** Converts to JSON Schema. Each schema in `namedSchemas` becomes a `$ref`. */
 function toSchema(schema: v.GenericSchema): object {
   const { $schema: _, $defs: __, ...converted } = toJsonSchema(schema, { ...conversion, definitions: namedSchemas });
   return converted;

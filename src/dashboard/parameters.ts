@@ -9,7 +9,7 @@ export const flag = v.pipe(
   v.transform((text) => text === "true"),
 );
 
-/** A flag with its meaning. The description of the API sees only what stands before a transformation. */
+/** Returns `flag` with a description. That goes before the transformation, as OpenAPI sees only the steps before it. */
 export function describedFlag(meaning: string) {
   return v.pipe(flag.pipe[0], v.description(meaning), flag.pipe[1]);
 }
@@ -37,7 +37,7 @@ export const pairs = v.pipe(
   v.transform((list) => Object.fromEntries(list)),
 );
 
-/** The same with all values of each key. */
+/** Like `pairs`, but each key has the list of all its values. */
 export const pairLists = v.pipe(
   ...pairList.pipe,
   v.transform((list) => {
@@ -47,7 +47,7 @@ export const pairLists = v.pipe(
   }),
 );
 
-/** For streams. */
+/** The parameter `follow` of the routes that stream. */
 export const follow = v.optional(describedFlag("`false` ends the answer instead of waiting"));
 
 export const wholeNumber = v.pipe(
@@ -57,7 +57,7 @@ export const wholeNumber = v.pipe(
   v.transform(Number),
 );
 
-/** In milliseconds since 1970. An unencoded "+" of a time zone arrives as a space. */
+/** Parses an ISO time to milliseconds since 1970. An unencoded "+" of a time zone arrives as a space. */
 export const time = v.pipe(
   v.string(),
   v.regex(/^\d{4}-\d\d-\d\dT[\d:.]+(Z|[-+ ]\d\d:\d\d)$/, "use a time such as 2026-01-31T03:00Z"),

@@ -1,4 +1,4 @@
-/** Turns the verdict on the load balancers into one row for each pool, for the page and the API. Pure. */
+/** Turns the verdict on the load balancers into one row for each pool, for the page and the API. No I/O. */
 
 import type { InferOutput } from "valibot";
 import { type Balancers, explainEmptyPool } from "../services/consumers/outages.ts";

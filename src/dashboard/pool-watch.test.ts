@@ -5,7 +5,7 @@ import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import { PoolWatch } from "./pool-watch.ts";
 
-/** No member has a tag. Each balancer has one empty pool. */
+/** Starts a watch on `size` members without tags. The members in `balancers` run a balancer with one empty pool. */
 function start(size: number, balancers: Set<string>) {
   const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
   const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];

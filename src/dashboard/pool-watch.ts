@@ -19,7 +19,10 @@ import { type PoolRow, poolRows } from "./pool-rows.ts";
 export const surveyMsDefault = 10_000;
 const followUpMs = 1_500;
 const callMsMax = 25_000;
-/** Not every balancer has a tag. So each survey also asks new members whether they have one, and a few of the others. */
+/**
+ * Not every balancer is announced by a tag. So each survey also asks members whether they run one: this many that were
+ * never asked, and `formerMembersMax` of the others.
+ */
 const newMembersMax = 256;
 const formerMembersMax = 8;
 
@@ -29,9 +32,12 @@ export class PoolWatch {
   pools: readonly PoolRow[] = [];
   private readonly connections: ConnectionPool;
   private readonly watch: ClusterWatch;
-  /** By member. The one that was asked longest ago comes first. */
+  /** Whether each member runs a balancer, by name. The member that was asked longest ago comes first. */
   private readonly hasBalancer = new Map<string, boolean>();
-  /** An agent before 0.6.0 logs the question as an error. It is asked again after its restart. */
+  /**
+   * The number of the connection on which the agent refused the `routes` command. An agent before 0.6.0 logs that
+   * command as an error, so it is asked again only on a new connection, such as after its restart.
+   */
   private refusedConnection: number | undefined;
   private isSurveying = false;
   /** The services that had an instance for their pools when the last survey began. */
@@ -43,14 +49,15 @@ export class PoolWatch {
     this.watch = watch;
   }
 
-  /** Undefined if all is well. */
+  /** The pools that are down, impaired or unknown. Undefined if there are none. */
   get troubles(): PoolTroubles | undefined {
     const rowsIn = (wanted: PoolRow["state"]) => this.pools.filter(({ state }) => state === wanted);
     const empty = rowsIn("down").map(({ balancer, member, name, reason, services }) => ({
       name: name || `of ${member}`,
       label: name === "" ? `of ${member}` : labelOf({ name, consumer: balancer, service: services[0] ?? "" }),
       reason,
-      // Otherwise the pool was empty for lack of instances, and these may be back.
+      // Names only the services that had a serving instance at the survey. For any other service, the pool was empty
+      // for lack of instances, and these may be back by now.
       services: services.filter((service) => this.served.has(service)),
     }));
     const impaired = rowsIn("impaired").map(({ reason, services: [service = ""] }) => ({ reason, service }));
@@ -60,8 +67,9 @@ export class PoolWatch {
   }
 
   /**
-   * Asks again before the next regular survey: soon after a new trouble, which can be a moment of a reload, and when the
-   * service of an empty pool has instances again. Otherwise an outage would seem longer than it was.
+   * Starts a survey ahead of the regular one in two cases. One is soon after a new trouble, which may last only for a
+   * reload. The other is when the service of an empty pool has instances again. Without this, an outage would seem
+   * longer than it was.
    */
   followUp(served: ReadonlySet<string>): void {
     const isBack = (service: string) => served.has(service) && !this.served.has(service);
@@ -69,7 +77,7 @@ export class PoolWatch {
     if (isOutdated || performance.now() >= this.followUpMs) void this.survey();
   }
 
-  /** Never rejects. */
+  /** Asks all balancers for their pools, and updates `found` and `pools`. Never rejects. */
   async survey(): Promise<void> {
     if (this.isSurveying) return;
     this.isSurveying = true;
@@ -79,10 +87,11 @@ export class PoolWatch {
     const instances = members.flatMap(servicesOf);
     const serving = instances.filter((one) => one.serving);
     const question = { ...questionAbout(serving), isSurvey: true };
-    // The agent adds the balancers that only its data directory remembers.
+    // Even with no known balancer, the agent is asked: it adds those that only its data directory remembers.
     const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
     this.found = judgeBalancers(answers, members, instances, names);
-    // A balancer with all services announces none. If it stops answering, its last pools show which are affected.
+    // A balancer that takes all services names none in its tag. If it stops answering, its pools from the last survey
+    // show which services are affected.
     const former = this.pools;
     const known = new Set(former.map(({ reason }) => reason));
     this.pools = poolRows(this.found, (name) => {
@@ -105,7 +114,7 @@ export class PoolWatch {
       if (!isKept) hasBalancer.delete(name);
     }
     const unasked = [...alive].filter((name) => !hasBalancer.has(name)).slice(0, newMembersMax);
-    // A frozen balancer would delay the survey here, and with it the alert.
+    // Skips announced balancers that are already confirmed: a frozen one would delay the survey, and so the alert.
     const former = [...hasBalancer.keys()].filter((name) => !announced.includes(name) || !hasBalancer.get(name));
     const due = [...unasked, ...former.slice(0, formerMembersMax)];
     for (const answer of await this.ask(questionAbout([]), watch.doubt === undefined ? due : [])) {
@@ -131,7 +140,10 @@ export class PoolWatch {
   }
 }
 
-/** In 0.6.0, all other plugins are blind. */
+/**
+ * Agents of version 0.6.0 do not send `isBalancer`. There, every plugin other than a balancer has the state "blind": it
+ * cannot know where its requests go.
+ */
 function isBalancer(consumer: Consumer): boolean {
   return consumer.isBalancer ?? (consumer.name !== programConsumer && consumer.state !== "blind");
 }

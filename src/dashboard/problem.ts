@@ -14,7 +14,7 @@ export class Problem extends Error {
     this.headers = headers;
   }
 
-  /** As RFC 9457 has it. */
+  /** The body in the "problem details" format of RFC 9457. */
   get json(): { readonly title: string; readonly status: number; readonly detail: string } {
     return { title: STATUS_CODES[this.status] ?? "Error", status: this.status, detail: this.message };
   }
@@ -29,7 +29,7 @@ const statusByCode: Readonly<Record<string, number>> = {
   CONNECTION_CLOSED: 503,
 };
 
-/** If a key operation failed on several members, the reason of one is enough. */
+/** Returns an error's message. If a key operation failed on several members, it adds the reason of only the first. */
 function explain(error: unknown): string {
   const { report } = error as { readonly report?: KeyReport };
   const [first] = report?.messages ?? [];
@@ -37,15 +37,18 @@ function explain(error: unknown): string {
   return first === undefined ? message : `${message}. For example, ${first[0]}: ${first[1]}`;
 }
 
-/** What to answer for an error of a route. The code is compared, not the class: the client may come from another bundle. */
+/**
+ * Turns a route's error into a Problem. It checks `code` and not the class, because the client that threw the error may
+ * come from another bundle.
+ */
 export function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   const { code } = error as { readonly code?: unknown };
   const status = typeof code === "string" ? (statusByCode[code] ?? 500) : 500;
-  // RPC carries only the text of an error.
+  // "Not joined" is recognized by its message, because RPC carries only the text of an error.
   if (code === "AGENT_ERROR" && explain(error).includes(notJoinedText()))
     return new Problem(503, explain(error), { "Retry-After": "2" });
-  // Without `Retry-After`, because a second request could do the same twice.
+  // No `Retry-After` here: the agent may have carried out the request, and a retry would repeat it.
   if (code === "CONNECTION_CLOSED")
     return new Problem(status, `The agent does not answer: ${explain(error)}. It may have carried out the request.`);
   if (status === 503)

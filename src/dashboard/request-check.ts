@@ -6,7 +6,7 @@ import { orList } from "../base/text/or-list.ts";
 import { Problem } from "./problem.ts";
 import type { Route } from "./route.ts";
 
-/** The query parameters with their types. Throws a Problem for one that is unknown or wrong. */
+/** Validates the query parameters, and returns them parsed. Throws a Problem for one that is unknown or wrong. */
 export function checkQuery({ query: declared, path }: Route, given: URLSearchParams): unknown {
   const found: Record<string, unknown> = {};
   for (const name of new Set(given.keys())) {
@@ -21,7 +21,7 @@ export function checkQuery({ query: declared, path }: Route, given: URLSearchPar
   return check(v.object(declared as v.ObjectEntries), found, "query parameter");
 }
 
-/** The body with its type. Throws a Problem. */
+/** Validates a JSON body and returns it parsed, or returns a payload's bytes. Throws a Problem. */
 export function checkBody({ body: declared }: Route, bytes: Uint8Array): unknown {
   if (declared === undefined || declared === "payload") return bytes;
   let json: unknown;
@@ -34,7 +34,7 @@ export function checkBody({ body: declared }: Route, bytes: Uint8Array): unknown
   return check(declared, json, "field");
 }
 
-/** The codec of RPC would rename this key. */
+/** Refuses the JSON key "__proto__", because the RPC codec would rename it. */
 function refuseProto(key: string, value: unknown): unknown {
   if (key === "__proto__") throw new Problem(400, 'The name "__proto__" cannot be used. Choose another name.');
   return value;
@@ -55,7 +55,7 @@ function check(schema: v.GenericSchema, given: unknown, what: "field" | "query p
     const name = v.getDotPath(issue) ?? "";
     throw new Problem(400, `Unknown field "${name}". ${suggest(name, known, "The request body")}`);
   }
-  // A repeated query parameter has no place of its own.
+  // A field is named by its whole path. A query parameter is named without the index of a repeated value.
   const place = what === "field" ? v.getDotPath(issue) : String(issue.path![0].key);
   const subject = place === null ? "The request body" : `The ${what} "${place}"`;
   const wrong =
@@ -76,7 +76,7 @@ function unknownParameter(name: string, known: readonly string[], path: string):
   return new Problem(400, `Unknown query parameter "${name}". ${suggest(name, known, path)}`);
 }
 
-/** The nearest known name, or else all that `owner` has. */
+/** Returns a hint for an unknown name: the most similar known name, or else all the names that `owner` accepts. */
 function suggest(name: string, known: readonly string[], owner: string): string {
   const nearest = nearestWord(name, known);
   if (nearest !== undefined) return `Did you mean "${nearest}"?`;

@@ -4,7 +4,7 @@ import { toJson } from "./json.ts";
 
 /** A request to one route, checked. */
 export interface RouteRequest<Q, B> {
-  /** The part of the path that the route leaves open; empty if there is none. */
+  /** The value of `{name}` in the route's path. Empty if the path has none. */
   readonly name: string;
   readonly query: Q;
   /** The checked JSON, or the bytes where the route takes a payload. */
@@ -26,39 +26,39 @@ export interface Answer {
   readonly body?: string | Uint8Array | readonly string[] | AsyncIterable<string>;
 }
 
-/** An answer as the description of the API shows it. */
+/** A successful response as the OpenAPI document shows it. */
 export interface AnswerDeclaration {
   readonly type: string;
   readonly schema?: v.GenericSchema;
   readonly example: unknown;
 }
 
-/** One route: the check of its requests and its description follow from the declaration. */
+/** The declaration of a route. The validation of its requests and its OpenAPI entry are derived from it. */
 export interface Route {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   /** "/v1/members/{name}" */
   readonly path: string;
   readonly summary: string;
   readonly description?: string;
-  /** Refused with `-read-only`: it changes something, or shows keys. */
+  /** Set if the route changes something or shows keys. `-read-only` refuses such a route. */
   readonly changes?: true;
   /** Answered without the token. */
   readonly isOpen?: true;
-  /** Answers conditional requests. */
+  /** Set if the route supports conditional requests (`If-None-Match`). */
   readonly hasEtag?: true;
   readonly query: Readonly<Record<string, v.GenericSchema>>;
-  /** "payload": any bytes. */
+  /** The schema of a JSON body, or "payload" for a body of any bytes. */
   readonly body?: v.GenericSchema | "payload";
-  /** A request body for the description. */
+  /** An example of a request body, for the OpenAPI document. */
   readonly bodyExample?: unknown;
-  /** What a successful request gets. None: 204. */
+  /** The possible responses to a successful request. If the list is empty, the status is 204. */
   readonly answers: readonly AnswerDeclaration[];
   handle(request: RouteRequest<unknown, unknown>, dashboard: Dashboard): Answer | Promise<Answer>;
 }
 
 type BodyOf<B> = B extends "payload" ? Uint8Array : B extends v.GenericSchema ? v.InferOutput<B> : undefined;
 
-/** Gives `handle` the types of the query and the body beside it. */
+/** Declares a route. It infers the types of the query and body that `handle` gets from the route's own schemas. */
 export function defineRoute<
   const Q extends Readonly<Record<string, v.GenericSchema>> = Record<never, never>,
   const B extends v.GenericSchema | "payload" | undefined = undefined,
@@ -75,7 +75,6 @@ export function defineRoute<
   return { query: {}, ...route } as unknown as Route;
 }
 
-/** An answer of JSON. */
 export function json(value: unknown, status = 200): Answer {
   return { status, type: "application/json", body: toJson(value) };
 }

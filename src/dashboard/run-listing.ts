@@ -27,7 +27,7 @@ interface Cached {
   readonly list: RunList;
   readonly atMs: number;
   readonly pings: number | undefined;
-  /** A member that joins or returns brings its own records. */
+  /** The number of live members. A change shortens the cache, as a member that joins brings its own run records. */
   readonly members: number;
 }
 

@@ -1,4 +1,4 @@
-/** The shapes of the API, for the description of it and for the check of requests. */
+/** The schemas of the API, for its OpenAPI document and for the validation of requests. */
 
 import * as v from "valibot";
 
@@ -139,7 +139,7 @@ export const historyEvent = v.union([
 
 export const problem = v.object({ title: v.string(), status: count, detail: v.string() });
 
-/** The schemas that have a name in the description. */
+/** The schemas that the OpenAPI document defines once by name, and refers to elsewhere. */
 export const namedSchemas = { Tags: tags, Member: member, Event: event, Problem: problem };
 
 export const runRow = v.object({
@@ -168,7 +168,7 @@ export const run = v.object({
   dryRun: v.boolean(),
   deploy,
   notes: v.optional(v.array(v.string())),
-  /** Only of a run that this server has started. */
+  /** Present only for a run that this server has started. */
   warnings: v.optional(v.array(v.string())),
   startedMs: v.optional(v.number()),
   by: v.optional(v.string()),

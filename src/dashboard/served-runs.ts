@@ -20,19 +20,22 @@ import { explainFailure, type Run, type RunRow, summarizeRun } from "./page/run.
 import { Problem } from "./problem.ts";
 import { RunListing } from "./run-listing.ts";
 
-/** Runs and look-ups at the same time. Each can hold 32 MiB of output. */
+/** The most runs and look-ups of results at the same time. Each can hold 32 MiB of output. */
 export const runsAtOnceMax = 4;
-/** Older runs are read from the members. */
+/** How many of the server's own runs stay in memory. Older runs are read from the members. */
 const retainedMax = 16;
-/** Of one run. Each member has an equal share. */
+/** The most output that is kept of one run. Each target has an equal share. */
 export const outputCharactersMax = 1_000_000;
 
-/** Members write warnings. */
+/** The most warnings that are kept of one run, because members can send any number. */
 const warningsMax = 10;
 
 type RunCluster = Pick<Cluster, "deploy" | "listRuns" | "run" | "runResult" | "stopRun" | "telemetry">;
 
-/** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
+/**
+ * The runs that this server starts. They continue if the client disconnects, so that closing a browser tab does not
+ * leave a deploy half done.
+ */
 export class ServedRuns {
   private readonly cluster: RunCluster;
   private readonly watch: ClusterWatch;
@@ -45,7 +48,7 @@ export class ServedRuns {
     this.cluster = cluster;
     this.watch = watch;
     this.closed = closed;
-    // A member has a list of instances from its first deploy on.
+    // Deploys are listed only from members with an instance list, which every member has from its first deploy on.
     this.listings = {
       runs: new RunListing(cluster, {}),
       deploys: new RunListing(cluster, { tags: { [listTag]: ".+" } }),
@@ -84,7 +87,7 @@ export class ServedRuns {
       signal: this.closed,
       stopSignal: tracker.stopping.signal,
     };
-    // A member that returns during the run has still missed it.
+    // Reads the forgotten members before the run, because a member that returns during the run has still missed it.
     const { unlisted } = this.watch;
     const report = await this.limit(() => start(control));
     tracker.end(withUnlisted(report, unlisted, targets));
@@ -93,11 +96,11 @@ export class ServedRuns {
 
   async find(id: string): Promise<Run> {
     const known = this.retained.get(id);
-    // A missing result may have come since.
+    // A retained run whose state is "unknown" is read again, because a missing result may have arrived since.
     if (known !== undefined && known.view.state !== "unknown") return known.view;
     const tracker = new RunTracker("", false);
     const report = await this.limit(() => this.cluster.runResult(id));
-    // The members know nothing of the targets that the agent had forgotten.
+    // Only the history shows that the run missed targets that the agent had forgotten. The members do not know it.
     const events = this.watch.history
       .find({ topic: ["runs"] })
       .map(({ json }) => JSON.parse(json).event as ClusterEvent);
@@ -111,7 +114,7 @@ export class ServedRuns {
     return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
   }
 
-  /** Whether this server has started the run. It then adds it to the history itself. */
+  /** Whether this server has started the run. If so, this class adds the run to the history itself. */
   isOwn(id: string): boolean {
     return this.retained.has(id);
   }
@@ -122,7 +125,7 @@ export class ServedRuns {
     return this.listings[what].get([...this.watch.members].filter(({ status }) => status === "alive").length);
   }
 
-  /** Starts no more scripts. Rejects with a Problem. */
+  /** Stops a run from starting further scripts. Rejects with a Problem. */
   async stop(id: string): Promise<void> {
     const tracker = this.retained.get(id);
     if (tracker !== undefined) return tracker.stopping.abort();
@@ -160,7 +163,10 @@ export class ServedRuns {
   }
 }
 
-/** Adds the targets that the agent has forgotten. It has accepted the expressions, so they are valid. */
+/**
+ * Adds the targets that the agent has forgotten to the report, as unreachable. The agent has already accepted the
+ * filter's regular expressions, so they are valid.
+ */
 function withUnlisted(
   report: RunReport,
   unlisted: readonly Member[],

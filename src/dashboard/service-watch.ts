@@ -8,10 +8,13 @@ import type { PoolWatch } from "./pool-watch.ts";
 export const lookEveryMs = 1_000;
 /** The server spends at most this share of its time on judging services. */
 const judgingShareMax = 0.005;
-/** A verdict is at most this old, whatever it costs. */
+/** The services are judged at least this often, even if that exceeds `judgingShareMax`. */
 const verdictAgeMsMax = 10_000;
 
-/** A new outage counts if the agent confirms it at once, and again after a pause in which lists of instances can arrive. */
+/**
+ * A new outage counts only if two fresh reads from the agent confirm it. The first is immediate. The second follows a
+ * pause in which instance lists can arrive.
+ */
 const confirmationsMax = 2;
 const confirmAfterMs = 300;
 
@@ -32,7 +35,7 @@ export class ServiceWatch {
     this.closed = closed;
   }
 
-  /** Never rejects. */
+  /** Judges the services if that is due, and passes the verdicts to the outage log. Never rejects. */
   async look(): Promise<void> {
     if (this.isLooking) return;
     this.isLooking = true;
@@ -49,7 +52,8 @@ export class ServiceWatch {
     const startMs = performance.now();
     let services = this.readServices();
     const costMs = performance.now() - startMs;
-    // In a deploy, the drain of the next member can be known before the return of the former one. That is no outage.
+    // Confirms a new outage first. In a deploy, the drain of the next member can arrive before the update that the
+    // previous member is back, which only looks like an outage.
     const isNewlyOut = ({ name, serving }: Service) => serving === 0 && this.standings.get(name)?.place !== "instances";
     for (let round = 0; round < confirmationsMax && services.some(isNewlyOut); round++) {
       await sleep(round * confirmAfterMs);

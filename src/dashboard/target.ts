@@ -1,7 +1,7 @@
 import { utf8Decode } from "../base/bytes.ts";
 import { Problem } from "./problem.ts";
 
-/** The target of a request line, divided. */
+/** The target of an HTTP request line, split into path and query. */
 export interface RequestTarget {
   /** The parts of the path between slashes, decoded. */
   readonly segments: readonly string[];
@@ -14,7 +14,7 @@ export function readTarget(target: string): RequestTarget {
   return { segments: path.split("/").map(decodeSegment), query: new URLSearchParams(query) };
 }
 
-/** Not `decodeURIComponent`, which throws for names that are not UTF-8. */
+/** Decodes a path segment. It avoids `decodeURIComponent`, which throws for names that are not UTF-8. */
 function decodeSegment(text: string): string {
   // Node gives bytes that are not ASCII as characters of Latin-1.
   if (!/[%\x80-\xff]/.test(text)) return text;

@@ -5,10 +5,13 @@ import type { FailedCheck, MemberEvent } from "../page/cluster-event.ts";
 import type { Member } from "../page/member.ts";
 import { newlyFailing } from "../page/tag-changes.ts";
 
-/** Each call takes a connection. If more members fail at once, the history has the reasons of the first. */
+/**
+ * The most members that are asked at once, because each call takes a connection. If checks fail on more members, the
+ * history gets no reasons for the rest.
+ */
 const callsAtOnceMax = 16;
 const callMsMax = 6_000;
-/** Members choose what they answer, and must not push the other events out of the history. */
+/** Limits on what is kept of a member's answer, so that a huge answer cannot push other events out of the history. */
 const checksMax = 4;
 const outputLengthMax = 2_000;
 const lineLengthMax = 300;
@@ -26,7 +29,7 @@ export class CheckRecorder {
     this.closed = closed;
   }
 
-  /** Never rejects. */
+  /** Asks the members of an event why their checks began to fail, and amends history entry `number`. Never rejects. */
   async record(event: MemberEvent, number: number): Promise<void> {
     const { kind, members, tagChanges = [] } = event;
     if (!this.watch.isSerfTs || (kind !== "member-update" && kind !== "member-join")) return;

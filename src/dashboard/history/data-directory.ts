@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { RecordFile } from "./record-file.ts";
 
-/** The files of one server. If they cannot be written, the server goes on from memory. */
+/** The files in which the dashboard saves its state. If they cannot be written, it keeps the state only in memory. */
 export class DataDirectory {
   private readonly path: string;
   private readonly files: RecordFile[] = [];
@@ -10,7 +10,7 @@ export class DataDirectory {
     this.path = path;
   }
 
-  /** Why not everything is saved. Undefined if it is. */
+  /** Why one of the files cannot be saved. Undefined if all are saved. */
   get problem(): string | undefined {
     return this.files.find(({ problem }) => problem !== undefined)?.problem;
   }
@@ -21,7 +21,7 @@ export class DataDirectory {
     return file;
   }
 
-  /** Tries again to write the files that are behind. */
+  /** Tries again to write each file whose last write failed. */
   repair(): void {
     for (const file of this.files) if (file.problem !== undefined) file.rewrite();
   }

@@ -18,7 +18,7 @@ beforeEach(() => {
   return () => rmSync(folder, { recursive: true });
 });
 
-/** Nothing is ever closed, so each call is a start after `kill -9`. */
+/** Opens the history. The tests never close one, so each call is like a start after `kill -9`. */
 const open = (directory = new DataDirectory(folder)) =>
   new History(directory, { topicBytesMax: 10_000, ageMsMax: dayMs });
 const send = (history: History, timeMs: number, payload = "") =>

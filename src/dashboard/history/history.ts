@@ -12,7 +12,7 @@ export const topics = ["failures", "health", "members", "messages", "runs", "ins
 export type Topic = (typeof topics)[number];
 
 export const historyLimits = { topicBytesMax: 4_000_000, ageMsMax: 30 * 86_400_000 };
-/** Events expire together, so that a file is rewritten for them at most once in this time. */
+/** Events that would expire within this time are dropped together, so expiry rewrites a file at most this often. */
 const expiryStepMs = 3_600_000;
 
 /** Selects events. Absent parts match all events. */
@@ -24,7 +24,7 @@ export interface HistoryChoice {
   readonly topic?: readonly Topic[] | undefined;
   readonly kind?: readonly string[] | undefined;
   readonly member?: string | undefined;
-  /** In a name, a payload, a description or the output of a check, in any letter case. */
+  /** Text to find in a name, a payload, a description or the output of a check, in any letter case. */
   readonly text?: string | undefined;
 }
 
@@ -35,7 +35,7 @@ export interface Entry {
   readonly kind: string;
   readonly members: readonly string[];
   readonly words: string;
-  /** `{ number, event }` */
+  /** The JSON of `{ number, event }`. */
   readonly json: string;
 }
 
@@ -78,7 +78,7 @@ export class History {
     }
   }
 
-  /** Another number after each change of an event. */
+  /** A counter that grows each time an event is amended. */
   get revision(): number {
     return this.amendments;
   }
@@ -103,7 +103,10 @@ export class History {
     log.file?.append(json);
   }
 
-  /** Call it at the end. After a rollback, 0.3.0 would show an amended event twice. */
+  /**
+   * Rewrites the files with one record for each event. Call it at shutdown: after a rollback, version 0.3.0 would
+   * otherwise show an amended event twice.
+   */
   compact(): void {
     if (this.amendments > 0) for (const { file } of this.logs.values()) file?.rewrite();
   }
@@ -166,7 +169,7 @@ export class History {
     const [old] = log.entries.splice(place, Number(log.entries[place]?.number === number), entry);
     log.bytes -= Buffer.byteLength(old?.json ?? "");
     log.bytes += Buffer.byteLength(entry.json);
-    // A tenth at once, because each drop moves all other entries.
+    // A full log drops a tenth of its size at once, because each drop moves all remaining entries.
     const { topicBytesMax } = this.limits;
     if (log.bytes > topicBytesMax) dropWhile(log, () => log.bytes > 0.9 * topicBytesMax);
     return entry;
@@ -177,7 +180,7 @@ function newestFirst(one: Entry, other: Entry): number {
   return other.timeMs - one.timeMs || other.number - one.number;
 }
 
-/** A search also finds the tags behind a sentence. */
+/** Returns the texts of an event that a search looks in. They include the raw tag changes behind its sentence. */
 function wordsOf(event: ClusterEvent): readonly string[] {
   const described = describeEvent(event);
   const words = [toSentence(described), described.payload ?? ""];

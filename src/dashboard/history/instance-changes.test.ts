@@ -2,7 +2,10 @@ import { expect, test } from "vitest";
 import type { ServiceVerdict } from "../../base/cluster/service-instance.ts";
 import { InstanceChanges } from "./instance-changes.ts";
 
-/** Each list is such as "a:down b:up:drained". Returns what the history says about checks after the first one. */
+/**
+ * Takes successive instance lists such as "a:down b:up:drained". Returns what the history says about checks for each
+ * list after the first.
+ */
 function told(...lists: string[]): string {
   const changes = new InstanceChanges();
   const said = lists.map((list) => {

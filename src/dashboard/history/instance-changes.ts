@@ -18,19 +18,25 @@ interface KnownMember {
   readonly instances: Instances;
   /** The keys of the instances that have never been available. */
   readonly unproven: ReadonlySet<string>;
-  /** The instances that the history last called down. A removed one stays until its service has recovered. */
+  /** The instances that the history last reported as down. A removed one stays here until its service recovers. */
   readonly down: readonly Named[];
 }
 
-/** Operators choose reasons, and a list can have a thousand. */
+/** The most maintenance reasons that one event names. Each of a member's thousand instances can have its own. */
 const reasonsMax = 5;
-/** Twice the instances that a member can have, so that only removed ones are forgotten. */
+/**
+ * The most instances of a member that are remembered as down. It is twice as many as a member can have, so that only
+ * removed instances are forgotten.
+ */
 const downMax = 2_048;
 
 export class InstanceChanges {
   private readonly known = new Map<string, KnownMember>();
 
-  /** Continues from the events of an earlier process, the oldest first. So it notices a recovery that it has not seen. */
+  /**
+   * Restores which instances were down from the saved events, the oldest first. So a recovery is noticed even if it
+   * happened while the dashboard was not running.
+   */
   resume(events: readonly MemberEvent[]): void {
     for (const { instances, members } of events) {
       if (instances === undefined || members[0] === undefined) continue;
@@ -61,7 +67,8 @@ export class InstanceChanges {
         old.filter((one) => !present.has(instanceKey(one))),
       ),
     ];
-    // A new container often fails its first checks. Many of these must not push real failures out of the history.
+    // A new container often fails its first checks. So new instances get a separate topic, where they cannot push real
+    // failures out of the history.
     const isProven = (one: AnnouncedInstance) => !isNew(one);
     const ofNew = nameChanges(failed.filter(isNew), recovered.filter(isNew));
     const ofProven = nameChanges(failed.filter(isProven), recovered.filter(isProven));

@@ -9,8 +9,9 @@ import type { Topic } from "./history.ts";
 const membersMax = 100;
 
 /**
- * Divides a change into events whose members have the same topic and the same changes of tags, with one meaning.
- * Tags that only mirror a list of instances or a balancer do not count. Without other changes, the event has no topic.
+ * Divides a change into events. The members of one event share a topic, the same tag changes, and the same explanation
+ * of them. Tags that only mirror an instance list or a balancer are ignored. If nothing else has changed, the event
+ * gets no topic, which keeps it out of the history.
  */
 export function memberEvents(
   { before, kind, members }: AppliedChange,
@@ -40,7 +41,7 @@ export function memberEvents(
   return events;
 }
 
-/** Returns what the history tells about a member, apart from its tags. */
+/** Returns the fields of a member that the history reports, apart from its tags, as a string to compare. */
 function factsOf({ address, port, status, suspicion, unlistedSinceMs }: Member): string {
   return JSON.stringify([address, port, status, suspicion !== undefined, unlistedSinceMs]);
 }
@@ -48,7 +49,7 @@ function factsOf({ address, port, status, suspicion, unlistedSinceMs }: Member):
 /** A recovery has the topic of its failure, so that the history keeps both equally long. */
 function topicOf(old: Member, now: Member): Topic {
   if (old.status === "failed" || now.status === "failed") return "failures";
-  // Each deploy of a program brings a new member.
+  // A program joins as a new member with each deploy, so its events are as routine as those of instances.
   if (isProgram(now)) return "instances";
   const troubles = (member: Member) => `${describeFailing(member)} ${member.suspicion?.accusers.length}`;
   return troubles(old) === troubles(now) ? "members" : "health";

@@ -7,7 +7,7 @@ import { cellMs, cellsOf } from "../page/strip.ts";
 import { DataDirectory } from "./data-directory.ts";
 import { OutageLog } from "./outage-log.ts";
 
-/** Takes one look a second, from `fromSecond` on. "-" is a look without the service. */
+/** Calls `look` for each word of `states`, a second apart from `fromSecond` on. "-" means the service is absent. */
 function watch(log: OutageLog, fromSecond: number, states: string): void {
   for (const [at, state] of states.split(" ").entries()) {
     const verdict = { state: state as Standing["state"], cause: state };

@@ -7,13 +7,13 @@ import type { DataDirectory } from "./data-directory.ts";
 import { historyLimits } from "./history.ts";
 import type { RecordFile } from "./record-file.ts";
 
-/** A longer time between two looks counts as not watched, such as that of a suspended machine. */
+/** A longer gap between two calls of `look` counts as not watched, such as while the machine was suspended. */
 const gapMsMax = 15_000;
 /** The end of the watched time is saved this often. So a crash makes at most this much time unknown. */
 const saveEveryMs = { usually: 60_000, duringOutage: 2_000 };
 /** A service without instances counts as retired after this time. */
 const goneMsMax = 86_400_000;
-/** Members choose the names of services, and how often they fail. */
+/** Bounds the size of the log, because members can announce any number of services, which can fail at any rate. */
 const limits = { outagesOfService: 100, goneServices: 1_000, spans: 1_000, causeLength: 300 };
 
 const outageRecord = v.union([
@@ -26,7 +26,10 @@ type Verdict = Pick<Standing, "state" | "cause">;
 
 const gone: Verdict = { state: "down", cause: "it has no instance" };
 
-/** When the clients of each service got nothing, and when the server watched. Other times are unknown. */
+/**
+ * Records the outages of each service, in which it served no client. It also records the time spans in which the
+ * dashboard was watching. Nothing is known about other times.
+ */
 export class OutageLog {
   private readonly file: RecordFile | undefined;
   private readonly services = new Map<string, Entry>();
@@ -43,12 +46,12 @@ export class OutageLog {
       if ("watched" in record) this.keepSpan(record.watched);
       else this.services.set(record.service, { sinceMs: record.sinceMs, outages: record.outages });
     }
-    // A lost record may have been that of an outage.
+    // A damaged line may have recorded an outage, so no past time counts as watched.
     if (this.file?.wasDamaged) this.spans = [];
     this.cutOutages();
   }
 
-  /** The oldest first. */
+  /** The time spans in which the dashboard was watching, the oldest first. */
   get watched(): readonly Span[] {
     return this.spans;
   }
@@ -62,7 +65,7 @@ export class OutageLog {
     }));
   }
 
-  /** Takes the state of all services. Call it about every second. */
+  /** Records the current state of all services. Call it about every second. */
   look(verdicts: ReadonlyMap<string, Verdict>, nowMs: number): void {
     const passedMs = nowMs - (this.spans.at(-1)?.untilMs ?? 0);
     if (passedMs < 0 || passedMs > gapMsMax) this.pause();
@@ -78,7 +81,7 @@ export class OutageLog {
     this.forgetGone(verdicts, nowMs);
   }
 
-  /** Call it when the state of the cluster is unknown, and at the end. */
+  /** Ends the watched time span. Call it when the state of the cluster is unknown, and at shutdown. */
   pause(): void {
     if (!this.isWatching) return;
     this.isWatching = false;
@@ -118,7 +121,7 @@ export class OutageLog {
     this.save(name);
   }
 
-  /** Ends the open outages with the last look, because nobody has seen how they went on. */
+  /** Ends the open outages at the time of the last `look`, because their further course is unknown. */
   private cutOutages(): void {
     const lastLookMs = this.spans.at(-1)?.untilMs ?? 0;
     for (const [name, { outages }] of this.services) {
@@ -147,13 +150,16 @@ function isOpen(outage: Outage | undefined): boolean {
   return outage !== undefined && outage.untilMs === undefined && !outage.isPlanned;
 }
 
-/** Each gap in the watch divides the outage of a service that is gone. */
+/**
+ * Returns since when a service has had no instance. Each pause in watching splits that outage into partial ones, so
+ * this goes back to the first part.
+ */
 function goneSinceMs(outages: readonly Outage[]): number {
   const first = outages.findLastIndex((one, at) => at === 0 || one.cause !== gone.cause || !one.isPartial);
   return outages[first]?.fromMs ?? 0;
 }
 
-/** The time up to a dropped outage becomes unknown. */
+/** Drops the outages that are too old or too many. The time up to the end of a dropped one then counts as unknown. */
 function dropOldOutages(entry: Entry, nowMs: number): void {
   const isOld = ({ untilMs = nowMs }: Outage) => untilMs < nowMs - historyLimits.ageMsMax;
   while (entry.outages.length > limits.outagesOfService || entry.outages.some(isOld))

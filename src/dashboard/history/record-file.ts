@@ -30,12 +30,12 @@ export class RecordFile {
     this.snapshot = snapshot;
   }
 
-  /** Why the file is behind the state. Undefined if it is not. */
+  /** Why the file lacks changes of the state in memory. Undefined if the file is up to date. */
   get problem(): string | undefined {
     return this.failure;
   }
 
-  /** Call it once, before anything is written. */
+  /** Returns the saved records. Call it once, before anything is written. */
   read<T>(schema: v.GenericSchema<unknown, T>): readonly T[] {
     try {
       const bytes = readFileSync(this.path);
@@ -52,7 +52,7 @@ export class RecordFile {
     }
   }
 
-  /** Call it after the state has changed. The first call rewrites the file, which removes a torn last line. */
+  /** Saves a record. Call it after changing the state. The first call rewrites the file to drop a torn last line. */
   append(record: string): void {
     if (this.failure !== undefined) return;
     this.appendBytesLeft -= Buffer.byteLength(record) + 1;
@@ -77,7 +77,7 @@ export class RecordFile {
   }
 }
 
-/** Skips lines that a crash has damaged. Undefined for another format or version. */
+/** Returns a file's records, without lines that a crash has damaged. Undefined for another format or version. */
 export function parseRecords<T>(bytes: Uint8Array, schema: v.GenericSchema<unknown, T>): T[] | undefined {
   if (bytes.length === 0) return [];
   const [first, ...records] = new TextDecoder().decode(bytes).split("\n").map(parseLine);

@@ -7,15 +7,16 @@ import { member as memberSchema } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
 
-/** As long as an agent lists a failed member by default. */
+/** How long a member that the agent has forgotten is kept. An agent lists a failed member equally long by default. */
 const unlistedMsMax = 24 * 3_600_000;
 
 const record = v.object({ set: v.array(memberSchema), remove: v.array(v.string()) });
 
 /**
  * The members that the cluster should have. An agent that restarts learns only of living members, so its list would
- * make an outage look well. A failed member that it has forgotten stays failed here. One that was alive is "missing":
- * it may have failed or left meanwhile. One that left is kept only if a service has no other member.
+ * hide an outage. A failed member that the agent has forgotten stays failed here. A forgotten member that was alive is
+ * "missing": it may have failed or left meanwhile. A member that left is kept only if one of its services has no other
+ * member.
  */
 export class Roster {
   private readonly members = new Map<string, Member>();
@@ -52,7 +53,7 @@ export class Roster {
       );
   }
 
-  /** Returns the agent's list with the failed and left members that are kept for it. */
+  /** Returns the agent's member list, plus the failed and left members that the agent has forgotten in a restart. */
   complete(list: readonly Member[], mayHaveRestarted: boolean, nowMs: number): readonly Member[] {
     const listed = new Set(list.map(({ name }) => name));
     const absent = () => [...this.members.values()].filter(({ name }) => !listed.has(name));
@@ -76,7 +77,7 @@ export class Roster {
     return [...list, ...absent().filter((member) => !isMissing(member))];
   }
 
-  /** Stops expecting those of the members that the agent does not list, and returns them. */
+  /** Removes each named member that only the roster remembers, and returns the removed members. */
   forget(names: readonly string[]): readonly Member[] {
     const known = names.flatMap((name) => this.members.get(name) ?? []);
     const unlisted = known.filter(({ unlistedSinceMs }) => unlistedSinceMs !== undefined);

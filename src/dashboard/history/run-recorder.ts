@@ -1,4 +1,4 @@
-/** Adds the runs and deploys to the history that began elsewhere, such as with the command. */
+/** Adds to the history the runs and deploys that the dashboard did not start, such as those of `serf run`. */
 
 import type { ListedRun } from "../../client/runs/types.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
@@ -11,9 +11,15 @@ import { rowOf, runEvent, type ServedRuns } from "../served-runs.ts";
 import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;
-/** A list can be this old, for each member. So it is read again for this long after a sign of a change. */
+/**
+ * How old the cached list of runs can be, which depends on the number of members. After a sign of a change, the list is
+ * read repeatedly for this long.
+ */
 const listAgeMs = { least: 3_000, perMember: 100 };
-/** A list costs a connection to each member. A larger cluster is not asked before a ping shows that it has runs. */
+/**
+ * Listing runs costs a connection to each member. So a cluster with more members than this is not asked until a ping
+ * shows that it has runs.
+ */
 const askedAtStartMax = 1_000;
 
 interface RecorderDeps {
@@ -22,7 +28,10 @@ interface RecorderDeps {
   readonly watch: Pick<ClusterWatch, "doubt" | "history" | "isSerfTs" | "members">;
 }
 
-/** Asks the members only at its start, after a ping, and while a run is under way. Resolves when `closed` fires. */
+/**
+ * Records runs until `closed` fires. It asks the members for their runs only at startup, after a ping (see
+ * `countPings`), and while a run is under way.
+ */
 export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promise<void> {
   const { cluster, runs, watch } = deps;
   let pings: number | undefined = -1;
@@ -45,7 +54,10 @@ export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promi
     if (watch.isSerfTs && watch.doubt === undefined) await look().catch(() => undefined);
 }
 
-/** A run gets one event for its start, if that was seen, and one for its result. A result that was unknown can follow. */
+/**
+ * Adds one event for the start of each run, if it was seen running, and one for its result. A result that was "unknown"
+ * gets another event when it becomes known.
+ */
 function record({ runs, watch: { history } }: RecorderDeps, listed: readonly ListedRun[]): void {
   const events = history.find({ topic: ["runs"] }).map(({ json }) => JSON.parse(json).event as ClusterEvent);
   const states = new Map(
@@ -58,16 +70,19 @@ function record({ runs, watch: { history } }: RecorderDeps, listed: readonly Lis
     const known = states.get(id);
     if (runs.isOwn(id) || known === state || known === "ok" || known === "failed" || startedMs <= oldestMs) continue;
     const view = { ...run, by: describeCaller({ From, Signer, User }), results: run.results.map(rowOf) };
-    // A run that is over at first sight has lasted at least as long as its slowest script.
+    // If a run has already ended when it is first listed, its end is estimated from its slowest script.
     const firstSeenMs =
       startedMs + Math.max(0, ...(state === "running" ? [] : run.results.map((one) => one.durationMs)));
-    // A member can send any time.
+    // The time is capped at now, because a member can report any time, even one in the future.
     const timeMs = Math.min(nowMs, latestEndMs(run, listed), known === undefined ? firstSeenMs : Infinity);
     history.add("runs", runEvent(view, timeMs));
   }
 }
 
-/** The end is seen a few seconds late. But a deploy has ended before the next one of its service began. */
+/**
+ * Returns the latest time at which a deploy can have ended: just before the next deploy of its service began. The
+ * dashboard itself notices the end a few seconds late.
+ */
 function latestEndMs({ deploy, startedMs }: ListedRun, listed: readonly ListedRun[]): number {
   const later = listed.filter((one) => deploy && one.deploy?.service === deploy.service && one.startedMs > startedMs);
   return Math.min(...later.map((one) => one.startedMs - 1));

@@ -12,8 +12,9 @@ const titles = {
 } as const;
 
 /**
- * Adds to the history when an outage of a URL begins and ends, and when its certificate is expiring. A URL that is
- * unknown, resting or absent keeps its last state, so restarts and deploys add nothing.
+ * Adds to the history when an outage of a URL begins and ends, and when its certificate is expiring. A URL keeps its
+ * last state while it is unknown, absent or resting (all instances drained or in maintenance). So restarts and deploys
+ * add nothing.
  */
 export class SiteRecorder {
   private readonly history: History;
@@ -21,7 +22,7 @@ export class SiteRecorder {
   private readonly certificates = new Set<string>();
   private downAtLastLook: ReadonlySet<string> = new Set();
 
-  /** Continues from the events of an earlier process. */
+  /** Restores the open outages and the reported certificates from the saved history. */
   constructor(history: History) {
     this.history = history;
     for (const { json } of history.find({ topic: ["health"] }).toReversed()) {
@@ -30,7 +31,10 @@ export class SiteRecorder {
     }
   }
 
-  /** An outage needs two looks in a row, because the only member that reaches the URL may be restarting. */
+  /**
+   * Records the changes of all URLs. A URL must be down in two calls in a row to count as an outage, because the only
+   * member that reaches it may be restarting.
+   */
   look(instances: readonly ListedInstance[], nowMs: number): void {
     const down = new Set<string>();
     for (const site of judgeSites(instances, nowMs))
@@ -40,7 +44,8 @@ export class SiteRecorder {
         if (change === undefined) continue;
         this.remember(change);
         const text = `${site.service} ${titles[change.change]}. ${withAdvice(remark)}`;
-        // 0.7.0 would drop an event of a new kind. It shows `changes`, and ignores `site`.
+        // This is a "member-update", because after a rollback version 0.7.0 would drop an event of a new kind. That
+        // version shows `changes`, and ignores `site`.
         const changes = [{ services: [], text }];
         this.history.add("health", { timeMs: nowMs, kind: "member-update", members: [], changes, site: change });
       }

@@ -6,17 +6,20 @@ import { getCookie, setCookie } from "hono/cookie";
 import { isLoopback } from "../exposure.ts";
 import { Problem } from "../problem.ts";
 
-/** The cookie of 0.3.0 and before. Browsers that have it stay logged in. */
+/** The name of the login cookie up to version 0.3.0. Browsers that still have that cookie stay logged in. */
 const formerCookieName = "serf-dashboard";
 
 /** Refuses requests of other web sites, and recognizes clients with the token. */
 export class Access {
-  /** The address at which a proxy offers the server. */
+  /** The URL at which a reverse proxy serves the dashboard. */
   readonly publicUrl: URL | undefined;
   private readonly token: string;
   /** The value of the cookie. Not the token itself: browsers send a cookie to all ports of a host. */
   private readonly session: string;
-  /** Depends on the token, so that dashboards on one host keep their logins. Behind tunnels, their ports can be equal. */
+  /**
+   * The name depends on the token, so that several dashboards on one host do not overwrite each other's cookie. The
+   * port would not do: behind tunnels, two dashboards can have the same one.
+   */
   private readonly cookieName: string;
   private readonly scheme: "http" | "https";
 
@@ -29,7 +32,7 @@ export class Access {
     this.publicUrl = publicUrl;
   }
 
-  /** True with the token, and for everyone if there is none. */
+  /** True if the request has the token or the login cookie, or if no token is set. */
   isLetIn(context: Context): boolean {
     if (this.token === "") return true;
     const [, token] = /^Bearer (.+)$/i.exec(context.req.header("Authorization") ?? "") ?? [];
@@ -44,7 +47,7 @@ export class Access {
     if (this.token === "" || !this.isToken(token)) return false;
     const { origin, "x-forwarded-proto": forwarded } = context.req.header();
     const secure = (origin ?? forwarded ?? this.publicUrl?.protocol ?? this.scheme).startsWith("https");
-    // Without a path, browsers use the folder of the page. So other programs behind the same proxy do not get it.
+    // Without a path, browsers limit the cookie to the page's folder. So other apps behind the proxy do not get it.
     setCookie(context, this.cookieName, this.session, { path: "", httpOnly: true, sameSite: "Strict", secure });
     return true;
   }
@@ -52,7 +55,8 @@ export class Access {
   /** Throws a Problem for a request that another web site has caused. */
   checkSite({ req }: Context): void {
     const { host = "", origin, "sec-fetch-mode": mode, "sec-fetch-site": site } = req.header();
-    // Another site's name can lead to this address. With a token that is harmless: the browser has no cookie for that name.
+    // DNS rebinding: another site's host name can resolve to this address. With a token that is harmless, because the
+    // browser has no cookie for that name.
     if (this.token === "" && !this.isOwnHost(host))
       throw new Problem(
         403,
@@ -72,19 +76,22 @@ export class Access {
     return name === "localhost" || isLoopback(name) || name === this.publicUrl?.hostname;
   }
 
-  /** A proxy may add TLS and replace the host. Scripts cannot set `Sec-Fetch-Site`, so the browser's word counts. */
+  /**
+   * Whether a request comes from the dashboard's own page. A proxy may add TLS and replace the host, so without a
+   * public URL `Sec-Fetch-Site` is trusted. Only the browser can set that header, and scripts cannot.
+   */
   private isOwnOrigin(origin: string, host: string, site: string | undefined): boolean {
     if (origin === `${this.scheme}://${host}` || (this.token !== "" && origin === `https://${host}`)) return true;
     return this.publicUrl === undefined ? site === "same-origin" : origin === this.publicUrl.origin;
   }
 
-  /** A header cannot carry spaces or a line break around its value. */
+  /** Compares without surrounding white space, because an HTTP header cannot carry any around its value. */
   private isToken(given: string): boolean {
     return isEqual(given.trim(), this.token.trim());
   }
 }
 
-/** Takes the same time for every wrong text. */
+/** Compares in constant time, so that the duration reveals nothing about a secret. */
 function isEqual(one: string, other: string): boolean {
   return timingSafeEqual(digest(one), digest(other));
 }

@@ -1,4 +1,4 @@
-/** Puts the routes, the page and the login behind Hono and its middleware. */
+/** Builds the Hono app that serves the API routes, the page and the login. */
 
 import type { RequestListener } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
@@ -41,14 +41,14 @@ export function createListener(dashboard: Dashboard, access: Access, limits: Lim
   });
   const site = createSite(dashboard, access, limits);
   app.route("/", site);
-  // A proxy may pass the public path on, or remove it.
+  // A proxy may keep or strip the path of the public URL, so the site is also served under that path.
   if (base !== "/") app.route(base, site).get(base.slice(0, -1), (context) => context.redirect(base));
   app.notFound(({ req }) =>
     problemResponse(new Problem(404, `There is no ${req.path}. GET /v1/openapi.json lists all addresses.`)),
   );
   app.onError((error) => problemResponse(toProblem(error)));
   const errorHandler = (error: unknown) => problemResponse(new Problem(400, `${messageOf(error)}.`));
-  // Health checks in HTTP/1.0 have no host.
+  // `hostname` is the default for requests without a Host header, such as health checks in HTTP/1.0.
   return getRequestListener(app.fetch, { hostname: "localhost", errorHandler });
 }
 
@@ -76,8 +76,8 @@ function createSite(dashboard: Dashboard, access: Access, limits: Limits): Hono<
 }
 
 /**
- * Guards one route. Each has its own rate, so that a busy client cannot fail health checks or scrapes. Clients without
- * the token have a separate one. They get the answer of `refuse`, or are let in if there is none.
+ * Guards one route. Each route has its own rate limit, so that a busy client cannot make health checks or scrapes fail.
+ * Clients without the token have a separate limit. They get the answer of `refuse`, or are let in without `refuse`.
  */
 function admit(access: Access, limits: Limits, refuse?: (context: Context) => Response): MiddlewareHandler {
   const countClient = limitRate(limits);

@@ -1,6 +1,9 @@
 import type { MiddlewareHandler } from "hono";
 
-/** The page loads only its own files, and runs no code that stands in HTML: a hostile tag stays text. */
+/**
+ * The Content Security Policy. The page loads only its own files and runs no inline code, so a member's hostile tag
+ * cannot inject a script.
+ */
 export const policy = [
   "default-src 'none'",
   "script-src 'self'",

@@ -4,7 +4,7 @@ import type { Access } from "./access.ts";
 /** The only file that browsers get without the token. */
 export const loginStyle = "/style.css";
 
-/** Asks a person for the token. The form has no action, so the browser keeps the view after the "#" of its address. */
+/** Returns the login page. Its form has no `action`, so the browser keeps the URL's "#" part, which names the view. */
 export function loginPage(context: Context, notice = ""): Response {
   const body = `<!doctype html>
 <html lang="en">

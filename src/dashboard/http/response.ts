@@ -3,7 +3,7 @@
 import type { Problem } from "../problem.ts";
 import type { Answer } from "../route.ts";
 
-/** Short parts are joined up to this length. */
+/** The parts of a body are joined into writes of about this many characters. */
 const writeCharactersMax = 65_536;
 
 /** `broken` is called if a body in parts fails. It must close the connection, so that the body does not look complete. */
@@ -22,12 +22,12 @@ export function toResponse({ body, headers: given, status, type }: Answer, broke
   return new Response(toStream(body[Symbol.asyncIterator](), broken), head);
 }
 
-/** As RFC 9457 has it. */
+/** Returns an error response in the "problem details" format of RFC 9457. */
 export function problemResponse({ headers, json, status }: Problem): Response {
   return toResponse({ status, type: "application/problem+json", headers, body: JSON.stringify(json) });
 }
 
-/** Takes a part only when the client has read the one before. */
+/** Returns a stream that pulls the next part only when the client has read the previous one. */
 function toStream(parts: Iterator<string> | AsyncIterator<string>, broken?: () => void): ReadableStream<Uint8Array> {
   const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     const { done, value } = await parts.next();

@@ -1,4 +1,4 @@
-/** Keeps clients to the limits on requests, streams and time. */
+/** Enforces the limits on the request rate, on open streams, and on stalled clients. */
 
 import type { ServerResponse } from "node:http";
 import { TokenBucket } from "../../base/limits/token-bucket.ts";
@@ -28,7 +28,7 @@ export function limitStreams({ streamsMax }: Limits): (ended: AbortSignal) => vo
   };
 }
 
-/** Disconnects a client that takes nothing of its answer for `stalledMs`. */
+/** Disconnects a client that reads nothing of its response for `stalledMs`. */
 export function limitStall(response: ServerResponse, stalledMs: number): void {
   let takenMs = clock.monotonicMs();
   const taken = (): void => {

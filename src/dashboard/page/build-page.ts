@@ -27,7 +27,7 @@ export function buildPage(folder: string): {
     jsx: "automatic",
     jsxImportSource: "preact",
     charset: "utf8",
-    legalComments: "none", // dist/THIRD-PARTY-LICENSES.txt has them
+    legalComments: "none", // dist/THIRD-PARTY-LICENSES.txt has the licences
     logLevel: "warning",
   });
   const built = outputFiles.map(({ path, text }) => ({

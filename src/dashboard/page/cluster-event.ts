@@ -28,13 +28,13 @@ export interface MemberEvent {
   readonly kind: MemberEventKind;
   readonly members: readonly Member[];
   readonly tagChanges?: readonly TagChange[];
-  /** Only in the history: the instances of a list whose checks have begun or ceased to fail. */
+  /** Only in the history: the instances in the member's instance list whose checks have begun or ceased to fail. */
   readonly instances?: Readonly<Record<"down" | "up", readonly string[]>>;
-  /** Only in the history: the instances of a list that have come or gone, or whose maintenance has changed. */
+  /** Only in the history: the instances that were added or removed, or whose maintenance has changed. */
   readonly changes?: readonly Statement[];
-  /** Only in the history. The event then has no members, and `changes` has its text. */
+  /** Only in the history: a change of a service's URL. The event then has no members, and `changes` has its text. */
   readonly site?: SiteChange;
-  /** Only in the history. They arrive a moment after the event. */
+  /** Only in the history: the checks that began to fail. They are added a moment after the event. */
   readonly checks?: readonly FailedCheck[];
 }
 
@@ -162,7 +162,7 @@ function describeSuspicion([first]: readonly Member[]): string {
   return accusers.length === 0 ? "reachable again" : `suspected by ${accusers.join(", ")}`;
 }
 
-/** Reduces events about several members to one of them. */
+/** Returns the entries with only the member `name` and its checks left in each event about members. */
 export function historyOf(entries: readonly LogEntry[], name: string): readonly LogEntry[] {
   return entries.map(({ event, number }) => {
     if (!isMemberEvent(event)) return { number, event };

@@ -8,7 +8,7 @@ export class ClusterView {
   private instanceLists = new Map<string, InstanceList>();
   private list: readonly Member[] | undefined;
 
-  /** The same array until a member changes. */
+  /** Returns the same array object until a member changes. */
   get members(): readonly Member[] {
     this.list ??= [...this.byName.keys()].map((name) => this.get(name)!);
     return this.list;
@@ -25,7 +25,6 @@ export class ClusterView {
     this.list = undefined;
   }
 
-  /** Takes over a complete member list. */
   replace(members: readonly Member[]): void {
     this.byName.clear();
     for (const member of members) this.byName.set(member.name, member);

@@ -25,9 +25,9 @@ export interface RunToStart extends QueryToSend {
   /** "2" or "25%"; empty: all at once. */
   readonly batch: string;
   readonly waitHealthy: boolean;
-  /** Name and payload are then service and version. */
+  /** If true, `name` is the service and `payload` is the version. */
   readonly isDeploy?: boolean;
-  /** Of a deploy. */
+  /** The handler that a deploy runs. */
   readonly handler?: string;
 }
 
@@ -73,7 +73,7 @@ function rpcFlag(address: string): readonly string[] {
   return address === rpcAddressDefault || address === "" ? [] : [`-rpc-addr=${address}`];
 }
 
-/** Names and payloads that begin with a dash follow a `--`, so that they are no flags. */
+/** Builds a quoted command line. If a name or payload begins with a dash, `--` keeps it from being read as a flag. */
 function commandLine(flags: readonly string[], args: readonly string[]): string {
   const given = args.at(-1) === "" ? args.slice(0, -1) : args;
   const separator = given.some((arg) => arg.startsWith("-")) ? ["--"] : [];

@@ -5,7 +5,7 @@ import type { Member } from "./member.ts";
 /** The agent's view of a member's instances. It is kept apart from the member, so that events and history stay small. */
 export interface InstanceList extends KnownInstances {
   readonly name: string;
-  /** The state of the member that it belongs to. */
+  /** The member's `stampOf` when this list was read. If the stamp differs now, the list is outdated. */
   readonly stamp: string;
 }
 
@@ -27,7 +27,10 @@ export function stampOf(member: Member): string {
   ]);
 }
 
-/** Until a new list arrives, the last one is better than tags that show only a part. */
+/**
+ * Returns the member with the instances of `list`. If the member's tags show only some of its instances, even an
+ * outdated list is used until a new one arrives.
+ */
 export function withList(member: Member, list: InstanceList | undefined): Member {
   if (list === undefined) return member;
   const isCurrent = list.stamp === stampOf(member) && member.unlistedSinceMs === undefined;

@@ -7,14 +7,14 @@ export interface MapLabel {
   readonly x: number;
   readonly y: number;
   readonly anchor: "start" | "end";
-  /** About; browsers have different fonts. */
+  /** The width is an estimate, because browsers have different fonts. */
   readonly width: number;
 }
 
-/** About the average. */
+/** The approximate average width of a letter, in pixels. */
 const letterWidth = 7.5;
 const lineHeight = 15;
-/** Between a point and its text. */
+/** The space between a point and its label, in pixels. */
 const gap = 9;
 /** In clusters up to this size, members have their names on the map. */
 const namesMax = 30;
@@ -34,7 +34,7 @@ export function labelPoint({ name, x, y }: MapPoint, mapWidth: number, ending = 
   return { text, x: isRight ? x + gap : x - gap, y: y + 4, anchor: isRight ? "start" : "end", width };
 }
 
-/** The names of a small cluster that do not cover another text. */
+/** Returns name labels for the points, except those that would overlap another label. A large cluster gets none. */
 export function labelPoints(
   points: readonly MapPoint[],
   others: readonly MapLabel[],
@@ -49,13 +49,13 @@ export function labelPoints(
   return chosen;
 }
 
-/** A text above a place, moved so that the map has it all. */
+/** Returns a label centred on `x`, but shifted sideways if it would cross the edge of the map. */
 export function labelAbove(text: string, { x, y }: Pick<MapPoint, "x" | "y">, mapWidth: number): MapLabel {
   const width = text.length * letterWidth;
   return { text, x: Math.max(8, Math.min(x - width / 2, mapWidth - 8 - width)), y, anchor: "start", width };
 }
 
-/** Names above the groups, in their order. One that would cover another moves down. */
+/** Returns a title above each group, in the order of `groups`. A title that would overlap another moves down. */
 export function labelGroups(
   groups: readonly MapGroup[],
   pointsByGroup: readonly (readonly MapPoint[])[],
@@ -69,7 +69,7 @@ export function labelGroups(
       pointsByGroup[i]!.map(({ x }) => x),
       0.5,
     );
-    // A few members that are far away do not count.
+    // The top of the group ignores the highest 5% of its points, so that outliers do not pull the title away.
     const top = quantile(
       pointsByGroup[i]!.map(({ y }) => y),
       0.05,

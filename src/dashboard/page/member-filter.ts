@@ -2,7 +2,7 @@ import { type Member, type MemberState, memberStates, stateOf } from "./member.t
 
 /** Which members the table shows. Empty parts match all members. */
 export interface MemberFilter {
-  /** Words that are all in the name, the address or the tags. */
+  /** Search words. Each must occur in the member's name, address or tags. */
   readonly text: string;
   readonly states: readonly MemberState[];
   /** "role=web", or "role" for any value. */
@@ -13,7 +13,7 @@ export interface MemberFilter {
 
 export const emptyFilter: MemberFilter = { text: "", states: [], tag: "", protocol: "" };
 
-/** What can be searched in a member. Built once, because each key press searches all members. */
+/** Caches the searchable text of each member, because each key press searches all members. */
 const searchTexts = new WeakMap<Member, string>();
 
 function searchText(member: Member): string {
@@ -41,7 +41,7 @@ export function filterMembers(members: readonly Member[], filter: MemberFilter):
 }
 
 function hasTag({ tags }: Member, wanted: string): boolean {
-  // Compared as a whole, since a tag's name can contain "=".
+  // `wanted` is not split at "=", because a tag's name can contain "=".
   return wanted === "" || Object.entries(tags).some(([tag, value]) => wanted === tag || wanted === `${tag}=${value}`);
 }
 

@@ -13,7 +13,7 @@ import { instanceKey, servicesOf } from "../../services/instances.ts";
 
 /** A member as the API sends it. */
 export interface Member extends AgentMember {
-  /** Only for a member that the agent has forgotten in a restart. */
+  /** Since when the agent has not listed the member. Set only if the agent has forgotten it in a restart. */
   readonly unlistedSinceMs?: number;
 }
 
@@ -37,7 +37,7 @@ export function stateOf(member: Member): MemberState {
   return maintenanceOf(member) === undefined ? "alive" : "maintenance";
 }
 
-/** Sorting asks for each member many times. */
+/** Caches the results of `describeFailing`, because sorting calls it many times for each member. */
 const failingTexts = new WeakMap<Member, string>();
 
 /** "api is down". Empty unless a check fails on a member that is alive and in service. */
@@ -68,7 +68,7 @@ export function countStates(members: Iterable<Member>): StateCounts {
 
 /** Members with the same value of a tag. */
 export interface TagGroup {
-  /** Undefined: without the tag. */
+  /** The value of the tag. Undefined for the group of members that lack the tag. */
   readonly value: string | undefined;
   readonly size: number;
   readonly counts: StateCounts;
@@ -103,7 +103,7 @@ export function commonTags(
   });
 }
 
-/** Tags with so many values name a member, not a group. */
+/** A tag with more values than this identifies single members, so it is not offered for grouping. */
 const groupsMax = 40;
 
 /** The tags that divide the members into groups, "role" first. */
@@ -124,7 +124,7 @@ export function groupingTags(members: readonly Member[]): readonly string[] {
   return names.sort((one, other) => Number(other === "role") - Number(one === "role") || (one < other ? -1 : 1));
 }
 
-/** Returns the first tag that an operator has set. The tags of serf-ts itself group members only on request. */
+/** Returns the first tag that an operator has set. A tag that serf-ts sets itself is never the default grouping. */
 export function defaultGrouping(tags: readonly string[]): string | undefined {
   return tags.find(
     (tag) => tag !== healthTag && !tag.startsWith("serf.") && serviceNamesIn({ [tag]: "" }).length === 0,

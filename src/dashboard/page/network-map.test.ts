@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupCoordinates, medianTime, type NamedCoordinate, projectToMap, roundLength } from "./network-map.ts";
 
-/** In seconds. */
+/** Returns a member's coordinate. The components of `vec` are in seconds. */
 function at(name: string, ...vec: readonly number[]): NamedCoordinate {
   return { name, vec, height: 0.0001, adjustment: 0, error: 0 };
 }

@@ -19,7 +19,10 @@ export interface MapPoint {
   readonly y: number;
 }
 
-/** Turns the space of the coordinates so that a flat map shows the most of it: along the two directions in which members differ most. */
+/**
+ * Projects the coordinates onto a flat map by principal component analysis. The axes are the two directions in which
+ * the members differ most.
+ */
 export function projectToMap(coordinates: readonly NamedCoordinate[]): readonly MapPoint[] {
   if (coordinates.length === 0) return [];
   const dimensions = Math.min(...coordinates.map(({ vec }) => vec.length));
@@ -44,7 +47,10 @@ export function projectToMap(coordinates: readonly NamedCoordinate[]): readonly 
 
 const iterations = 60;
 
-/** The eigenvector with the largest eigenvalue. Its largest part is positive, so that a map keeps its orientation. */
+/**
+ * Returns the eigenvector with the largest eigenvalue, by power iteration. Its largest component is made positive, so
+ * that the map does not flip between updates.
+ */
 function mainDirection(matrix: readonly (readonly number[])[]): readonly number[] {
   let direction = matrix.map((_, i) => 1 / (i + 1));
   for (let i = 0; i < iterations; i++) {
@@ -65,7 +71,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
 }
 
-/** A sample of each group is enough for a median. */
+/** The most members of a group that `medianTime` uses. A sample is enough for a median. */
 const sampleMax = 40;
 
 /** The median round-trip time between members of two groups, in milliseconds. Undefined if there is no pair. */
@@ -82,7 +88,7 @@ function sample(coordinates: readonly NamedCoordinate[]): readonly NamedCoordina
   return coordinates.filter((_, i) => i % step === 0);
 }
 
-/** 1, 2 or 5 with zeros: the length of the map's scale, at most `limit`. */
+/** Returns the length of the map's scale bar: 1, 2 or 5 times a power of ten, and at most `limit`. */
 export function roundLength(limit: number): number {
   const power = 10 ** Math.floor(Math.log10(limit));
   return [5, 2, 1].map((step) => step * power).find((length) => length <= limit) ?? power;
@@ -90,7 +96,7 @@ export function roundLength(limit: number): number {
 
 const groupsMax = 8;
 
-/** The largest groups, and one for the rest. */
+/** Groups the coordinates by the value of `tag`. The most frequent values get a group each, and the rest share one. */
 export function groupCoordinates(
   coordinates: readonly NamedCoordinate[],
   members: readonly Member[],

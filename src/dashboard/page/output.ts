@@ -11,9 +11,9 @@ export interface OutputPart {
 }
 
 const esc = "\x1b";
-/** Styles, and what GCC (`[K`) and tput (`(B`) write beside them. */
+/** Matches ANSI style sequences, and the sequences that GCC (`[K`) and tput (`(B`) write along with them. */
 const sequences = new RegExp(`(${esc}(?:\\[[\\d;:]{0,60}m|\\[0?K|\\(B))`);
-/** The styles that the library reads. It can drop the text behind any other sequence. */
+/** The style sequences that Anser can parse. Any other is removed, because Anser can drop the text after it. */
 const readable = /^.\[[\d;]*m$/;
 
 /** Reads the colours of a program's output (ANSI SGR). All other control characters become visible. */

@@ -1,4 +1,4 @@
-/** The way of a request to one service, as three columns of stops: site, balancers and instances. Pure. */
+/** The path of a request to one service, as three columns of boxes ("stops"): site, balancers and instances. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
@@ -17,7 +17,7 @@ import { type MemberState, memberStates } from "./member.ts";
 import type { RunEntry } from "./run.ts";
 import { siteMarks, versionOf } from "./services.ts";
 
-/** More instances are grouped by version and state. */
+/** Up to this many instances get a stop each. More are grouped by version and state. */
 const singleInstancesMax = 8;
 const dayMs = 86_400_000;
 
@@ -34,9 +34,9 @@ export interface Stop {
   readonly label: string;
   readonly state: MemberState;
   readonly text: string;
-  /** Whether requests go on to it. */
+  /** Whether requests reach this stop. */
   readonly isReached: boolean;
-  /** Its page. */
+  /** The member whose page the title links to. */
   readonly member?: string;
 }
 
@@ -48,7 +48,10 @@ export const poolMarks: Readonly<Record<PoolRow["state"], MemberState>> = {
   up: "alive",
 };
 
-/** Members request a URL every 30 seconds. So during an outage, a success can be from before it. */
+/**
+ * Returns a stop for each URL. Members request a URL only every 30 seconds, so a success may predate an outage. During
+ * an outage, a success is therefore shown only as the "last result".
+ */
 export function siteStops(instances: readonly ListedInstance[], nowMs: number, hasOutage: boolean): Stop[] {
   return judgeSites(instances, nowMs).map((site) => {
     const standing = standingOf(site);
@@ -73,7 +76,10 @@ function answersOf(site: Site): string {
   return abridge([...new Set(site.sightings.map(({ answer }) => answer))], 2).join(", ");
 }
 
-/** The survey knows HAProxy and nginx, also if they are down. Only the details know templates and programs. */
+/**
+ * Returns a stop for each consumer's pool. `pools` has those of HAProxy and nginx, even if they are down. Only
+ * `details` has those of templates and programs.
+ */
 export function balancerStops(
   service: string,
   pools: readonly PoolRow[],
@@ -114,7 +120,10 @@ function poolStop({ balancer, member, name, ports, reason, servers, state }: Poo
   };
 }
 
-/** `details` are a few seconds older than `instances`. `deploy` is the one that is under way. */
+/**
+ * Returns the stops of the instances. `details` are a few seconds older than `instances`. `deploy` is the deploy that
+ * is under way, if any.
+ */
 export function instanceStops(
   instances: readonly ListedInstance[],
   details: readonly DetailedInstance[],

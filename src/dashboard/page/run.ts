@@ -2,7 +2,7 @@ import type { InferOutput } from "valibot";
 import type { run, runEntry, runRow } from "../schemas.ts";
 import type { MemberState } from "./member.ts";
 
-/** One member of a run. */
+/** The status and output of one target of a run. */
 export type RunRow = InferOutput<typeof runRow>;
 /** A run as the API sends it. */
 export type Run = InferOutput<typeof run>;
@@ -21,7 +21,7 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
-/** Members write reasons. */
+/** A failure's reason is cut to this length, because it comes from a member and can be very long. */
 const reasonLengthMax = 600;
 
 /** Names the first member whose script or check has failed, and why. */
@@ -30,7 +30,7 @@ export function explainFailure({ results }: Pick<Run, "results">): { reason: str
   return failed && { reason: `${failed.node}: ${failed.reason}`.slice(0, reasonLengthMax) };
 }
 
-/** Returns how far a run has come, and what each member does that is at work. */
+/** Returns the progress of a run, and the phase of each target that has begun but not finished. */
 export function progressOf({ results }: Pick<Run, "results">): NonNullable<RunEntry["progress"]> {
   const atWork = results.filter(({ status }) => runStates[status as keyof typeof runStates] === "leaving");
   const waiting = results.filter(({ status }) => status === "waiting");
@@ -41,7 +41,7 @@ export function progressOf({ results }: Pick<Run, "results">): NonNullable<RunEn
   };
 }
 
-/** The shape and colour of each status. All others are failures. */
+/** For each status of a run or a target, the member state whose shape and colour it gets. Any other is a failure. */
 export const runStates = {
   failed: "failed",
   unknown: "suspected",

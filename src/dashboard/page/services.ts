@@ -19,7 +19,7 @@ export interface Service {
   readonly left: readonly Member[];
 }
 
-/** The shape and colour of each health, the worst first. */
+/** For each health of an instance, the member state whose shape and colour it gets. The worst comes first. */
 export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   failed: "failed",
   down: "unhealthy",
@@ -67,7 +67,10 @@ export function versionsOf(instances: readonly ListedInstance[]): readonly strin
   return [...abridge([...all].sort(), 3), ...(hasUnknown ? [all.size > 0 ? "some unknown" : "version unknown"] : [])];
 }
 
-/** The services with the smallest share of available instances first. Those whose members have all left are included. */
+/**
+ * Groups the members' instances into services, those with the smallest share of available instances first. A service
+ * whose members have all left is included.
+ */
 export function groupServices(members: readonly Member[]): readonly Service[] {
   const groups = new Map<string, ListedInstance[]>();
   for (const instance of listServices(members)) {

@@ -1,4 +1,4 @@
-/** Whether a service is up, and where its trouble lies. The page and the log of outages both ask here. Pure. */
+/** Judges whether a service is up, and where its trouble lies, for both the page and the outage log. No I/O. */
 
 import { judgeService } from "../../services/view/service-state.ts";
 import { judgeSites } from "../../services/view/sites.ts";
@@ -15,15 +15,15 @@ export interface PoolTroubles {
 }
 
 export interface Standing {
-  /** Clients get nothing in the first three states. */
+  /** "down", "starting" and "maintenance" are outages: the service does not serve its clients. */
   readonly state: "down" | "starting" | "maintenance" | "degraded" | "unknown" | "up";
-  /** Empty if it is up. */
+  /** Why the service is in this state. Empty if the state is "up". */
   readonly cause: string;
-  /** Where the way of a request ends, if clients get nothing. */
+  /** The stage at which requests fail. Set only during an outage. */
   readonly place?: "site" | "balancers" | "instances";
 }
 
-/** The shape and colour of each state, the worst first. */
+/** For each state of a service, the member state whose shape and colour it gets. The worst comes first. */
 export const standingMarks: Readonly<Record<Standing["state"], MemberState>> = {
   down: "failed",
   starting: "failed",
@@ -33,7 +33,10 @@ export const standingMarks: Readonly<Record<Standing["state"], MemberState>> = {
   up: "alive",
 };
 
-/** The cause is the one nearest to the instances, because it also makes the pools and the URLs fail. */
+/**
+ * Judges a service. It looks for the cause in the instances, then the pools, then the URLs, because a failure in one of
+ * these also makes the later ones fail.
+ */
 export function judgeStanding(service: Service, pools: PoolTroubles | undefined, nowMs: number): Standing {
   const { instances, name, serving } = service;
   const verdict = judgeService(instances, judgeSites(instances, nowMs));

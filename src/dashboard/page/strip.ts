@@ -1,4 +1,4 @@
-/** The last 24 hours of a service as a row of cells. Pure. */
+/** Divides the last 24 hours of a service into a row of half-hour cells. No I/O. */
 
 import type { InferOutput } from "valibot";
 import type { outage, outages, span } from "../schemas.ts";
@@ -13,7 +13,7 @@ export const cellCount = 48;
 export const cellMs = 30 * 60_000;
 
 export interface Cell extends Span {
-  /** "partly": it was up while the server watched, which was not all the time. */
+  /** "partly" means that the dashboard watched only part of the cell's time, and the service was up in that part. */
   readonly state: "down" | "maintenance" | "up" | "partly" | "unknown";
   readonly downMs: number;
   readonly unwatchedMs: number;

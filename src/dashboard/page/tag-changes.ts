@@ -1,4 +1,4 @@
-/** What a change of tags means: services, checks and maintenance travel in tags. */
+/** Explains tag changes in words, because members announce their services, checks and maintenance in tags. */
 
 import type { ServiceInstance } from "../../base/cluster/service-instance.ts";
 import {
@@ -24,7 +24,7 @@ export interface TagChange {
   readonly to?: string;
 }
 
-/** "is down", of some services. Without services, of the member. */
+/** A phrase such as "is down" about the named services, or about the member itself if `services` is empty. */
 export interface Statement {
   readonly services: readonly string[];
   readonly text: string;
@@ -39,7 +39,7 @@ export function listTagChanges(changes: readonly TagChange[]): string {
   return changes.map(describe).join(", ");
 }
 
-/** Returns the most important statement first. `now` are the tags after the changes. */
+/** Explains tag changes as statements, the most important first. `now` has the tags after the changes. */
 export function explainTagChanges(now: Tags, changes: readonly TagChange[]): readonly Statement[] {
   const old = undo(now, changes);
   const ofNode = explainNode(old, now);
@@ -85,7 +85,10 @@ function undo(now: Tags, changes: readonly TagChange[]): Tags {
   return Object.fromEntries(tags);
 }
 
-/** Each statement has the tags that it explains. Maintenance also sets the tags that older balancers obey. */
+/**
+ * Explains the changes that concern the whole node. Each statement lists the tags that it accounts for. Those of
+ * maintenance include the health tag and `weight`, which maintenance sets for older balancers.
+ */
 function explainNode(
   oldTags: Tags,
   tags: Tags,
@@ -113,7 +116,7 @@ function instanceIn({ tag }: TagChange, value: string | undefined): ServiceInsta
   return servicesOf({ name: "", address: "", status: "alive", tags: { [tag]: value } })[0];
 }
 
-/** Empty if the tag announced no service, before or after. */
+/** Describes a service's change, such as "was removed". Empty if the tag announced no service before or after. */
 function explainService(old: ServiceInstance | undefined, now: ServiceInstance | undefined): string {
   if (now === undefined) return old === undefined ? "" : "was removed";
   if (old === undefined) return now.health === "unchecked" ? "was added" : `is ${now.health}`;

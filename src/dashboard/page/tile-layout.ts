@@ -9,7 +9,7 @@ export interface TileLayout {
 }
 
 const named = { width: 132, height: 32 };
-/** The smallest has a mark that people can still tell from others. */
+/** The side lengths of tiles without names, in pixels. Even in the smallest, a state's shape is recognizable. */
 const squares = [32, 24, 18];
 
 /** Chooses the largest tiles with which all members are visible at once, or else the smallest tiles. */

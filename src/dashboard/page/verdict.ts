@@ -5,7 +5,7 @@ import { countStates, type Member } from "./member.ts";
 import { groupServices, type Service, siteRemarks } from "./services.ts";
 import type { PoolTroubles } from "./standing.ts";
 
-/** The headline. "failed" is red: clients get nothing. "suspected" is yellow: something needs attention. */
+/** The cluster's headline. "failed" is red, for an outage. "suspected" is yellow: something needs attention. */
 export interface Verdict {
   readonly state: "failed" | "suspected" | "alive";
   readonly text: string;
@@ -16,7 +16,7 @@ export interface Verdict {
 
 const reasonsMax = 2;
 
-/** Is the cluster well? `doubt` says why the members may not be those of the cluster now. */
+/** Returns the cluster's headline. `doubt` is set if `members` may not reflect the cluster now, and says why. */
 export function judgeCluster(
   members: readonly Member[],
   missing: number,

@@ -70,7 +70,7 @@ export const showAgent = defineRoute({
       ...(missing.length > 0 && { missing }),
       history: directory && { problem: directory.problem },
       ...(watch.lists.revision > 0 && { listsId: `${epoch}-${watch.lists.revision}` }),
-      // Programs can take the presence of `pools` for an alarm, so an impaired pool must not cause it.
+      // API clients may treat the presence of `pools` as an alarm, so impaired pools have a field of their own.
       ...(empty.length + unknown.length > 0 && { pools: { empty, unknown } }),
       impairedPools: impaired,
       stats,

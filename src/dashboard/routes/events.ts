@@ -5,7 +5,10 @@ import { follow } from "../parameters.ts";
 import { defineRoute } from "../route.ts";
 import { event, exampleMember } from "../schemas.ts";
 
-/** Comments in between keep proxies from closing a quiet stream, and show when a client has gone. */
+/**
+ * After this much silence, the stream sends an SSE comment. That keeps proxies from closing it, and reveals a client
+ * that has disconnected.
+ */
 const pauseMs = 15_000;
 
 export const streamEvents = defineRoute({
@@ -48,7 +51,10 @@ function missed(count?: number): string {
   return JSON.stringify({ timeMs: Date.now(), kind: "missed", count });
 }
 
-/** The number in an id; the newest without an id. Undefined if the id is not one of this process. */
+/**
+ * Returns the number of the event that `lastId` names, or of the newest event if `lastId` is empty. Undefined if this
+ * process did not issue the id.
+ */
 function startAfter({ epoch, watch }: Dashboard, lastId: string): number | undefined {
   const { newest } = watch.events;
   if (lastId === "") return newest;

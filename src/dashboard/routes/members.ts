@@ -33,11 +33,11 @@ export const listMembers = defineRoute({
   hasEtag: true,
   handle({ query }, { epoch, watch }) {
     const { events, members } = watch;
-    // Weak, because `lastEventId` also changes with other events.
+    // The ETag is weak, because `lastEventId` in the body also changes with events that change no member.
     const etag = `W/"${epoch}-${members.revision}"`;
     const caching = { ETag: etag, "Cache-Control": "no-cache" };
     const rows = members.render(query).map((row, i) => (i === 0 ? row : `,${row}`));
-    // In parts, so that slow readers share the texts of the members.
+    // The body is sent in parts, so that slow clients share the members' JSON strings and need no copy each.
     const body = [`{"lastEventId":"${epoch}-${events.newest}","members":[`, ...rows, "]}"];
     return { type: "application/json", headers: caching, body };
   },

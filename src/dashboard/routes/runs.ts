@@ -133,7 +133,7 @@ export const listDeploys = defineRoute({
   answers: listAnswers,
   async handle(_, context) {
     const { runs, unanswered } = await context.runs.list("deploys");
-    // Targets whose first deploy has not begun are not asked, so their absence is no problem.
+    // Clears `problem`: targets whose first deploy has not begun are not asked, so their missing results are expected.
     const last = new Map(
       runs.toReversed().flatMap((run) => (run.deploy ? [[run.deploy.service, { ...run, problem: "" }]] : [])),
     );

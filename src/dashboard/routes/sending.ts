@@ -25,7 +25,7 @@ export const sendEvent = defineRoute({
   async handle({ body, name, query, signal }, { pool }) {
     const isHeld = await pool.use(signal, async (client) => {
       await client.userEvent(name, body, { coalesce: query.coalesce ?? true });
-      // The handlers of the event may have stopped the agent.
+      // Ignores a failure of `stats`, because a handler of the event may have stopped the agent.
       return isLooking((await client.stats().catch(() => undefined))?.["join"]?.["state"]);
     });
     return isHeld ? { headers: { "Serf-Warning": `No other member was reached. The agent ${notJoinedText()}.` } } : {};
@@ -73,7 +73,7 @@ export const sendQuery = defineRoute({
     const params = { filterNodes: node, filterTags: tag, requestAck: ack, timeoutMs: timeout, signal };
     const awaited = addressees({ nodes: node, tags: tag }, [...watch.members, ...watch.unlisted]);
     if (accepted === ndjson) openStream();
-    // Unlike `ask`, it tells whether the agent has accepted the query before the first answer is there.
+    // Uses `query` and not `ask`, because `query` shows whether the agent has accepted it before any answer arrives.
     const answers = await cluster.query(name, body, params);
     return accepted === ndjson
       ? { type: ndjson, body: lines(answers, awaited) }

@@ -157,7 +157,7 @@ export const listTargets = defineRoute({
   ],
   handle({ query }, { watch }) {
     const wanted = query.service?.map((name) => name.toLowerCase());
-    // A restart of the agent must not end the monitoring of members that fail meanwhile.
+    // Missing members stay targets, so that a member that fails while the agent restarts is still monitored.
     const missing = watch.unlisted.filter(({ status }) => status === "alive");
     const members = [
       ...currentMembers(watch),
@@ -220,7 +220,7 @@ function answerWith(services: readonly ListedInstance[]) {
   return json({ services, ...reportSites(services, Date.now()) });
 }
 
-/** Throws a Problem if there is none. */
+/** Returns the instances of the service `name`. Throws a Problem if it has none. */
 function instancesNamed(name: string, watch: ClusterWatch) {
   const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
   if (services.length > 0) return services;
@@ -231,7 +231,7 @@ function instancesOf(watch: ClusterWatch) {
   return servicesOfAll(currentMembers(watch));
 }
 
-/** Throws a Problem if the list says nothing about the cluster. */
+/** Returns the members with their instances. Throws a Problem if the agent does not answer or has not joined. */
 function currentMembers({ doubt, lists, members }: ClusterWatch) {
   if (doubt !== undefined) throw new Problem(503, doubt, { "Retry-After": "2" });
   return [...members].map((one) => lists.complete(one));

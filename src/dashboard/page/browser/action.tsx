@@ -3,12 +3,12 @@ import { useState } from "preact/hooks";
 
 interface ActionProps {
   readonly label: string;
-  /** Shown in the place of the button after a success. */
+  /** The text that replaces the button after a success. */
   readonly done: string;
   act(): Promise<void>;
 }
 
-/** A button that changes something, and the server's words if it refuses. */
+/** A button that changes something. It shows the server's error message if the request fails. */
 export function Action({ act, done, label }: ActionProps): JSX.Element {
   const [problem, setProblem] = useState("");
   const [isDone, setDone] = useState(false);

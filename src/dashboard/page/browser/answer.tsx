@@ -1,10 +1,10 @@
-/** Reads from the server for as long as a part of the page is shown. */
+/** Hooks that poll the server for as long as their component is shown. */
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { getJson, type HistoryPage } from "./api.ts";
 
-/** Has neither value nor problem until the first answer. */
+/** The result of a request. It has neither value nor problem until the first response. */
 export interface Answer<T> {
   readonly value?: T;
   readonly problem?: string;
@@ -13,12 +13,12 @@ export interface Answer<T> {
 interface Reading<T> {
   /** The time until the next request, or undefined for none. `last` is undefined after an error. */
   readonly againMs?: (last: T | undefined) => number | undefined;
-  /** Keeps the last answer, until the path changes. */
+  /** While this is true, polling pauses and the last answer stays. A new path is still fetched. */
   readonly isPaused?: boolean;
   readonly read?: (path: string, signal: AbortSignal) => Promise<T>;
 }
 
-/** An error replaces the value, so that an old answer does not look current. */
+/** Fetches `path`, and polls it. An error replaces the value, so that an old answer does not look current. */
 export function useAnswer<T>(path: string, { againMs, isPaused = false, read = getJson }: Reading<T> = {}): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({});
   const paused = useRef(false);
@@ -47,7 +47,7 @@ export function useAnswer<T>(path: string, { againMs, isPaused = false, read = g
   return answer;
 }
 
-/** Follows the events that the parameters of `/v1/history` choose. */
+/** Polls `/v1/history` with these query parameters. */
 export function useHistory(parameters: string): Answer<HistoryPage> {
   return useAnswer<HistoryPage>(`/v1/history?${parameters}`, { againMs: () => 1_000 });
 }
@@ -58,7 +58,7 @@ interface ShownProps<T> {
   readonly children: (value: T) => ComponentChildren;
 }
 
-/** The value of an answer, or why there is none. */
+/** Draws `children` with the value of an answer. Without a value, it shows the error or a waiting text. */
 export function Shown<T>({
   answer: { problem, value },
   children,

@@ -24,14 +24,14 @@ export interface AgentInfo {
   readonly stats: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
-/** Adds the impaired pools to `pools`, where the page looks for all trouble of balancers. */
+/** Fetches `/v1/agent`, and copies `impairedPools` into `pools`, so that all trouble of balancers is in one field. */
 export async function getAgent(signal: AbortSignal): Promise<AgentInfo> {
   const agent = await getJson<AgentInfo>("/v1/agent", signal);
   const { impairedPools: impaired, pools } = agent;
   return impaired ? { ...agent, pools: { empty: [], unknown: [], ...pools, impaired } } : agent;
 }
 
-/** HashiCorp Serf is written in Go. */
+/** Recognizes a HashiCorp Serf agent by its Go runtime. */
 export function isHashiCorp(agent: AgentInfo | undefined): boolean {
   return agent?.stats["runtime"]?.["version"]?.startsWith("go") === true;
 }
@@ -61,7 +61,7 @@ export interface RoundTripTime {
 export interface MemberDetails {
   readonly member: Member;
   readonly failure?: MemberFailure;
-  /** To the other living members, the nearest first. */
+  /** The round-trip times to the other living members, the nearest first. */
   readonly roundTripTimes: readonly RoundTripTime[];
 }
 
@@ -89,13 +89,16 @@ export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
   if (run.waitHealthy) options.set("waitHealthy", "true");
   if (run.handler !== undefined) options.set("handler", run.handler);
   if (run.batch !== "") options.set("batch", run.batch);
-  // With a final line feed, as `serf run` sends it.
+  // Ends the payload with a line feed, as `serf run` does.
   const body = run.payload.replace(/[^\n]$/, "$&\n");
   const path = `/v1/${run.isDeploy ? "deploys" : "runs"}/${encodeURIComponent(run.name)}`;
   return (await request(`${path}?${options}`, { method: "POST", body })).json();
 }
 
-/** Resolves to a dry run when it has ended, or after three seconds. A member that does not answer must not block the form. */
+/**
+ * Starts a dry run, and returns it when it has ended. It waits at most three seconds, so that a member that does not
+ * answer cannot block the form.
+ */
 export async function tryRun(run: RunToStart): Promise<Run> {
   let dry = await startRun(run, true);
   for (let round = 0; round < 15 && dry.state === "running"; round++) {
@@ -140,7 +143,7 @@ export async function* sendQuery(query: QueryToSend): AsyncGenerator<QueryLine> 
       for (const line of lines) if (line !== "") yield JSON.parse(line) as QueryLine;
     }
   } finally {
-    void reader.cancel(); // if nobody wants the other answers
+    void reader.cancel(); // ends the response if the caller leaves the loop early
   }
 }
 
@@ -152,9 +155,9 @@ function withTargets({ nodes, tags, timeout }: QueryToSend, others: Record<strin
   return options;
 }
 
-/** Throws an error with the server's own words if it refuses. */
+/** Sends a request. If the server refuses, it throws an error with the server's message. */
 async function request(path: string, options: RequestInit): Promise<Response> {
-  const response = await fetch(`.${path}`, options); // a proxy may offer the page under a path
+  const response = await fetch(`.${path}`, options); // relative: a proxy may serve the page under a path
   if (response.ok) return response;
   if (response.status === 401) location.reload(); // the server shows its login form in the place of the page
   const problem = (await response.json().catch(() => ({}))) as { readonly detail?: string };

@@ -42,21 +42,22 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const { agent, doubt, state } = connection;
   const missing = agent?.missing?.length ?? 0;
   const pools = agent?.pools;
-  // A certificate begins to expire without any event.
+  // The verdict is recomputed each minute, because no event reports that a certificate is about to expire.
   const minuteMs = Math.ceil(Date.now() / 60_000) * 60_000;
   const verdict = useMemo(
     () => judgeCluster(members, missing, doubt, pools, minuteMs),
     [members, missing, doubt, pools, minuteMs],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
-  // A script that has succeeded says nothing about an outage that it may have caused.
+  // Green turns grey while the cluster's state is unknown. It also does in the runs view during an outage, because a
+  // script that has succeeded may have caused that outage.
   const hasNoGreen = doubt !== undefined || (view.path === "runs" && verdict.state === "failed");
   useEffect(() => {
-    // Seen while the page is in the background.
+    // The title of the tab shows the alarm, so that it is visible while the page is in the background.
     document.title = escapeDisturbing(`${alarm}${title} · Serf`);
   }, [alarm, title]);
   useEffect(() => {
-    // Screen readers continue with the new view.
+    // Moves the focus to the new view, so that screen readers continue there.
     if (!isStart.current) main.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
     isStart.current = false;
@@ -91,7 +92,7 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
 
 interface ViewProps {
   readonly view: (typeof views)[number]["path"];
-  /** Of a member, a service or a run; undefined if the address names none. */
+  /** The member, service or run that the page's URL names, if any. */
   readonly name: string | undefined;
   readonly verdict: Verdict;
   readonly parts: URLSearchParams;

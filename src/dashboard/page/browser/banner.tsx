@@ -3,7 +3,7 @@ import type { Verdict } from "../verdict.ts";
 import { linkTo } from "./place.ts";
 import { StateShape } from "./state-mark.tsx";
 
-/** The headline of the overview, for all other views. It shows nothing while all is well. */
+/** Repeats the overview's headline as a banner on all other views. It shows nothing while all is well. */
 export function Banner({ verdict: { service, state, text } }: { readonly verdict: Verdict }): JSX.Element | null {
   if (state === "alive") return null;
   return (

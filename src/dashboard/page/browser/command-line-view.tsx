@@ -8,7 +8,7 @@ export function CommandLine({ text }: { readonly text: string }): JSX.Element {
   return (
     <p class="command">
       <code>{text}</code>
-      {/* Browsers have a clipboard only for local and encrypted pages. */}
+      {/* Browsers offer the clipboard only to pages from localhost or over HTTPS. */}
       {navigator.clipboard !== undefined && (
         <button type="button" onClick={copy}>
           {copied === text ? "Copied" : "Copy"}

@@ -4,10 +4,10 @@ import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";
 import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 
-/** The time between two requests of the tab that has the focus, and of the others. */
+/** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */
 const focusedPollMs = 500;
 const pollMs = 2_000;
-/** A server that takes longer counts as lost until it answers. */
+/** If the server takes longer than this to answer, the connection is shown as lost until it does. */
 const overdueMs = 5_000;
 const answerMsMax = 30_000;
 
@@ -36,7 +36,7 @@ export class Connection {
     return why && `The agent ${why}.`;
   }
 
-  /** Never ends. */
+  /** Polls the server for as long as the page is open. */
   async run(): Promise<void> {
     let wake = (): void => undefined;
     document.addEventListener("visibilitychange", () => wake());
@@ -51,7 +51,10 @@ export class Connection {
     }
   }
 
-  /** Changes members and agent in one step: a list that has shrunk must not be drawn without the missing members. */
+  /**
+   * Fetches the changes, and applies members and agent in one step. Otherwise a member list that has shrunk in a
+   * restart of the agent would be drawn without the warning about missing members.
+   */
   private async update(signal: AbortSignal): Promise<void> {
     const { lastId, view } = this;
     const events = lastId ? await getRecords<ClusterEvent>(`/v1/events?follow=false&after=${lastId}`, signal) : [];

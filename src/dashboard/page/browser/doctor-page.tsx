@@ -14,7 +14,8 @@ const severityStates = { problem: "failed", unexamined: "suspected", note: "left
 /** The findings of `serf doctor`. It asks many members, so it runs only on request. */
 export function DoctorPage({ cluster }: { readonly cluster: Verdict }): JSX.Element {
   const [round, setRound] = useState(0);
-  // The findings get old, and the agent does not know the members that only the server remembers.
+  // "stale" turns green to grey while the cluster has trouble. The findings may not show that trouble: they get old,
+  // and the agent does not know the members that only the dashboard remembers.
   return (
     <div class={cluster.state === "alive" ? "send prose" : "send prose stale"}>
       <Examination key={round} />

@@ -1,7 +1,7 @@
 import { options } from "preact";
 import { escapeDisturbing } from "../disturbing.ts";
 
-/** The properties that people read. Values of fields and addresses of links stay exact. */
+/** The props that are displayed as text, and so are escaped. Values of fields and URLs of links stay exact. */
 const shown = ["children", "title", "aria-label"];
 
 /** Escapes control and direction characters in all that is drawn, so that no view can forget it. */

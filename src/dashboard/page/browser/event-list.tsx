@@ -14,7 +14,7 @@ const namesMax = 3;
 
 interface EventListProps {
   readonly entries: readonly LogEntry[];
-  /** There are events, but a filter may hide them. */
+  /** True if a filter is set. An empty list then does not mean that there are no events. */
   readonly isFiltered?: boolean;
   /** Show how long ago each event was. */
   readonly hasAges?: boolean;
@@ -69,7 +69,7 @@ function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge
 }
 
 function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {
-  // The reset keeps a colour of the result out of the output.
+  // `\x1b[m` resets the ANSI style, so that a colour in `result` does not spill into `output`.
   return `${escapeDisturbing(namesMember ? `${name} on ${member}` : name)}: ${result}\x1b[m${output && `\n${output}`}`;
 }
 

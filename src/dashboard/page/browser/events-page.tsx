@@ -9,10 +9,10 @@ import { EventList } from "./event-list.tsx";
 import { linkTo, replacePlace } from "./place.ts";
 import { SendForm } from "./send-form.tsx";
 
-/** The browser draws so many quickly. */
+/** How many events are shown at first, and added by "Show older events". The browser draws this many quickly. */
 const rowsAtOnce = 200;
 
-/** The topics of the history, as people choose them. */
+/** The choices of the topic filter: the history's topics, separated by spaces, and their label. */
 const groups = [
   ["", "All events"],
   ["failures health", "Failures, checks and suspicions"],
@@ -24,7 +24,7 @@ const groups = [
 
 interface EventsPageProps {
   readonly connection: Connection;
-  /** The parameters of `/v1/history`, so that a time range can be linked. */
+  /** The query of the page's URL, passed on to `/v1/history`. So a link can select a time range. */
   readonly parts: URLSearchParams;
 }
 
@@ -63,7 +63,7 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
           <button type="button" onClick={save}>
             Export
           </button>
-          {/* Only where the form is below the timeline. */}
+          {/* Jumps to the form. CSS shows it only on narrow screens, where the form is below the timeline. */}
           {!agent?.readOnly && (
             <button type="button" class="to-form" onClick={() => document.getElementById("event-name")?.focus()}>
               Send …
@@ -143,7 +143,7 @@ function EventFilter({ parts }: Pick<EventsPageProps, "parts">): JSX.Element {
   );
 }
 
-/** For a field of date and time. A year has leading zeros while it is typed. */
+/** Formats a time for a `datetime-local` input. The year is padded, as it has leading zeros while it is typed. */
 function localTime(text: string): string {
   const timeMs = Date.parse(text);
   return Number.isNaN(timeMs) ? "" : fullTime(timeMs).slice(0, -3).replace(" ", "T").padStart(16, "0");

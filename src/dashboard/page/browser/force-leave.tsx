@@ -7,7 +7,10 @@ import { CommandLine } from "./command-line-view.tsx";
 interface ForceLeaveProps {
   readonly name: string;
   readonly rpcAddress: string;
-  /** False if only the server remembers the member. The command does not reach it. */
+  /**
+   * False if only the dashboard remembers the member. `serf force-leave` cannot remove it then, so the page does not
+   * show that command.
+   */
   readonly isListed: boolean;
 }
 

@@ -51,7 +51,7 @@ export function InstancesOfMember({ instances }: InstancesProps): JSX.Element {
   );
 }
 
-/** Why does an instance get no requests? */
+/** A table of a service's instances with their checks and balancers. It shows why an instance gets no requests. */
 export function InstanceTable({
   details,
   instances,
@@ -132,7 +132,7 @@ function Routes({ instance, unconfirmed }: { readonly instance: Detailed } & Pic
   );
 }
 
-/** Shows nothing for an instance that gets requests and has no settings. */
+/** Shows an instance's weight and tags, and why it gets no requests. Shows nothing if there is nothing to note. */
 function Settings({ instance, tags }: { readonly instance: ListedInstance } & Pick<ListedInstance, "tags">) {
   const { health, reason, serving, weight, why } = instance;
   const parts = [

@@ -8,7 +8,7 @@ import { NetworkMap } from "./network-map-view.tsx";
 import { linkTo, replacePlace } from "./place.ts";
 import { TimeTable } from "./time-table.tsx";
 
-/** The server reads the coordinates from the agent as often. */
+/** How often the page fetches the coordinates. The server reads them from the agent at the same interval. */
 const refreshMs = 30_000;
 /** Tags that tell where a member is. */
 const placeTags = /^(zone|az|region|dc|datacenter|data_center|site|rack)$/i;
@@ -18,7 +18,7 @@ interface MapPageProps {
   readonly parts: URLSearchParams;
 }
 
-/** The members placed so that distance is latency, and the same as numbers. */
+/** A map on which the distance between members is their round-trip time, and a table of these times. */
 export function MapPage({ members, parts }: MapPageProps): JSX.Element {
   const { problem = "", value: answer } = useAnswer<{ readonly coordinates: readonly NamedCoordinate[] }>(
     "/v1/coordinates",
@@ -28,7 +28,7 @@ export function MapPage({ members, parts }: MapPageProps): JSX.Element {
   const tags = useMemo(() => groupingTags(members), [members]);
   const wanted = parts.get("by") ?? "";
   const tag = tags.includes(wanted) ? wanted : (tags.find((one) => placeTags.test(one)) ?? tags[0]);
-  // Not after each change of a member: the picture of a large cluster takes a tenth of a second.
+  // `members` is left out of the dependencies, because redrawing a large cluster takes a tenth of a second.
   const groups = useMemo(() => groupCoordinates(coordinates ?? [], members, tag), [coordinates, tag]);
   const living = members.filter(({ status }) => status === "alive").length;
   const known = coordinates?.length ?? 0;

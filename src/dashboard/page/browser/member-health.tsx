@@ -1,4 +1,4 @@
-/** Why a member is not well. */
+/** The health sections of a member's page. */
 
 import type { JSX } from "preact";
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
@@ -23,7 +23,7 @@ const causes: Readonly<Record<MemberFailure["cause"], string>> = {
 const checksAtFirst = 20;
 const checkStates: Readonly<Record<string, MemberState>> = { up: "alive", down: "unhealthy" };
 
-/** Its failure, maintenance, services and checks. */
+/** Shows a member's failure, maintenance, services and checks. */
 export function MemberHealth({ member }: { readonly member: Member }): JSX.Element {
   const services = servicesOf(member);
   const maintenance = maintenanceOf(member);

@@ -11,7 +11,7 @@ export function MemberLink({ name }: { readonly name: string }): JSX.Element {
   );
 }
 
-/** Any number of names in a row. */
+/** A row of links to members. A long list is cut, with a button for more. */
 export function MemberLinks({ names }: { readonly names: readonly string[] }): JSX.Element {
   const [shown, more] = useRows(names, 20);
   return (

@@ -135,7 +135,7 @@ function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
   );
 }
 
-/** Read when the member is opened: they change slowly. */
+/** Shows a member's round-trip times. They are fetched only once, because they change slowly. */
 function Distances({ name }: { readonly name: string }): JSX.Element {
   const answer = useAnswer<MemberDetails>(`/v1/members/${encodeURIComponent(name)}`);
   return (

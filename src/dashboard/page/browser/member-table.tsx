@@ -98,7 +98,7 @@ function Tags({ tags }: Pick<Member, "tags">): JSX.Element {
   );
 }
 
-/** The arrow keys lead from one member to the next. The browser then scrolls, and the rows after it are drawn. */
+/** Moves the focus to the next or previous row on an arrow key. The browser then scrolls, so more rows are drawn. */
 function moveBetweenRows(event: TargetedKeyboardEvent<HTMLElement>): void {
   const row = (event.target as Element).closest("tbody tr");
   const next = event.key === "ArrowDown" ? row?.nextElementSibling : row?.previousElementSibling;

@@ -6,7 +6,7 @@ import { linkTo } from "./place.ts";
 import { useScrollArea, visibleRows } from "./scroll-area.ts";
 import { StateShape, stateLabels } from "./state-mark.tsx";
 
-/** Above and below the tiles, and beside them, in pixels. The style sheet has half of it for each side. */
+/** The padding around the tiles in pixels, for two opposite sides together. tiles.css has half of it on each side. */
 const padding = 16;
 
 /** A tile for each member, for a view of the whole cluster. Only the visible tiles are drawn. */
@@ -39,8 +39,8 @@ export function MemberTiles({ members }: { readonly members: readonly Member[] }
 }
 
 /**
- * The tab key leads to one tile, and the arrow keys from there to the others. Changes the elements themselves, because
- * drawing thousands of tiles for each key press takes too long. `start` is the index of the first tile that is drawn.
+ * A roving tabindex: the tab key reaches one tile, and the arrow keys move from there. It changes the DOM directly,
+ * because drawing thousands of tiles for each key press takes too long. `start` is the index of the first drawn tile.
  */
 function useArrowKeys(columns: number, start: number, count: number, scrollTo: (index: number) => void) {
   const list = useRef<HTMLUListElement>(null);
@@ -86,7 +86,7 @@ function useArrowKeys(columns: number, start: number, count: number, scrollTo: (
 const namedTiles = new WeakMap<Member, JSX.Element>();
 const plainTiles = new WeakMap<Member, JSX.Element>();
 
-/** Preact skips an element that is the same as before. */
+/** Returns a cached element for a member, because Preact does not redraw an element that is the same object. */
 function tileOf(member: Member, isNamed: boolean): JSX.Element {
   const known = isNamed ? namedTiles : plainTiles;
   const tile = known.get(member) ?? <Tile key={member.name} member={member} isNamed={isNamed} />;

@@ -22,7 +22,7 @@ interface MembersPageProps {
   readonly parts: URLSearchParams;
 }
 
-/** All members, to be filtered and sorted. The filter stands in the page's address. */
+/** Lists all members, to be filtered and sorted. The filter is stored in the page's URL. */
 export function MembersPage({ members, parts }: MembersPageProps): JSX.Element {
   const filter = readFilter(parts);
   const [order, setOrder] = useState<{ readonly column: SortColumn; readonly isDescending: boolean }>({
@@ -134,7 +134,7 @@ function FilterBar({ change, filter, members }: FilterBarProps): JSX.Element {
   );
 }
 
-/** The key "/" leads to the search, as on many sites. */
+/** Makes the key "/" focus the search field, as on many sites. */
 function useSlashKey(search: { readonly current: HTMLInputElement | null }): void {
   useEffect(() => {
     const press = (event: KeyboardEvent): void => {

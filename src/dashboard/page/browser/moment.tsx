@@ -7,7 +7,7 @@ interface MomentProps {
   readonly isAge?: boolean;
 }
 
-/** When something happened. The pointer shows date and time. */
+/** Shows when something happened. Its tooltip has the full date and time. */
 export function Moment({ isAge = false, timeMs }: MomentProps): JSX.Element {
   return (
     <time dateTime={new Date(timeMs).toISOString()} title={fullTime(timeMs)}>

@@ -7,9 +7,9 @@ import { type MapGroup, type MapPoint, projectToMap, roundLength } from "../netw
 import { linkTo } from "./place.ts";
 import { stateLabels } from "./state-mark.tsx";
 
-/** Around the points, in pixels: room for names and the scale. */
+/** The margin around the points, in pixels. It leaves space for names and the scale. */
 const margin = 48;
-/** The mouse finds members within this distance, in pixels. */
+/** The pointer highlights the nearest member within this distance, in pixels. */
 const reach = 14;
 const troublesNamedMax = 12;
 
@@ -18,7 +18,7 @@ interface NetworkMapProps {
   readonly members: readonly Member[];
 }
 
-/** The picture. Each group is one path of dots, so that thousands of members are drawn at once. */
+/** Draws the map. Each group is a single SVG path of dots, so that thousands of members are drawn quickly. */
 export function NetworkMap({ groups, members }: NetworkMapProps): JSX.Element {
   const frame = useRef<HTMLDivElement>(null);
   const width = useWidth(frame);
@@ -118,7 +118,7 @@ function useWidth(frame: RefObject<HTMLElement | null>): number {
 
 interface PlacedPoints {
   readonly pixelsPerMs: number;
-  /** In pixels. */
+  /** The points of each group, with positions in pixels. */
   readonly pointsByGroup: readonly (readonly MapPoint[])[];
 }
 

@@ -2,14 +2,14 @@ import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { type OutputPart, readOutput } from "../output.ts";
 
-/** Shorter texts of one line never scroll. */
+/** A single line up to this length never scrolls, so its box needs no keyboard focus. */
 const shortLengthMax = 80;
 
 interface OutputProps {
   readonly text: string;
 }
 
-/** Output in a box that scrolls. The keyboard can reach it. */
+/** Shows a program's output in a box that scrolls. A box that may scroll can get the keyboard focus. */
 export function Output({ as: Box = "pre", text }: OutputProps & { readonly as?: "pre" | "code" }): JSX.Element {
   const mayScroll = text.length > shortLengthMax || /[\r\n]/.test(text.trimEnd());
   return (
@@ -19,7 +19,7 @@ export function Output({ as: Box = "pre", text }: OutputProps & { readonly as?: 
   );
 }
 
-/** Text with its colours. They end with it. */
+/** Draws a text with its ANSI colours. A colour that the text leaves on does not affect what follows it. */
 export function Coloured({ text }: OutputProps): JSX.Element {
   return useMemo(() => <span>{readOutput(text).map(drawPart)}</span>, [text]);
 }

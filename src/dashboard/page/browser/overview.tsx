@@ -20,7 +20,7 @@ import { Troubled } from "./troubled.tsx";
 
 const eventsMax = 12;
 const servicesMax = 10;
-/** Clusters up to this size are shown by name. */
+/** The overview lists every member by name if the cluster has at most this many. */
 const namesMax = 40;
 
 interface OverviewProps {
@@ -29,7 +29,7 @@ interface OverviewProps {
   readonly parts: URLSearchParams;
 }
 
-/** Is everything up, what has just changed, and who is affected. */
+/** The start page. It shows whether everything is up, what has just changed, and which members are affected. */
 export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Element {
   const { agent, view } = connection;
   const { members } = view;
@@ -117,7 +117,7 @@ function Names({ members }: { readonly members: readonly Member[] }): JSX.Elemen
   );
 }
 
-/** Of Serf's protocol, as `serf members -detailed` shows them. */
+/** Counts the members by their version of Serf's protocol, as `serf members -detailed` shows it. */
 function Versions({ members }: { readonly members: readonly Member[] }): JSX.Element {
   const versions = useMemo(() => {
     const found = new Map<number, number>();
@@ -146,7 +146,10 @@ interface AgentHealthProps {
   readonly stats: Readonly<Record<string, string>>;
 }
 
-/** The agent that the page asks rates itself: above 0 it answers too slowly, and sees other members as failed too early. */
+/**
+ * Shows the health score that the dashboard's agent gives itself. Above 0, the agent answers too slowly, and may mark
+ * other members as failed too early.
+ */
 function AgentHealth({ name, stats }: AgentHealthProps): JSX.Element | null {
   const { encrypted, health_score: score } = stats;
   if (score === undefined) return null;

@@ -1,4 +1,4 @@
-/** Which view is open stands in the page's address, after the "#". */
+/** The open view and its parameters, as stored in the page's URL after the "#". */
 export interface Place {
   /** "members", or "members" and a name; empty for the overview. */
   readonly path: readonly string[];
@@ -10,7 +10,7 @@ export function readPlace(hash: string): Place {
   return { path: path.split("/").filter(Boolean).map(decodePart), parts: new URLSearchParams(parts) };
 }
 
-/** A person may have typed the address. */
+/** Decodes a part of the path. Invalid percent-encoding stays as it is, because a person may have typed the URL. */
 function decodePart(part: string): string {
   try {
     return decodeURIComponent(part);

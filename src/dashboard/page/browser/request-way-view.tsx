@@ -20,11 +20,11 @@ const columns: readonly { place: Place; title: string; none: string; outage: str
 
 interface RequestWayProps {
   readonly stops: Readonly<Record<Place, readonly Stop[]>>;
-  /** Of the outage, if there is one. */
+  /** The column in which the outage lies, if there is one. */
   readonly place: Standing["place"];
 }
 
-/** Draws the way of a request. A line is dashed where no request goes. */
+/** Draws the path of a request: site, balancers, instances. The line to a stop that gets no requests is dashed. */
 export function RequestWay({ place, stops }: RequestWayProps): JSX.Element {
   return (
     <section aria-label="The way of a request" class="way card">
@@ -61,7 +61,7 @@ function Column({ hasOutage, none, outage, stops, title }: ColumnProps): JSX.Ele
   );
 }
 
-/** Members write URLs, so those are text and never links. */
+/** Draws one stop. A URL is plain text and never a link, because any member can announce any URL. */
 function StopView({ stop: { label, member, state, text, title } }: { readonly stop: Stop }): JSX.Element {
   return (
     <p class={`stop ${state}`}>

@@ -12,9 +12,9 @@ interface RetireServiceProps {
   readonly agent: AgentInfo | undefined;
 }
 
-/** For a service whose members have all left. */
+/** Offers to retire a service whose members have all left, by removing them from the member list. */
 export function RetireService({ agent, all, service: { left, name } }: RetireServiceProps): JSX.Element {
-  // The command does not reach a member that only the server remembers.
+  // `serf force-leave` cannot remove a member that only the dashboard remembers, so no command is shown for it.
   const commands = left
     .filter(({ unlistedSinceMs }) => unlistedSinceMs === undefined)
     .map((member) => forceLeaveCommand(member.name, agent?.rpcAddress ?? "", true));

@@ -5,7 +5,7 @@ import { MemberLink } from "./member-link.tsx";
 
 const endsMax = 6;
 
-/** Estimated times to other members: the nearest, the one in the middle, and the farthest. */
+/** Shows the estimated round-trip times to other members: the nearest members, the median, and the farthest. */
 export function RoundTripTimes({ times }: { readonly times: readonly RoundTripTime[] }): JSX.Element {
   if (times.length === 0) return <p class="muted">The agent has no network coordinates of this member.</p>;
   const isShort = times.length <= 2 * endsMax;

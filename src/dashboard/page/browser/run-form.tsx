@@ -31,19 +31,19 @@ const deployFields = [
 export interface DeployChoice {
   readonly service: string;
   readonly handler: string;
-  /** If it is not empty, the form asks at once whether to deploy it. */
+  /** The version to fill in. If it is not empty, the form asks at once whether to deploy it. */
   readonly version: string;
 }
 
 interface RunFormProps {
   readonly agent: AgentInfo | undefined;
-  /** Without it, the form starts a plain run. */
+  /** The service to deploy. If it is absent, the form starts a plain run. */
   readonly deploy?: DeployChoice;
   onStart(id: string): void;
 }
 
 interface Question {
-  /** A question holds only for the form that it was asked about. */
+  /** The values of the form when confirmation was asked. Any edit of the form withdraws the question. */
   readonly form: object;
   readonly targets: readonly string[];
   readonly warnings: Run["warnings"];
@@ -76,7 +76,7 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
     setOutcome({ isBusy: true });
     setOutcome(await step().catch((error: Error) => ({ problem: error.message })));
   };
-  /** Starts only if the targets are still those that were shown. Otherwise it asks. */
+  /** Finds the targets with a dry run. Starts the run if they equal `confirmed`, or else asks for confirmation. */
   const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
     const { id, results, warnings } = await tryRun(run);
     const targets = results.map(({ node }) => node);
@@ -89,7 +89,7 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
   useEffect(() => {
     if (deploy?.version) void attempt(start);
   }, []);
-  // The enter key must not start a run from a form that is half filled in.
+  // Submitting starts only a dry run, so that the enter key cannot start a real run from a half-filled form.
   const submit = (event: Event): void => {
     event.preventDefault();
     void attempt(async () => ({ dryId: (await startRun(run, true)).id }));

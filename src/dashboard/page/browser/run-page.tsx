@@ -15,7 +15,7 @@ import { Headline, StateMark } from "./state-mark.tsx";
 
 const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed", unknown: "is not confirmed" };
 
-/** Did the deploy work? The status and output of each member, failures first. */
+/** The page of one run or deploy: the status and output of each member, failures first. */
 export function RunPage({ agent, id }: { readonly id: string; readonly agent: AgentInfo | undefined }): JSX.Element {
   const answer = useAnswer<Run>(`/v1/runs/${encodeURIComponent(id)}`, {
     againMs: (run) =>
@@ -84,7 +84,10 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
   );
 }
 
-/** After a member's name, "stopped after 1 failure" would seem to be about that member. */
+/**
+ * Returns the text after a member's name. It rewords "stopped after 1 failure", which is about the whole run but would
+ * seem to be about that member.
+ */
 function reasonOf({ reason, status }: RunRow): string {
   return status === "skipped" && reason.startsWith("stopped after")
     ? `did not start, because the run ${reason}`

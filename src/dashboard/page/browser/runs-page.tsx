@@ -17,7 +17,7 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
   const open = (run: string): void => {
     location.hash = linkTo(["runs", run]);
   };
-  // Each run stands once: with what its members remember, or else with its last event.
+  // Each run is shown once: from the members' records, or else as its last event in the history.
   const shown = new Set(listed.value?.runs.map((run) => run.id));
   const entries = (listed.value ?? listed.problem) === undefined ? [] : (history.value?.entries ?? []);
   const older = entries.filter(({ event }) => event.kind === "run" && !shown.has(event.id) && shown.add(event.id));

@@ -16,7 +16,7 @@ export interface ScrollArea {
   update(): void;
 }
 
-/** Follows the size and the position of the element that gets `place`. */
+/** Tracks the size and the scroll position of the element that has `place` as its ref. */
 export function useScrollArea(): ScrollArea {
   const place = useRef<HTMLDivElement>(null);
   const [area, setArea] = useState({ top: 0, width: 0, height: 800, rowHeight: 32 });
@@ -35,7 +35,10 @@ export function useScrollArea(): ScrollArea {
   return { ...area, place, update };
 }
 
-/** Which rows to draw, in steps, so that most scrolling draws nothing new. `last` is the row after them. */
+/**
+ * Returns the range of rows to draw, with `last` excluded. The range moves in steps of `spareRows`, so that most
+ * scrolling draws nothing new.
+ */
 export function visibleRows(
   { height, rowHeight, top }: Pick<ScrollArea, "height" | "rowHeight" | "top">,
   rowCount: number,

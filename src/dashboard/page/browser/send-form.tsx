@@ -114,7 +114,7 @@ function useSending(): Sending {
       const received: QueryLine[] = [];
       setLines([]);
       for await (const line of result) {
-        if (mine !== current.current) return; // another one was sent, or the view is closed
+        if (mine !== current.current) return; // a newer message was sent, or the view is closed
         received.push(line);
         setLines([...received]);
       }

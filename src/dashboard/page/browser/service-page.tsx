@@ -39,7 +39,7 @@ const stateTexts: Readonly<Record<JudgedService["standing"]["state"], string>> =
   up: "is up",
 };
 
-/** One service: the way of a request, and below it the instances, the deploys and the outages. */
+/** The page of one service: the path of its requests, and below it the instances, the deploys and the outages. */
 export function ServicePage({ connection, name }: ServicePageProps): JSX.Element {
   const { agent, view } = connection;
   const all = useServices(view.members, agent?.pools);
@@ -71,11 +71,11 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
 
 interface PartProps extends Pick<ServicePageProps, "connection"> {
   readonly service: JudgedService;
-  /** The newest first. Plain runs of their handlers are among them. */
+  /** The service's deploys, and the plain runs of the handlers that these deploys used, the newest first. */
   readonly deploys: readonly RunEntry[];
 }
 
-/** The state, and the buttons that change it. */
+/** Shows the state of the service, and the buttons to deploy a version or go back to a former one. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
   const { left, name, standing } = service;
   const [choice, setChoice] = useState<DeployChoice>();
@@ -137,7 +137,7 @@ function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined {
   return deploys.find(({ deploy, state }) => deploy !== undefined && state === "running");
 }
 
-/** Shows nothing after a successful deploy. */
+/** Shows the progress or the trouble of the last deploy or plain run. Shows nothing after a successful deploy. */
 function DeployState({ run }: { readonly run: RunEntry }): JSX.Element | null {
   const { deploy, id, progress, state } = run;
   if (deploy && state === "ok") return null;
@@ -158,7 +158,10 @@ function describeRun({ deploy, name, progress, reason, state, summary }: RunEntr
   return `The deploy of ${deploy.version} ${state === "failed" ? "has failed" : "is not confirmed"}: ${reason ?? summary}.`;
 }
 
-/** The server asks all members for the details, so a larger cluster is asked more rarely. */
+/**
+ * Shows the request path and the instances of a service that still has members. Each poll of the details asks all
+ * members, so a larger cluster is polled less often.
+ */
 function Present({ connection: { view }, deploys, service: { instances, name, standing } }: PartProps): JSX.Element {
   const { problem, value: details } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
     againMs: () => Math.max(2_000, 100 * view.members.length),
@@ -171,7 +174,7 @@ function Present({ connection: { view }, deploys, service: { instances, name, st
     balancers: balancerStops(name, pools, details?.services ?? []),
     instances: instanceStops(instances, details?.services ?? [], running),
   };
-  // If the outage lies behind the site, advice on the URL would mislead.
+  // If the outage lies in the balancers or the instances, advice on the URL would mislead.
   const hasAdvice = standing.place === undefined || standing.place === "site";
   const advice = siteRemarks(instances, Date.now()).flatMap((one) => (one.kind === "works" ? [] : withAdvice(one)));
   const notes = [...(hasAdvice ? advice : []), ...(problem ? [problem] : []), ...(details?.problems ?? [])];

@@ -5,7 +5,7 @@ import { Field } from "./field.tsx";
 import { ServiceTable, useServices } from "./service-table.tsx";
 
 const rowsAtFirst = 30;
-/** Fewer services need no search. */
+/** The search field is shown only if there are at least this many services. */
 const searchedMin = 10;
 
 /** All services, those in trouble first. */

@@ -1,7 +1,6 @@
 import type { JSX } from "preact";
 import type { MemberState } from "../member.ts";
 
-/** What people read for each state. */
 export const stateLabels: Readonly<Record<MemberState, string>> = {
   failed: "Failed",
   unhealthy: "Unhealthy",
@@ -12,7 +11,7 @@ export const stateLabels: Readonly<Record<MemberState, string>> = {
   left: "Left",
 };
 
-/** Each state has a shape of its own, so that it can be told without colours. */
+/** Each state has a shape of its own, so that states can be distinguished without colours. */
 const shapes: Readonly<Record<MemberState, JSX.Element>> = {
   failed: <path d="M3 3l10 10M13 3L3 13" stroke="currentColor" stroke-width="3" stroke-linecap="round" />,
   unhealthy: <path d="M8 1l7 7-7 7-7-7z" fill="currentColor" />,
@@ -44,7 +43,7 @@ export function StateMark({ label, state }: { readonly state: MemberState; reado
   );
 }
 
-/** The answer to the question of a view. */
+/** The headline of a view: the shape of a state, a verdict, and further details in smaller type. */
 export function Headline({
   more,
   state,

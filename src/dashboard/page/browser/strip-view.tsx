@@ -3,7 +3,7 @@ import { clockTime, count, length } from "../format.ts";
 import { type Cell, cellCount, cellsOf, type Past, type ServicePast } from "../strip.ts";
 import { type Answer, useAnswer } from "./answer.tsx";
 
-/** Follows the outages and deploys that the parameters of `/v1/outages` choose. */
+/** Polls `/v1/outages` with these query parameters, for the outages and deploys of services. */
 export function usePast(parameters = ""): Answer<Past> {
   return useAnswer<Past>(`/v1/outages?${parameters}`, { againMs: () => 3_000 });
 }
@@ -13,7 +13,10 @@ interface StripProps {
   readonly service: ServicePast | undefined;
 }
 
-/** The last 24 hours. An outage is lower than the other cells and a deploy has a mark, so that colours are not needed. */
+/**
+ * Draws a service's last 24 hours as a row of cells. The cell of an outage is shorter, and that of a deploy has a mark,
+ * so that the row is readable without colours.
+ */
 export function Strip({ past, service }: StripProps): JSX.Element {
   const cells = cellsOf(past, service);
   return (

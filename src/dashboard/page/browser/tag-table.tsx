@@ -18,11 +18,11 @@ const rowsMax = 12;
 
 interface TagTableProps {
   readonly members: readonly Member[];
-  /** The tag that was chosen; empty: the first that fits. */
+  /** The tag to group by. If it is empty or does not divide the members into groups, `defaultGrouping` chooses one. */
   readonly wanted: string;
 }
 
-/** The members by a tag, such as role, zone or version. */
+/** A table that groups the members by a tag, such as role, zone or version. */
 export function TagTable({ members, wanted }: TagTableProps): JSX.Element | null {
   const tags = useMemo(() => groupingTags(members), [members]);
   const tag = tags.includes(wanted) ? wanted : defaultGrouping(tags);

@@ -21,7 +21,7 @@ function failed({ agent, members, examinations }: Facts): Symptom[] {
       evidence: `${member.name} (${formatEndpoint(member)}): ${describeFailed(byName.get(member.name))}`,
     }),
   );
-  // Without tests, only the list shows that the agent may be the cause.
+  // Without network tests, the only sign that the asked agent may be cut off is that it lists all others as failed.
   const isAlone = examinations.length === 0 && all.length === members.length - 1;
   const causes = `the host is down, or the network between it and ${agent} is cut, which splits the cluster`;
   const silent = all.filter(({ name }) => isAlone || isUnanswered(byName.get(name)?.path));
@@ -44,7 +44,10 @@ function describeFailed({ path, occupant }: Partial<Examination> = {}): string {
   return path.tcp === "closed" ? closedText : path.detail;
 }
 
-/** The members of the reports that the asked agent does not list at all, each with those that have named it. */
+/**
+ * Returns the members that some report names as failed or unmet, and that the asked agent does not list at all. Each
+ * comes with the names of the members that reported it.
+ */
 function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string[]][] {
   const listed = new Set([...facts.members, ...(facts.others ?? [])].map(({ name }) => name));
   const named = reportsOf(facts).flatMap(({ name: witness, surroundings }) =>
@@ -57,7 +60,7 @@ function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string
   ]);
 }
 
-/** An agent does not learn of the members that failed before it joined. */
+/** Finds failed members that only others list. The asked agent does not learn of failures from before it joined. */
 function failedElsewhere(facts: Facts): Symptom[] {
   return unlisted(facts, "failed").map(([{ name, address }, witnesses]) => ({
     id: "member-failed",
@@ -73,7 +76,10 @@ function forgotten({ agent, missing = [] }: Facts): Symptom[] {
   );
 }
 
-/** The snapshot of a node that was down for long has members that have left since. So a minority makes only a note. */
+/**
+ * Finds members that others knew before a restart, and have not met since. A node that was down for long also remembers
+ * members that have left meanwhile. So this is a problem only if most examined members miss the member, else a note.
+ */
 function unmet(facts: Facts): Symptom[] {
   const alive = new Set(facts.members.flatMap(({ name, status }) => (status === "alive" ? name : [])));
   const voters = facts.examinations.filter(({ name }) => alive.has(name)).length;
@@ -102,7 +108,7 @@ function splits(facts: Facts): Symptom[] {
       const seed = `${address}, a seed of ${listNames(members)},`;
       if (shared === undefined)
         return [{ id: "seeds-skipped", members, evidence: `${seed} answers, but its member list was not read` }];
-      // A seed without any live member is leaving.
+      // There is no split if the seed lists a member of this cluster. A seed that lists no live member is leaving.
       if (shared > 0 || others.length === 0) return [];
       const isRetired = left.has(address) && users.every(({ surroundings }) => surroundings?.hasMemberSeed);
       const evidence = `${seed} lists ${listNames(others)} as alive, and no member of this cluster`;

@@ -7,7 +7,7 @@ import type { Symptom } from "./catalog.ts";
 import { type Facts, pathsOf, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
 
-/** For a closed connection of which no further test has shown the cause. */
+/** The evidence for a member that closes connections, if further tests have not found the cause. */
 export const closedText =
   "connections are closed without an answer. The agent is down behind a proxy, another node or program has its address, or its label differs";
 export const refusedText = "The agent is down, a firewall rejects connections, or another machine has its address";
@@ -33,7 +33,10 @@ export function addressSymptoms(facts: Facts): Symptom[] {
   return [...shared, ...single, ...choices(facts)];
 }
 
-/** Both networks of a machine may be routed. So an address is wrong only if the tests fail, too. */
+/**
+ * Judges the members that report a better address than the one they advertise. A machine in two networks may be
+ * reachable in both. So the advertised address counts as wrong only if the network tests fail, too.
+ */
 function choices(facts: Facts): Symptom[] {
   const paths = pathsOf(facts);
   return reportsOf(facts).flatMap(({ name, surroundings }): Symptom[] => {
@@ -49,7 +52,8 @@ function choices(facts: Facts): Symptom[] {
     const incoming = paths.filter(({ to }) => to === name);
     const outgoing = paths.filter(({ from, tcp }) => from === name && tcp === "ok");
     const failing = incoming.filter(({ tcp, udp }) => tcp !== "ok" && tcp !== "silent" && !udp).map(({ from }) => from);
-    // HashiCorp Serf tests nothing, but sends its acks to the advertised address.
+    // HashiCorp Serf members run no tests, so `incoming` can be empty. But they send their acks to the advertised
+    // address, so it is suspect if none of this member's own UDP pings is answered.
     const unheard = incoming.length === 0 && outgoing.every(({ udp }) => !udp) ? outgoing.map(({ to }) => to) : [];
     if (failing.length + unheard.length === 0)
       return better.isConfigured ? [] : [{ id: "address-doubtful", members, evidence: route }];
@@ -72,7 +76,7 @@ function judgeOccupant(
 ): Symptom[] {
   const members = [member.name];
   const place = `${member.name} (${formatEndpoint(member)})`;
-  // An agent that answers over UDP has its address.
+  // If the member answers over UDP, no other node has taken its address.
   if (path?.udp && holders.length === 0) return [];
   if (occupant?.kind === "hangs-up" && holders.length === 0)
     return [{ id: "agent-absent", members, evidence: `${place}: ${hangsUpText}` }];

@@ -10,7 +10,7 @@ const unexamined = kind("unexamined");
 const note = kind("note");
 
 export const catalog = {
-  // Programs know this finding by the ID of the note about a planned outage.
+  // This problem is output with the ID of the note "out-of-service", because programs look for outages under that ID.
   "service-down": {
     ...problem("A service is down: no instance takes requests", "Run serf services -detailed to see why."),
     id: "out-of-service",
@@ -186,7 +186,7 @@ export const catalog = {
     "Some seeds",
     "Run serf doctor again. Remove addresses that are not members from the seeds.",
   ),
-  // Not "unexamined": `-strict` between the steps of an upgrade would stop it.
+  // This is a note and not "unexamined", or `serf doctor -strict` would fail between the steps of a rolling upgrade.
   "members-older": note(
     "Some members cannot report packet loss, splits, missing members or their choice of address",
     "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
@@ -259,14 +259,14 @@ export const catalog = {
 
 export type FindingId = keyof typeof catalog;
 
-/** One line of evidence. Those with the same `id` make one finding. */
+/** One line of evidence. All symptoms with the same `id` form one finding. */
 export interface Symptom {
   readonly id: FindingId;
   readonly members: readonly string[];
   readonly evidence: string;
 }
 
-/** One line for all members that have the same text. */
+/** Returns one symptom for each distinct text. Its evidence names all members that have this text. */
 export function grouped(id: FindingId, pairs: readonly (readonly [text: string, name: string])[]): Symptom[] {
   return groupNames(pairs).map(([text, members]) => ({ id, members, evidence: `${listNames(members)}: ${text}` }));
 }

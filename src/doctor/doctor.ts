@@ -14,7 +14,10 @@ import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
 
 export const sampleSizeDefault = 200;
-/** A second query makes up for a lost packet. Gossip needs longer in large clusters, so the agent chooses its time. */
+/**
+ * The time limits of the two queries that find silent members. The second makes up for a lost packet. Its 0 lets the
+ * agent choose the limit, because gossip needs longer in large clusters.
+ */
 const queryTimeoutsMs = [1_000, 0];
 
 export interface DiagnoseOptions {
@@ -40,11 +43,12 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const agent = sections["agent"]?.["name"] ?? "";
   const stats = sections["serf"] ?? {};
   const before = (await client.members()).filter((member) => isPresent(member) || member.name === agent);
-  // An agent closes the connection after an unknown command. Those that report their join also have `examine`.
+  // Trying `examine` is not safe, because an agent closes the connection after an unknown command. Every agent whose
+  // statistics have the section "join" has that command.
   const canExamine = sections["join"] !== undefined;
   const examinations = canExamine ? await examine(client, chooseSample(before, agent, options), options) : [];
   const silent = canExamine ? [] : await findSilent(client, before);
-  // A silent member would delay the list of keys until its query ends.
+  // Keys are counted only if all members answer. A silent member would make `list-keys` wait until its query times out.
   const allAnswer = silent.length === 0 && examinations.every(({ path }) => path?.udp !== false);
   const lacksKeys = !canExamine || examinations.some(({ failure }) => failure !== undefined);
   const keyCounts = stats["encrypted"] === "true" && lacksKeys && allAnswer ? await countKeys(client) : undefined;
@@ -70,7 +74,10 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   };
 }
 
-/** Asks the members that have just answered and know the question. The survey includes all announced balancers. */
+/**
+ * Sends the question `routes` to the members that have sent a report and run serf-ts 0.6.0 or later. The `survey` goes
+ * to the agent, to the members that have reported consumers, and to all announced balancers.
+ */
 async function askConsumers(
   client: SerfClient,
   agent: string,
@@ -95,7 +102,7 @@ function isPresent(member: AgentMember): boolean {
   return member.status === "alive" || (member.status === "failed" && !isProgram(member));
 }
 
-/** The agent comes first, then suspects, then random live agents. Failed ones and programs need a test least. */
+/** Picks the asked agent first, then suspected members, then random live agents, then failed agents, then programs. */
 function chooseSample(members: readonly AgentMember[], agent: string, options: DiagnoseOptions): string[] {
   const { sampleSize = sampleSizeDefault } = options;
   const rankOf = ({ name, status, suspicion, tags }: AgentMember) =>

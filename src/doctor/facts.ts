@@ -20,9 +20,12 @@ export interface Facts {
   readonly missing?: readonly string[];
   /** Empty if the agent does not have the RPC command `examine`. */
   readonly examinations: readonly Examination[];
-  /** Only without examinations: the live members that acknowledged no query. */
+  /** The live members that acknowledged no test query. The queries are sent only if the agent lacks `examine`. */
   readonly silent: readonly string[];
-  /** Only if some members cannot report their keys: how many members have each key, of those that answered. */
+  /**
+   * The result of `list-keys`: how many members answered, and for each key how many of them have it. Collected only if
+   * some members cannot report their keys in an examination.
+   */
   readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
   /** What the balancers among the examined members say about the instances that should get requests. */
   readonly routes?: readonly MemberRoutes[];
@@ -30,7 +33,7 @@ export interface Facts {
   readonly survey?: readonly MemberRoutes[];
   /** The failed deploys whose instances are down. */
   readonly failedDeploys?: readonly FailedDeploy[];
-  /** Only if the agent lacks a list of instances: the names of its enabled plugins. */
+  /** The names of the agent's enabled plugins. Collected only if the agent lacks some member's list of instances. */
   readonly plugins?: readonly string[] | undefined;
 }
 
@@ -38,14 +41,14 @@ export function reportsOf({ examinations }: Facts): (SelfReport & { readonly nam
   return examinations.flatMap(({ name, report }) => (report === undefined ? [] : { ...report, name }));
 }
 
-/** Not even the host has answered. */
+/** Whether nothing answered over TCP or UDP. A refused connection counts as an answer of the host. */
 export function isUnanswered(path: PathFacts | undefined): boolean {
   return path?.tcp === "unreachable" && !path.udp;
 }
 
 export type Path = PathFacts & { readonly from: string };
 
-/** The tests of the agent and of all members that have reported. */
+/** Returns all network tests: those that the asked agent ran, and those in the members' reports. */
 export function pathsOf(facts: Facts): Path[] {
   return [
     ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),

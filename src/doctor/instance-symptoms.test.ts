@@ -7,7 +7,7 @@ const green = { ...blue, id: "green", port: 2 };
 const tags = { "serf.instances": "x", "svc.shop": "1:up" };
 const healthy = { keys: [], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
 
-/** The doctor asks "a", which has that version. "b" has the instances. */
+/** Returns the evidence of the finding `id`. The doctor asks "a", which runs `version`. "b" has the instances. */
 function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", plugins?: string[]) {
   const a = { name: "a", address: "10.0.0.1", port: 1, status: "alive", tags: {}, versions: {} } as AgentMember;
   const members = [a, { ...a, name: "b", port: 2, tags, ...ofB }];

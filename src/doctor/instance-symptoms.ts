@@ -33,13 +33,16 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   ];
 }
 
-/** A list that is on its way to replace another is normal. */
+/** Reports a member whose list of instances the agent could not fetch, or lacks. A pending update is normal. */
 function unfetched({ instances, name, outdated }: AgentMember, agent: string): Symptom[] {
   if (outdated) return grouped("instances-unfetched", [[`${agent} cannot fetch its list: ${outdated}`, name]]);
   return outdated === "" && !instances ? grouped("instances-unexamined", [["its list has not arrived yet", name]]) : [];
 }
 
-/** A server that a balancer merely lacks may be on its way, and a plugin that cannot add it has its own finding. */
+/**
+ * Reports the servers that a balancer cannot reach, but not those that are missing from its pool. A missing server may
+ * be added soon, and a plugin that cannot add it has its own finding.
+ */
 function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Symptom[] {
   const pairs = balancerPools(viewPools(routes, alive.flatMap(servicesOf))).flatMap((pool) => {
     const outage = isEmpty(pool) ? ", and its pool has no other server that works" : "";
@@ -52,7 +55,10 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
   return grouped("instance-unreachable", pairs);
 }
 
-/** If a pool's instances are merely not serving, the finding of their cause decides whether that is a problem. */
+/**
+ * Reports empty pools, and balancers that are off or do not answer. If a pool is empty only because its instances are
+ * not serving, the cause decides: a failure is a problem, and a cause such as maintenance is a note.
+ */
 function poolSymptoms(facts: Facts): Symptom[] {
   const instances = [...facts.members, ...(facts.others ?? [])].flatMap(servicesOf);
   const { pools, standby, unknown, unresponsive } = balancersOf(facts);
@@ -77,7 +83,7 @@ function poolSymptoms(facts: Facts): Symptom[] {
   return [...empty, ...unanswered, ...grouped("balancer-standby", spare)];
 }
 
-/** Includes the services whose members have all left. The weight 0 has its own finding. */
+/** Reports services with no available instance, even if all their members have left. For weight 0, see `weightless`. */
 function unserved({ members, others = [] }: Facts): Symptom[] {
   if (members.some(lacksList)) return [];
   const instances = [...members, ...others].flatMap((one) =>
@@ -96,7 +102,7 @@ function unserved({ members, others = [] }: Facts): Symptom[] {
   );
 }
 
-/** Returns the services that a failure has taken out. Maintenance, a start and a leave are no failures. */
+/** Returns the services that are down because of a failure. Maintenance, starting and leaving are not failures. */
 function servicesDown(instances: readonly ListedInstance[]): ReadonlySet<string> {
   const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
   const hasFailed = ({ health, reason }: ListedInstance) => (health === "down" || health === "failed") && reason === "";
@@ -153,7 +159,10 @@ function weightless({ members }: Facts): Symptom[] {
   );
 }
 
-/** Older agents do not report their plugins to other members. So only the asked one can be ruled out. */
+/**
+ * Reports agents before 0.5.0, whose plugins miss the instances that tags do not show. Such agents do not report their
+ * plugins to other members. So only the asked agent can be skipped for having no plugin that uses instances.
+ */
 function missed(facts: Facts, alive: readonly AgentMember[]): Symptom[] {
   const mayRead = (name: string) =>
     name !== facts.agent || (facts.plugins?.some((one) => readingPlugins.includes(one)) ?? true);

@@ -16,10 +16,10 @@ const consequences: readonly FindingId[] = [
   "service-down",
   "url-down",
 ];
-/** A seed that refuses a connection can be reached. */
+/** Matches the errors that mean that a seed's host cannot be reached. A refused connection proves that it can. */
 const noWay = /network is unreachable|no route to host|timeout|timed out/;
 
-/** Returns the symptoms that `find` sees. If the agent is cut off, one symptom replaces those that follow from that. */
+/** Returns the symptoms from `find`. If the agent is cut off, "agent-isolated" replaces the resulting symptoms. */
 export function explainByIsolation(facts: Facts, find: (facts: Facts) => Symptom[]): Symptom[] {
   const { agent, examinations, members } = facts;
   const own = reportsOf(facts).find(({ name }) => name === agent);
@@ -30,7 +30,7 @@ export function explainByIsolation(facts: Facts, find: (facts: Facts) => Symptom
   const tested = remote.filter(({ name }) => paths.get(name) !== undefined);
   const unreached = tested.filter(({ name }) => isUnanswered(paths.get(name)));
   const lacksSeed = own?.faults.some(({ kind, detail }) => kind === "seed-silent" && noWay.test(detail));
-  // If only one machine is silent, it is as likely to be the cause as this one.
+  // At least two addresses must be silent. With only one, the fault is as likely on that machine as on the agent's.
   const reachesNone = unreached.length === tested.length && new Set(tested.map(({ address }) => address)).size > 1;
   if (offline === undefined ? !reachesNone : unreached.length === 0 && !(lacksSeed && tested.length === 0))
     return find(facts);

@@ -17,7 +17,7 @@ const healthy = {
   surroundings,
 };
 
-/** Four members that test all paths. The doctor asks "a". */
+/** Judges a cluster of four members that have tested all paths between them. The doctor asks "a". */
 function judgeWith(
   ofB: Partial<SelfReport>,
   ofPath: (from: string, to: string) => Partial<PathFacts> = () => ({}),

@@ -29,7 +29,7 @@ export function judge(facts: Facts): Diagnosis {
   return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings };
 }
 
-/** Each step leaves out what a former one has explained. */
+/** Judges addresses, then the network, then members. Later steps omit symptoms that an earlier problem explains. */
 function findSymptoms(facts: Facts): Symptom[] {
   const membersOf = (symptoms: readonly Symptom[]) =>
     new Set(symptoms.flatMap(({ id, members }) => (catalog[id].severity === "problem" ? members : [])));

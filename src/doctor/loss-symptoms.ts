@@ -1,12 +1,18 @@
-/** Judges lost pings. One path has too few of them, so each member is judged by all of its paths. */
+/** Judges packet loss. One path has too few pings for a verdict, so each member is judged by all of its paths. */
 
 import type { Symptom } from "./catalog.ts";
 import type { Path } from "./facts.ts";
 import { listNames } from "./names.ts";
 
-/** For a member with few pings. If the network loses 1 % of its packets, one in 3,000 loses this many of 30. */
+/**
+ * The fewest lost pings that are reported. This prevents false alarms for a member with few pings: if the network loses
+ * 1 % of its packets, only one member in 3,000 loses this many of 30 pings.
+ */
 const lostMin = 5;
-/** A member has about 60 pings. If it loses 30 % of what it receives, it stays below this share once in 1,000 runs. */
+/**
+ * The smallest share of lost pings that is reported. A member's paths have about 60 pings in all. A member that loses
+ * 30 % of the packets it receives stays below this share in only one of 1,000 examinations.
+ */
 const lostShareMin = 0.12;
 
 interface Link {
@@ -15,7 +21,10 @@ interface Link {
   readonly lost: number;
 }
 
-/** A lost ping and a lost ack look the same. So the member with the worst paths comes first, and explains those. */
+/**
+ * A lost ping and a lost ack look the same, so either end of a path may be at fault. The member with the most loss is
+ * blamed first. Its paths then do not count against the members at their other ends.
+ */
 export function lossSymptoms(paths: readonly Path[], place: (name: string) => string): Symptom[] {
   const linksOf = new Map<string, Link[]>();
   const add = (name: string, link: Link) => linksOf.get(name)?.push(link) ?? linksOf.set(name, [link]);

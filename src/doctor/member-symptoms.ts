@@ -7,20 +7,20 @@ import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { balancersOf, type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
-/** One lost probe can raise the score by 3, and each good one lowers it by 1. */
+/** The lowest health score that is reported. One lost probe can raise the score by 3, and a good one lowers it by 1. */
 const healthScoreMin = 4;
 const queuedMin = 1_024;
-/** One return is an ordinary restart. */
+/** A member is flapping if it has failed and come back this many times. Once is an ordinary restart. */
 const flapsMin = 2;
 const keylessText = "has no key, so any machine that reaches its port can join";
 
-/** The network explains the health scores of the members in `missesAcks`. */
+/** `missesAcks` names the members with a network problem. Their bad health scores are not reported as overload. */
 export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
   const finders = [maintenance, cutOff, faults, unguarded, encryption, keyrings, lists, flaps, checks, versions, gaps];
   return [...finders.flatMap((find) => find(facts)), ...load(facts, missesAcks)];
 }
 
-/** Explains why services are unavailable although no check is reported. */
+/** Reports the members in maintenance. This explains why their services are unavailable without a failed check. */
 function maintenance({ members }: Facts): Symptom[] {
   const resting = members.filter((member) => member.status === "alive" && maintenanceOf(member) !== undefined);
   return grouped(
@@ -65,7 +65,7 @@ function releaseOf(version: string): string {
   return version === "0.1.0" ? "0.3.0" : version;
 }
 
-/** serf-ts 0.3.0 lets every RPC client install plugins, and sees no fault in that. */
+/** Finds 0.3.0 agents with open RPC. serf-ts 0.3.0 lets every RPC client install plugins, and does not report that. */
 function unguarded(facts: Facts): Symptom[] {
   const pairs = reportsOf(facts).flatMap(({ name, version, faults }) =>
     faults
@@ -81,7 +81,7 @@ function unguarded(facts: Facts): Symptom[] {
 function encryption(facts: Facts): Symptom[] {
   // Members with and without a key can talk while a cluster is being encrypted.
   const keyless = reportsOf(facts).flatMap((report) => (report.keys.length === 0 ? report.name : []));
-  // In a cluster without any key, the agent stands for all.
+  // If no member has a key, the finding names only the asked agent instead of every member.
   const hasBegun = reportsOf(facts).some((report) => report.keys.length > 0);
   const names = facts.stats["encrypted"] === "false" && !hasBegun ? [facts.agent] : keyless;
   return grouped(
@@ -91,7 +91,7 @@ function encryption(facts: Facts): Symptom[] {
 }
 
 function keyrings(facts: Facts): Symptom[] {
-  // Keys are numbered, so that the output can be shared.
+  // The evidence shows keys as #1, #2 and so on, not as fingerprints, so that the output is safe to share.
   const reports = reportsOf(facts).filter((report) => report.keys.length > 0);
   const known = [...new Set(reports.flatMap((report) => report.keys))];
   const describe = (ring: readonly string[]) => {
@@ -139,7 +139,7 @@ function load(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
     healthScore: Number(health_score),
     queued: Number(event_queue) + Number(query_queue),
   };
-  // A node without other members keeps the score of its last probes.
+  // A node without other live members sends no probes, so its health score is stale.
   if (facts.members.filter(({ status }) => status === "alive").length < 2) return [];
   const pairs = (facts.examinations.length > 0 ? reportsOf(facts) : [own]).flatMap(({ name, healthScore, queued }) => [
     ...(healthScore >= healthScoreMin && !missesAcks.has(name)
@@ -150,7 +150,7 @@ function load(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
   return grouped("overloaded", pairs);
 }
 
-/** Tags show the checks of all members, also of those that did not report them. */
+/** Finds failed checks in the tags and instances of the members that have not reported a failed check themselves. */
 function checks(facts: Facts): Symptom[] {
   const reported = new Set(
     reportsOf(facts).flatMap(({ name, faults }) => (faults.some(({ kind }) => kind === "check-failed") ? name : [])),
@@ -158,10 +158,10 @@ function checks(facts: Facts): Symptom[] {
   const pairs = facts.members
     .filter((member) => member.status === "alive" && maintenanceOf(member) === undefined && !reported.has(member.name))
     .flatMap((member): [string, string][] => {
-      // Its services are down without a failed check.
+      // The services of a member that is cut off are down, although no check has failed.
       if (isCutOff(member)) return [];
       if (!isNodeHealthy(member)) return [["has the tag check=down", member.name]];
-      // Its tags also show "down" for an instance in maintenance, or with the weight 0.
+      // Without the member's list of instances, "down" in its tags may also mean maintenance or the weight 0.
       if (lacksList(member)) return [];
       const down = servicesOf(member).filter((one) => one.health === "down" && !isPlaceholder(one));
       if (member.instances !== undefined && down.length > 0)
@@ -180,7 +180,7 @@ function versions({ examinations, members }: Facts): Symptom[] {
   });
   const protocolOf = ({ name, versions }: (typeof members)[number]) =>
     [`protocol ${versions.delegateCurrent}`, name] as const;
-  // No upgrade helps a member that could speak a newer protocol.
+  // A member is pinned if it supports a newer protocol than it is set to use. An upgrade would not help it.
   const newest = members.reduce((most, { versions }) => Math.max(most, versions.delegateCurrent), queryProtocolMin);
   const isPinned = ({ versions }: (typeof members)[number]) =>
     versions.delegateCurrent < Math.min(newest, versions.delegateMax);
@@ -192,7 +192,7 @@ function versions({ examinations, members }: Facts): Symptom[] {
   ];
 }
 
-/** Accounts for every live member without a report. */
+/** Reports what could not be examined, so that every live member without a report is accounted for. */
 function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
   if (examinations.length === 0) {
     return [
@@ -205,7 +205,7 @@ function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
       ]),
     ];
   }
-  // A program under an agent has nothing to report.
+  // A member that is a program, not an agent, has no report to send.
   const alive = new Set(members.filter((one) => one.status === "alive" && !isProgram(one)).map(({ name }) => name));
   const missing = examinations.filter(({ name, report }) => report === undefined && alive.has(name));
   const sample = `${examinations.length} of ${members.length} members were chosen`;

@@ -4,7 +4,7 @@ export function sortNames(names: Iterable<string>): string[] {
   return [...new Set(names)].sort();
 }
 
-/** "a, b, c, d, e and 95 more" */
+/** Returns the sorted names as a short list, such as "a, b, c, d, e and 95 more". */
 export function listNames(names: Iterable<string>, shownMax = 5): string {
   return listAbridged(sortNames(names), shownMax);
 }

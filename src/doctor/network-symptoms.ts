@@ -7,7 +7,7 @@ import { type Facts, type Path, pathsOf, reportsOf } from "./facts.ts";
 import { lossSymptoms } from "./loss-symptoms.ts";
 import { groupNames, listNames } from "./names.ts";
 
-/** Something that fails from one member to another. */
+/** A network fault on the path from one member to another. */
 interface Break {
   readonly id: FindingId;
   readonly from: string;
@@ -16,17 +16,20 @@ interface Break {
   readonly mayBeLoss?: boolean;
 }
 
-/** The cause of these can be at either end. */
+/** The findings whose cause can be at either end of a path. */
 const twoSided: readonly FindingId[] = ["udp-blocked", "tcp-blocked", "large-packets-dropped"];
 
-/** The addresses of the members in `displaced` lead to something else. That explains all but a lack of any answer. */
+/**
+ * `displaced` names the members whose address does not lead to them. That explains failed tests to these members, so
+ * such failures are not reported again, except for "address-unreachable".
+ */
 export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
   const reports = reportsOf(facts);
   const alive = new Map(facts.members.filter(({ status }) => status === "alive").map((one) => [one.name, one]));
   const paths = pathsOf(facts).filter(({ to }) => alive.has(to));
   const byPair = new Map(paths.map((path) => [pairKey(path.from, path.to), path]));
   const tested = paths.flatMap((path) => judgePath(path, byPair.get(pairKey(path.to, path.from))));
-  // Streams show blocks between members that no test covered.
+  // A member that sends its packets over TCP reveals blocked UDP, even on a path where no test has found a fault.
   const known = new Set(tested.flatMap(({ from, to }) => [pairKey(from, to), pairKey(to, from)]));
   const streams = reports.flatMap(({ name: from, overTcp }) =>
     overTcp
@@ -42,7 +45,8 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
   const losses = lossSymptoms(paths, place);
   const lossy = new Set(losses.flatMap(({ members }) => members));
   const touches = (names: ReadonlySet<string>, { from, to }: Break) => names.has(from) || names.has(to);
-  // Packet loss also delays connections, and makes members use streams. A firewall would stop all connections.
+  // Packet loss also delays connections, and makes members fall back to TCP, so such breaks are not reported again.
+  // "tcp-blocked" counts as loss only if some connection to the member worked, because a firewall would stop them all.
   const fitsLoss = (one: Break) =>
     one.mayBeLoss && touches(lossy, one) && (one.id !== "tcp-blocked" || reached.has(one.to));
   const breaks = [...tested, ...streams]
@@ -116,7 +120,7 @@ function summarize(id: FindingId, breaks: readonly Break[], place: (name: string
   });
 }
 
-/** For each member, the number of others with which it has such a path. */
+/** Counts for each member how many other members it is paired with in `paths`, in either direction. */
 function countPartners(paths: readonly Pick<Break, "from" | "to">[]): Map<string, number> {
   const ends = paths.flatMap(({ from, to }) => [[from, to] as const, [to, from] as const]);
   return new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));

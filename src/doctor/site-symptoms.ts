@@ -1,4 +1,4 @@
-/** Reports what the members get at the URLs of their instances. */
+/** Judges the results that members get when they request the URLs of their instances. */
 
 import { servicesOf } from "../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../services/view/site-remarks.ts";

@@ -87,15 +87,18 @@ export type { QueryEnd } from "./serf/queries/open-query.ts";
 export type { SerfState } from "./serf/serf.ts";
 export type { VersionVector } from "./wire/messages.ts";
 
-/** An agent that runs answers within this time. The node then starts with its final address. */
+/** How long `createSerf` waits for the agent. A running agent answers in time, so the node has its final address. */
 const agentMsMax = 1_000;
 
-/** Undefined counts as not given. */
+/** `SerfOptions` in which every option can be left out or set to undefined. Both mean the same. */
 type GivenSerfOptions = { readonly [K in keyof SerfOptions]?: SerfOptions[K] | undefined };
 
 /** The options of Serf, and those of a node in this process. */
 export interface CreateSerfOptions extends GivenSerfOptions {
-  /** Where to listen, "address:port", an IP literal; 0.0.0.0:7946 by default, which includes IPv6. Port 0 takes one that is free. */
+  /**
+   * Where to listen, as "address:port" with an IP address. The default is 0.0.0.0:7946, which includes IPv6. Port 0
+   * chooses a free port.
+   */
   readonly bind?: string | undefined;
   /**
    * Addresses of members to join at the start, `[name/]host[:port]`. All nodes can have the same list: a node ignores its own address. The node tries them until one answers,
@@ -113,14 +116,19 @@ export interface CreateSerfOptions extends GivenSerfOptions {
   readonly logger?: Logger | MethodLogger | undefined;
   /** Where measurements go: nowhere by default. */
   readonly metrics?: Metrics | undefined;
-  /** A host of a simulated network for the node to run on, in place of sockets; `bind`, `logger` and `metrics` are the host's own then. */
+  /**
+   * Runs the node on this host of a simulated network, in place of sockets. The host has its own address, logger and
+   * metrics, so `bind`, `logger` and `metrics` must not be set.
+   */
   readonly host?: Host | undefined;
 }
 
 /**
- * Starts a node and resolves once it listens; it is then a cluster of one until it joins another. Without `nodeName` it has the
- * host name; further nodes of the machine without `nodeName` have the host name and the port. Rejects with INVALID_OPTION, INVALID_ADDRESS, INVALID_KEY,
- * TAGS_TOO_LARGE, or the reason why it cannot listen (ADDRESS_IN_USE …); then nothing is left behind.
+ * Starts a node, and resolves once it listens. The node is a cluster of one until it joins another. Without `nodeName`,
+ * the first node of a machine is named after the host name, and further nodes after the host name and their port.
+ *
+ * Rejects with INVALID_OPTION, INVALID_ADDRESS, INVALID_KEY, TAGS_TOO_LARGE, or the reason why the node cannot listen,
+ * such as ADDRESS_IN_USE. All its resources are then released.
  */
 export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfNode> {
   warnOfWrongTypes("createSerf", options);
@@ -137,7 +145,10 @@ export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfN
   return createUnderAgent(readAgentOption(agent), plain, join);
 }
 
-/** Unless the program has chosen its address or further seeds, it listens only on loopback until it knows its agent. */
+/**
+ * Creates a node with the option `agent`. Unless the program has chosen an address or seeds, the node listens only on
+ * loopback until it learns the agent's address.
+ */
 async function createUnderAgent(
   candidates: UnderAgent["candidates"],
   options: Given<CreateSerfOptions>,
@@ -202,7 +213,7 @@ async function createOnSockets(
   }
 }
 
-/** Other members cannot connect to an address that means all addresses, so one is chosen. */
+/** Adds a default for `advertise`. Members cannot connect to a wildcard like 0.0.0.0, so a real address replaces it. */
 function withAddress(given: SerfOptions["memberlist"] | undefined, { address, port }: Endpoint, listensOn = address) {
   return { advertise: { address: chooseFirstAddress(listensOn), port, ...addressFormFor(address) }, ...given };
 }

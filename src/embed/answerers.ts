@@ -36,7 +36,7 @@ export class Answerers {
     const answerer = this.byName.get(query.name);
     if (answerer === undefined) return;
     try {
-      // Continues in a microtask, outside the protocol's call, so that an answerer can call any method of the node.
+      // Continues in a microtask, outside the protocol code, so that an answerer can call any method of the node.
       await Promise.resolve();
       const answer = await answerer(query);
       if (answer !== undefined) query.respond(answer);

@@ -24,7 +24,10 @@ import { type QueryOptions, QueryResults } from "./query-results.ts";
 
 /** The default number of events that can wait for a slow reader. */
 const waitingMaxDefault = 4_096;
-/** Long enough for one lost packet. With the broadcast after it, a forced leave ends before RPC clients give up. */
+/**
+ * The time limit of the ping that tests whether a member is alive before it is forced to leave. It allows for one lost
+ * packet. The ping and the broadcast after it still end before RPC clients give up.
+ */
 const alivePingMs = 1_500;
 
 /** Options for joining a cluster. */
@@ -70,7 +73,7 @@ export abstract class ClusterNode extends CallingNode {
     return this.serf.joining.status;
   }
 
-  /** @internal The view of the cluster's instances. */
+  /** @internal This node's view of all service instances in the cluster. It is created at the first use. */
   get catalog(): Catalog {
     this.view ??= new Catalog(this.serf, this.viewHost, new ContainerNetworks());
     return this.view;
@@ -78,7 +81,7 @@ export abstract class ClusterNode extends CallingNode {
 
   /**
    * Returns the instances of a service, or of all, as far as the node knows them now. From the first call on, it fetches
-   * those that members cannot show in their tags. To wait for them, use `fetchServices`.
+   * the instances that members cannot announce in their tags. To wait for them, use `fetchServices`.
    */
   services(name?: string): readonly ListedInstance[] {
     if (name !== undefined) expectText("the name of a service", name);
@@ -202,7 +205,10 @@ export abstract class ClusterNode extends CallingNode {
     return this.serf.query(name, payload, params, to);
   }
 
-  /** Marks a failed member as left. A member that answers would refute that, but pools would drop it until then. */
+  /**
+   * Marks a failed member as left. Does nothing to a live member that answers a ping: that member would refute the
+   * leave, but pools would drop it until then.
+   */
   protected async removeMember(name: string, prune: boolean): Promise<void> {
     expectText("the name of a member", name);
     const member = this.serf.member(name);
@@ -223,13 +229,13 @@ export abstract class ClusterNode extends CallingNode {
     return Promise.race([pinged, this.ended.then(() => false)]);
   }
 
-  /** Returns `tags` without some of them, and with others. */
+  /** Returns a copy of `tags` without the names in `remove`, and with the tags of `set`. */
   protected editTags(tags: Tags, set: Tags, remove: readonly string[]): Tags {
     expectList("remove", remove);
     return { ...Object.fromEntries(Object.entries(tags).filter(([name]) => !remove.includes(name))), ...set };
   }
 
-  /** The members whose services it lists. */
+  /** Returns the members whose instances `services` lists. */
   protected knownMembers(): readonly SerfMember[] {
     return this.serf.members();
   }

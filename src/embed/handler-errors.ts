@@ -1,10 +1,13 @@
 import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 
-/** `subject` names the call, stream or query. Never throws. */
+/** Logs an error that a program's handler has thrown. `subject` names the call, stream or query. Never throws. */
 export type LogHandlerError = (subject: string, error: unknown) => void;
 
-/** Logs each place in a handler once a minute, so that an expected error neither fills the log nor hides a bug. */
+/**
+ * Returns a function that logs the errors of handlers, at most once a minute for each place that throws. So a frequent,
+ * expected error neither fills the log nor hides a bug in another place.
+ */
 export function createHandlerLog(host: Pick<Host, "logger" | "clock">): LogHandlerError {
   const log = RateLimitedLog.perMinute(host);
   return (subject, error) => {

@@ -1,4 +1,7 @@
-/** The two sides of the question whether a program's seeds lead to the cluster of its machine's agent. */
+/**
+ * A program must not take the host name as its node name if it joins the cluster of an agent that has this name. So the
+ * program lists its seeds with `describeSeeds`, and the agent tests them with `leadsToCluster`.
+ */
 
 import { formatEndpoint, parseEndpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
@@ -27,7 +30,7 @@ export function leadsToCluster(seed: string, serf: Serf, ownSeeds: readonly stri
   return serf.members().some((member) => member.status !== "left" && formatEndpoint(member) === seed);
 }
 
-/** Names what to do if the node that has this node's name is on the same machine. Otherwise returns "". */
+/** Returns advice for a name conflict if the other node with the name is on this machine. Otherwise returns "". */
 export function adviseOnNeighbour({ memberlist }: Serf): string {
   const { holder } = memberlist.names.own;
   if (holder === undefined || !isOwnAddress(holder.address)) return "";

@@ -6,12 +6,12 @@ import { SerfError } from "../base/errors.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";
 
-/** When a listener is removed, other than by `off`. */
+/** The options of a listener. When `signal` fires, the listener is removed. */
 export interface ListenOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A listener of any kind. A method's parameters may be narrower than declared, so this type is taken from a method. */
+/** Any listener. The type is taken from a method, because TypeScript then accepts narrower parameter types too. */
 type Listener = { listen(...events: unknown[]): void }["listen"];
 
 /** The methods of Node's EventEmitter, declared here so that programs compile without Node's types. */
@@ -59,7 +59,7 @@ export abstract class NodeEmitter extends Emitter {
   protected readonly ownContext = captureContext();
   /** Events for the next microtask, each with the listeners that existed when it happened. */
   private readonly unemitted: { readonly kind: string; readonly event: unknown; readonly listeners: Listener[] }[] = [];
-  /** The promises of `once` that wait. They share one reaction to `ended`, because a reaction cannot be removed. */
+  /** A callback for each pending promise of `once`. They share one `ended.then`, because a `then` cannot be undone. */
   private endWaiters: Set<(end: NodeEnd) => void> | undefined;
 
   constructor() {
@@ -119,7 +119,10 @@ export abstract class NodeEmitter extends Emitter {
       queueMicrotask(() => this.emitPending());
   }
 
-  /** As with `emit`, a listener that adds or removes listeners decides who gets the next event. */
+  /**
+   * Emits the queued events. An event skips the listeners that were added between `notify` and this call. But if a
+   * listener adds or removes listeners, that applies from the next event on, as with `emit`.
+   */
   private emitPending(): void {
     const batch = this.unemitted.splice(0).map(({ kind, event, listeners }) => {
       const inTime = new Set(listeners);
@@ -139,7 +142,7 @@ export abstract class NodeEmitter extends Emitter {
     }
   }
 
-  /** Calls `stop` when the signal fires, unless the listener is gone by then. Returns a function that cancels this. */
+  /** Calls `stop` when the signal fires, unless the listener was removed. Returns a function that cancels this. */
   private removeOnAbort(
     kind: string,
     listener: unknown,

@@ -41,7 +41,7 @@ export type NodeEvent = MemberEvent | ReceivedUserEvent | ReceivedQuery;
 export interface NodeEnd {
   /**
    * "left": after `leave`. "shutdown": after `shutdown` without `leave`. "name-taken": another running node has the
-   * same name, and most members know that one, so this node shut down.
+   * same name, and most members know that other node, so this node shut down.
    */
   readonly reason: "left" | "shutdown" | "name-taken";
 }

@@ -13,7 +13,7 @@ interface Candidate<Member> {
   readonly score: number;
 }
 
-/** For more owners than this, sorting is faster than insertion. */
+/** Up to this `count`, `ownersOf` inserts each candidate at its rank. For more owners, one final sort is faster. */
 const insertedMax = 16;
 const nameHashes = new Map<string, Hash>();
 const nameHashesMax = 65_536;
@@ -22,8 +22,9 @@ const nameHashesMax = 65_536;
  * Returns the `count` members that own a key, the first choice first, or fewer if there are not enough. `members` are
  * members or names, in any order. Members with a status other than "alive" own nothing.
  *
- * All nodes with the same members find the same owners. If a member joins or fails, only its own keys move. An owner
- * is not a lock: each side of a partition has one. For the keys of calls, use `Service.ownersOf`. Throws INVALID_OPTION.
+ * All nodes with the same members find the same owners. If a member joins or fails, only its own keys move. Ownership
+ * is not a lock: each side of a network partition has its own owner. For the keys of calls, use `Service.ownersOf`.
+ * Throws INVALID_OPTION.
  */
 export function ownersOf<Member extends string | { readonly name: string; readonly status?: string }>(
   key: string,
@@ -50,7 +51,7 @@ export function ownersOf<Member extends string | { readonly name: string; readon
   return (count <= insertedMax ? best : best.sort(byRank).slice(0, count)).map(({ member }) => member);
 }
 
-/** Moves the last candidate to its rank, and keeps `count`. Returns the score that a further one needs. */
+/** Moves the last candidate to its rank, and cuts `best` to `count`. Returns the score needed to enter `best` now. */
 function insertLast(best: Candidate<unknown>[], count: number): number {
   let rank = best.length - 1;
   const last = best[rank]!;

@@ -39,9 +39,9 @@ export interface Lifeline {
   unref(): void;
   /** Called when the node has started. */
   started?(serf: Serf): void;
-  /** Time passes by itself, so a shutdown can wait for the network. In a test cluster it may stand still. */
+  /** Whether the clock is real, so that a shutdown can wait for the network. A test cluster's clock may stand still. */
   readonly isRealTime?: boolean;
-  /** Undefined for a host that the program has given. */
+  /** The kind of network that the node runs on. Undefined if the program has passed the option `host`. */
   readonly network?: "sockets" | "test";
   /** @internal Set with the option `agent`. */
   readonly underAgent?: UnderAgent | undefined;
@@ -61,7 +61,7 @@ export class SerfNode extends ClusterNode {
   private readonly serviceClients = new Map<string, ServiceClient>();
   private provider: Provider | AttachedProvider | undefined;
   private resolveEnded: (released: Promise<NodeEnd>) => void = () => undefined;
-  /** The reason if the node ends by itself. `shutdown` replaces it. */
+  /** Why the node has ended. `shutdown` sets it. Without that call, only a name conflict can end the node. */
   private reason: NodeEnd["reason"] = "name-taken";
   private leaving: Promise<void> | undefined;
   private isReferenced = true;
@@ -97,7 +97,7 @@ export class SerfNode extends ClusterNode {
       throw error;
     }
     lifeline.started?.(this.serf);
-    // With a snapshot, the node has a previous run whose missed events this join must not discard.
+    // A node with a snapshot may have missed user events while it was down. This join must not discard them.
     const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
     this.serf.joining.keep({ addresses: seeds, replay, intervalMs: retryIntervalMs });
   }
@@ -206,7 +206,7 @@ export class SerfNode extends ClusterNode {
     return this.keepingAlive(Promise.resolve(this.addInstance(options)));
   }
 
-  /** Drains all instances of this node, also those of the option `services`. Calls work until `leave`. */
+  /** Drains all instances of this node, also those of the option `services`. The node serves calls until `leave`. */
   async drain(): Promise<void> {
     await this.provider?.drain();
   }
@@ -232,8 +232,8 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Stops the node and frees the port. Awaited user events leave first. Without `leave`, the other members mark the
-   * node as failed. Further calls return the same promise.
+   * Stops the node and frees the port. User events that the program has awaited are sent first. Without `leave`, the
+   * other members mark the node as failed. Further calls return the same promise.
    */
   shutdown(): Promise<void> {
     if (this.state !== "shutdown") this.reason = this.state === "left" ? "left" : "shutdown";
@@ -361,7 +361,7 @@ export class SerfNode extends ClusterNode {
     }
   }
 
-  /** @internal Reports a change that the catalog does not see. */
+  /** @internal Makes all service clients list their instances again, after a change that the catalog does not see. */
   protected reviewServices(): void {
     for (const client of this.serviceClients.values()) client.review();
   }
@@ -385,7 +385,7 @@ export class SerfNode extends ClusterNode {
     return isGone ? { ...member, status: "failed" } : member;
   }
 
-  /** A node that ended by itself cannot leave. */
+  /** Begins the leave. A node that a name conflict has shut down cannot leave, so the result is then `ended`. */
   private leaveOnce(): Promise<void> {
     if (this.state === "shutdown" && this.reason === "name-taken") return this.ended;
     const left = this.leaveAndShutDown();
@@ -394,7 +394,7 @@ export class SerfNode extends ClusterNode {
   }
 
   private async leaveAndShutDown(): Promise<void> {
-    // The agent's instances do not leave with this member.
+    // The agent announces this program's instances, so the node's leave alone would not remove them.
     if (this.provider instanceof AttachedProvider) this.provider.stop();
     await this.keepingAlive(this.leaveAndFinishCalls());
     await this.shutdown();

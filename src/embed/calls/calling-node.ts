@@ -47,13 +47,13 @@ export abstract class CallingNode extends NodeEmitter {
   }
 
   /**
-   * Passes the streams that members open under this name to `handler`. With 128 open ones, for all names, only
-   * members that hold few get more. Returns a function that removes the handler. Throws INVALID_OPTION if the name
-   * already has one.
+   * Passes the streams that members open under this name to `handler`. Once 128 streams are open, for all names
+   * together, only members that have few streams can open more. Returns a function that removes the handler. Throws
+   * INVALID_OPTION if the name already has one.
    *
-   * Bytes that were written and ended can be read, even if the writer has closed since. A write to the closed stream
-   * discards them. So does a handler that reads nothing for a minute, unless it has a reader attached or has ended its
-   * answer.
+   * If the writer has ended the stream, its bytes can be read even after it has closed. A write to the closed stream
+   * discards these bytes. They are also discarded if the handler reads nothing for a minute, unless it has a reader
+   * attached or has ended its answer.
    *
    * A handler can end its answer, return, and read up to an hour later. If the node reaches the limit of 128, such a
    * stream can lose its connection after 30 seconds. An upload of up to 256 KiB that has arrived whole can lose it at
@@ -71,7 +71,7 @@ export abstract class CallingNode extends NodeEmitter {
     return this.keepingAlive(this.calls.openStream(member, name, options));
   }
 
-  /** @internal Registers a handler whose options are checked. */
+  /** @internal Registers a call handler whose options `serve` has checked. */
   protected addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     return this.calls.serve(name, handler, gate);
   }
@@ -82,12 +82,12 @@ export abstract class CallingNode extends NodeEmitter {
     await this.usedCalls?.drain();
   }
 
-  /** Called after the shutdown. */
+  /** Ends the calls that still wait to be sent. Called after the shutdown of the node. */
   protected stopCalls(): void {
     this.usedCalls?.stop();
   }
 
-  /** Keeps the process alive until `work` is done. The sockets of an agent always do. */
+  /** Keeps the process alive until `work` is done. This default does nothing: an agent's sockets keep it alive. */
   protected keepingAlive<T>(work: Promise<T>): Promise<T> {
     return work;
   }
@@ -101,7 +101,7 @@ export abstract class CallingNode extends NodeEmitter {
       metrics: this.callHost.metrics,
       timers: this.callHost.timers,
       context: this.ownContext,
-      // Not `queueMicrotask`, which a test runner's fake timers replace.
+      // This uses a promise, because the fake timers of a test runner replace `queueMicrotask`.
       soon: (flush) => void this.keepingAlive(Promise.resolve().then(flush)),
       keepAliveUntil: (end) => void this.keepingAlive(end),
       used: () => void this.keepingAlive(Promise.resolve()),
@@ -110,7 +110,7 @@ export abstract class CallingNode extends NodeEmitter {
   }
 }
 
-/** Throws INVALID_OPTION. */
+/** Returns the concurrency limit from the options of `serve`, or undefined if there is none. Throws INVALID_OPTION. */
 function createGate(options: ServeOptions = {}): Gate | undefined {
   if (typeof options !== "object" || options === null)
     throw new SerfError("INVALID_OPTION", "the options of serve must be an object, as in { concurrency: 32 }");

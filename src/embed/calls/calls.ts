@@ -16,13 +16,16 @@ import type { CallingDeps } from "./deps.ts";
 import { runHandler } from "./run-handler.ts";
 import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./types.ts";
 
-/** Separates the names of programs from the services of serf-ts itself. */
+/** Precedes a program's stream name on the channel, so that it cannot collide with the channels of serf-ts itself. */
 const streamPrefix = "stream:";
-/** For all names together. */
+/** The limit of open streams that this node has accepted, for all stream names together. */
 const acceptedStreamsMax = 128;
-/** Further places. A member gets one only while it holds fewer streams than are left, so it cannot shut out others. */
+/**
+ * The number of spare places for streams beyond `acceptedStreamsMax`. A member gets one only while it holds fewer
+ * streams than there are spare places left, so it cannot shut out other members.
+ */
 const spareStreams = 64;
-/** The channel of a stream that has made room counts until its opener has closed it. */
+/** Above the limit of streams, because the channel of an evicted stream still counts until its opener closes it. */
 const channelsMax = 2 * acceptedStreamsMax;
 const drainCheckMs = 20;
 
@@ -30,11 +33,11 @@ const drainCheckMs = 20;
 export class Calls {
   private readonly deps: CallingDeps;
   private readonly client: CallClient;
-  /** A node that has never served a call accepts none of their bytes. */
+  /** Created by the first `serve`, so that a node that has never had a handler accepts no bytes of calls. */
   private server: CallServer | undefined;
   private readonly drainers: (() => void)[] = [];
   private pendingCalls = 0;
-  /** With the names of their openers. */
+  /** The open streams that this node has accepted, each with the name of the member that opened it. */
   private readonly acceptedStreams = new Map<ChannelDuplex, string>();
 
   constructor(deps: CallingDeps) {
@@ -129,7 +132,7 @@ export class Calls {
     });
   }
 
-  /** Accepts no more calls. Resolves when those in both directions are over, or after `leaveCallsTimeoutMs`. */
+  /** Refuses new calls. Resolves when all incoming and outgoing calls have ended, or after `leaveCallsTimeoutMs`. */
   async drain(): Promise<void> {
     const { logger, serf, timers } = this.deps;
     this.server?.drain();
@@ -150,7 +153,10 @@ export class Calls {
     for (const wake of this.drainers) wake();
   }
 
-  /** Returns whether one more stream can be accepted. At the limit, an abandoned one makes room. */
+  /**
+   * Returns whether a further stream from this member can be accepted. At the limit, the stream takes a spare place, or
+   * else evicts a stream whose handler has returned without reading everything.
+   */
   private makeRoom(sourceNode: string): boolean {
     const { acceptedStreams: accepted } = this;
     if (accepted.size < acceptedStreamsMax) return true;
@@ -173,7 +179,7 @@ export class Calls {
     return signal;
   }
 
-  /** A node that has just started does not know the members yet. */
+  /** Waits for the first attempt to join, because a node that has just started does not know the members yet. */
   private untilJoinTried(signal: AbortSignal | undefined): Promise<void> {
     return untilAborted(signal, () => new Promise((resolve) => this.deps.serf.joining.whenTried(() => resolve())));
   }

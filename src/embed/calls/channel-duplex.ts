@@ -7,22 +7,28 @@ import { failureOf, toError } from "../../serf/calls/failures.ts";
 import type { CallingDeps } from "./deps.ts";
 import { SocketLike } from "./socket-like.ts";
 
-/** The first byte of each message. A receipt says that the program has read all data and their end. */
+/** The first byte of each message. A receipt confirms that the receiving program has read the stream to its end. */
 const types = { data: 0, end: 1, receipt: 2 } as const;
-/** With the type, this fills one frame. */
+/** The most data in one message. Together with the type byte, it fills one frame of the channel. */
 const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
-/** How long the last bytes of a stream that was ended and then destroyed wait for a reader. */
+/** If a stream was ended and then destroyed, its last bytes wait this long for the other side to read them. */
 const lingerMs = 60_000;
-/** A handler that has answered and returned has this time to begin reading, even if its place is needed. */
+/** A handler that has answered and returned has this time to begin reading, even at the limit of streams. */
 const lateReaderMs = 30_000;
-/** A handler that has refused an upload looks like one that has queued it. Its sender must not wait forever. */
+/**
+ * The longest time that an upload can stay unread after its handler has answered and returned. A handler that has
+ * refused the upload looks like one that will read it later, and the sender must not wait forever.
+ */
 const unreadMsMax = 3_600_000;
 
-/** After a failure, a write fails if the program reads nothing for this time. The reader may be waiting for it. */
+/**
+ * After the channel has failed, a pending write fails once the program has read nothing for this time. The code that
+ * reads may itself be waiting for that write.
+ */
 const stuckMs = 1_000;
 
-/** The reasons of an abort after which nothing is wrong with the bytes that were written and ended. */
+/** The two reasons for an orderly abort of the channel. The bytes that were written and ended stay valid. */
 const destroyed = "the stream was destroyed";
 const unread = "the handler has answered without reading everything";
 
@@ -31,13 +37,14 @@ export interface StreamEnd {
   /** Names the stream in errors. */
   readonly subject: string;
   readonly context: Context;
-  /** The stream needs its channel no more. It can be called twice. */
+  /** Called when the stream has finished with its channel. It can be called more than once. */
   released?(): void;
 }
 
 /**
- * A channel as a stream of Node. Writing finishes with the peer's receipt. The acceptor holds its receipt back until
- * its handler is done or answers, so that an upload does not succeed before it was stored.
+ * A channel as a Node.js stream. It emits "finish" only when the peer confirms with a receipt that it has read
+ * everything. The side that accepted the stream holds its receipt back until its handler is done or answers. So an
+ * upload does not succeed before it was stored.
  */
 export class ChannelDuplex extends SocketLike {
   /** The node has reached its limit of streams while this one was open. */
@@ -55,7 +62,10 @@ export class ChannelDuplex extends SocketLike {
   private hasWriteCallback = false;
   private hasSentEnd = false;
   private hasPeerEnded = false;
-  /** The channel has closed early, after the peer's end or by its plain `destroy`. The program can still read. */
+  /**
+   * Set if the channel has closed early, but the program can still read what has arrived. The peer had then ended its
+   * writing, or has aborted in an orderly way, such as by `destroy` without an error.
+   */
   private lateFailure: { readonly error: Error; readonly isOrderly: boolean } | undefined;
   private mayLinger = true;
 
@@ -74,7 +84,7 @@ export class ChannelDuplex extends SocketLike {
     });
   }
 
-  /** Listeners run outside the protocol's call, so that they can use any method of the node. */
+  /** Passes a channel's events to the stream in microtasks, so that its listeners can call any method of the node. */
   static handlerOf(stream: () => ChannelDuplex): ChannelHandler {
     return {
       received: (message) => stream().later(() => stream().receive(message)),
@@ -96,19 +106,22 @@ export class ChannelDuplex extends SocketLike {
       this.releaseReceipt();
     } catch (error) {
       this.handlerError = error;
-      // The failure of the opener or of the connection is not the handler's.
+      // If the opener or the connection has failed the stream, that error is not logged as an error of the handler.
       if (!(error instanceof SerfError && error === this.errored)) this.deps.logHandlerError(this.own.subject, error);
       this.destroy(error instanceof Error ? error : new Error(messageOf(error)));
     }
   }
 
-  /** Destroys the stream, and sends nothing that still waits. */
+  /** Destroys the stream, and discards the bytes that have not been sent yet. */
   cancel(reason: Error): void {
     this.mayLinger = false;
     this.destroy(reason);
   }
 
-  /** Gives up the channel if the stream is abandoned, and has arrived whole or had its time. Returns whether it does. */
+  /**
+   * Gives up the channel of an abandoned stream, and returns whether it did. With "whole", all the opener's bytes must
+   * have arrived. With "overdue", the bytes must have been unread for at least `lateReaderMs`.
+   */
   yieldChannel(kind: "whole" | "overdue"): boolean {
     if (!this.isAbandoned || !(kind === "whole" ? this.hasPeerEnded : this.unreadMs > 0)) return false;
     this.abandon();
@@ -184,8 +197,9 @@ export class ChannelDuplex extends SocketLike {
   }
 
   /**
-   * As in a socket, bytes that were ended wait for a reader that pauses, or for a handler that has acknowledged them.
-   * No timer holds such a stream, so it is collected if the program drops it.
+   * Whether unread bytes are kept without a time limit, as in a socket. The peer must have ended its writing, and this
+   * side must have a reader, even a paused one, or have ended its answer. No timer refers to such a stream, so it is
+   * garbage collected if the program drops it.
    */
   private get keepsBytes(): boolean {
     return this.hasPeerEnded && (this.hasReader || this.hasSentEnd);
@@ -221,12 +235,17 @@ export class ChannelDuplex extends SocketLike {
     this.hasSentEnd = true;
   }
 
-  /** A handler that throws in a loop over the stream destroys it first. Its own error follows, and is the better reason. */
+  /**
+   * Aborts the channel from a timer. If `isSending`, the last bytes first get up to `lingerMs` to be sent.
+   *
+   * If a handler throws in a `for await` over the stream, Node destroys the stream before the handler's error is known.
+   * The delay lets that error become the reason of the abort.
+   */
   private abortSoon(error: Error | null, isSending: boolean): void {
     const { timers } = this.deps;
     const abort = (): void => {
       const cause = this.handlerError ?? error;
-      // Node gives these to a stream when a pipeline or a loop has no more use for it.
+      // Node destroys a stream with these error codes when a pipeline or a `for await` loop stops using it early.
       const isUnneeded = ["ERR_STREAM_PREMATURE_CLOSE", "ABORT_ERR"].includes(Object(cause).code) && this.hasSentEnd;
       this.channel.abort(cause === null || isUnneeded ? destroyed : messageOf(cause));
     };
@@ -245,7 +264,8 @@ export class ChannelDuplex extends SocketLike {
     else if (message[0] === types.end) {
       this.hasPeerEnded = true;
       this.push(null);
-      // Node asks for no more data now, but the receipt may still come. A stream without data ends without a reader.
+      // Node does not call `_read` after the end, so the channel is resumed here: the receipt may still come.
+      // `read(0)` makes a stream without unread data emit "end" even if it has no reader.
       this.channel.resume();
       this.read(0);
     } else if (message[0] !== types.data) this.close({ kind: "lost", detail: `a message of type ${message[0]}` });
@@ -287,23 +307,28 @@ export class ChannelDuplex extends SocketLike {
     this.graceTimer ??= this.deps.timers.after(lateReaderMs, () => {
       this.graceTimer = undefined;
       this.unreadMs = this.isAbandoned ? this.unreadMs + lateReaderMs : 0;
-      // After its first period, a stream makes room by `yieldChannel`, one for each new stream.
+      // If the node has reached its limit of streams, the channel is given up after the first `lateReaderMs`. Later,
+      // and until `unreadMsMax`, only `yieldChannel` evicts streams, one for each new stream.
       if ((this.wasCrowded && this.unreadMs === lateReaderMs) || this.unreadMs >= unreadMsMax) this.abandon();
       else this.later(() => this.settle());
     });
   }
 
-  /** If all bytes have arrived, the handler can still read them. */
+  /** Aborts the channel of a stream that its handler leaves unread. If all bytes have arrived, they stay readable. */
   private abandon(): void {
     this.channel.abort(unread);
     this.own.released?.();
     this.later(() => this.close({ kind: "aborted", detail: unread }));
   }
 
-  /** As with a socket, the reader gets all bytes first. A program that only waits for its writes learns of it at once. */
+  /**
+   * Ends or fails the stream after its channel has closed early. As with a socket, a reader first gets all bytes that
+   * have arrived. A program that only waits for its writes gets the error at once.
+   */
   private settleFailure({ error, isOrderly }: NonNullable<ChannelDuplex["lateFailure"]>): void {
     const isOpener = this.own.role === "opener";
-    // HTTP knows where its messages end, and takes an error after a whole one for a failure of the request.
+    // A stream that carries HTTP closes without an error. HTTP detects a truncated message by itself, and would
+    // treat an error after a complete message as a failure of the request.
     if (!this.hasPeerEnded && (this.readableLength === 0 || !this.hasReader))
       this.destroy(this.carriesHttp ? undefined : error);
     else if (!this.readableEnded) this.failWrites(error);
@@ -315,7 +340,8 @@ export class ChannelDuplex extends SocketLike {
 
   private failWrites(error: Error): void {
     const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
-    // A program that has ended, and does not wait for that, may read the answer later.
+    // Only a pending write or `end` fails. If the program has called `end` and does not wait for it to finish, the
+    // stream stays open, because the program may read the answer later.
     if ((this.writableEnded && !isAwaited) || (this.afterDrain ?? this.afterReceipt) === undefined) return;
     if (!this.hasReader) {
       this.destroy(error);
@@ -335,7 +361,7 @@ export class ChannelDuplex extends SocketLike {
     if (this.destroyed) this.continueAfter("afterDrain");
     if (failure === undefined || this.destroyed) return;
     const { kind, detail: reason } = failure;
-    // The handler may yet read what has arrived.
+    // After an abort for unread bytes, the result is unknown: the peer's handler may still read what has arrived.
     const code = reason === unread ? "CALL_RESULT_UNKNOWN" : "CALL_FAILED";
     const error = toError(this.own.subject, kind === "aborted" ? { code, reason } : failureOf(failure));
     const isOrderly = kind === "aborted" && [destroyed, unread].includes(reason);
@@ -351,7 +377,10 @@ export class ChannelDuplex extends SocketLike {
     this.settle();
   }
 
-  /** A handler that reads nothing, such as that of a feed, would never learn that the opener has closed. */
+  /**
+   * Destroys the stream if its handler reads nothing for `lingerMs`. Otherwise a handler that only writes, such as that
+   * of a feed, would never learn that the opener has closed.
+   */
   private watchReading(error: Error): void {
     if (this.keepsBytes) return;
     const unreadBytes = this.readableLength;

@@ -7,7 +7,7 @@ import type { LogHandlerError } from "../handler-errors.ts";
 export interface CallingDeps extends CallDeps {
   readonly logger: Logger;
   readonly logHandlerError: LogHandlerError;
-  /** For handlers. */
+  /** Runs handlers in the `AsyncLocalStorage` stores from the creation of the node. */
   readonly context: Context;
   keepAliveUntil(end: Promise<void>): void;
   /** Reports that the program has used the node. In a test cluster, time passes only for a while after each use. */

@@ -8,7 +8,7 @@ import type { HandlerError } from "../../wire/call-records.ts";
 import type { CallingDeps } from "./deps.ts";
 import type { CallHandler } from "./types.ts";
 
-/** Never rejects. */
+/** Runs the handler, and passes its answer or its error to the dispatcher. Never rejects. */
 export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dispatcher, deps: CallingDeps) {
   let signal: AbortSignal | undefined;
   let answer: Uint8Array | HandlerError;
@@ -22,7 +22,7 @@ export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dis
         return signal;
       },
     });
-    // Returned bytes are copied before another handler can change them.
+    // Bytes that are returned directly skip the `await`, so they are copied before another handler can change them.
     answer = result instanceof Uint8Array ? result : viewOfPayload((await result) ?? undefined);
   } catch (error) {
     answer = describe(error);
@@ -35,7 +35,7 @@ export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dis
 function signalOf(job: Job, { context }: CallingDeps): AbortSignal {
   const controller = new AbortController();
   const abort = (): void => controller.abort(new DOMException(job.givenUp, "AbortError"));
-  // Listeners run outside the protocol's call, so that they can use any method of the node.
+  // The signal fires in a microtask, outside the protocol code, so that its listeners can call any method of the node.
   if (job.givenUp === undefined) job.onGivenUp = () => void Promise.resolve().then(() => context(abort));
   else abort();
   return controller.signal;

@@ -14,7 +14,7 @@ export class SocketLike extends Duplex {
   timeout: number | undefined;
   protected readonly deps: CallingDeps;
   protected readonly channel: Channel;
-  /** For the events of this stream. */
+  /** Runs the listeners of this stream in the `AsyncLocalStorage` stores of its opener, or else of the node. */
   protected readonly context: Context;
   private activeMs = 0;
   private idleTimer: Timer | undefined;
@@ -26,7 +26,8 @@ export class SocketLike extends Duplex {
     this.deps = deps;
     this.channel = channel;
     this.context = context;
-    // An agent leaves the `timeout` of a new socket to `net.connect`, and only listens for it.
+    // `http.Agent` expects `net.connect` to set the timeout of a new socket, and only listens for "timeout". So the
+    // timeout of the request, or of its `http.Agent`, is set here when that listener is added.
     this.on("newListener", (event) => {
       const request = (this as { readonly _httpMessage?: HttpRequest })._httpMessage;
       const ms =
@@ -46,12 +47,12 @@ export class SocketLike extends Duplex {
     return this;
   }
 
-  /** A channel always has heartbeats. */
+  /** Does nothing, because a channel always has heartbeats. */
   setKeepAlive(): this {
     return this;
   }
 
-  /** A channel never delays bytes. */
+  /** Does nothing, because a channel never delays bytes. */
   setNoDelay(): this {
     return this;
   }
@@ -85,7 +86,7 @@ export class SocketLike extends Duplex {
     if (this.idleTimer === undefined) this.watchIdle(this.timeout);
   }
 
-  /** Call it when the stream is destroyed. */
+  /** Cancels the idle timer, and stops keeping the process alive. Call it when the stream is destroyed. */
   protected releaseSocket(): void {
     this.idleTimer?.cancel();
     this.stopKeepingAlive?.();
@@ -95,7 +96,7 @@ export class SocketLike extends Duplex {
     const { clock, timers } = this.deps;
     const { pendingBytes } = this.channel;
     this.idleTimer = timers.after(waitMs, () => {
-      // One large write is under way for as long as it shrinks.
+      // A large write counts as activity for as long as the number of its unsent bytes falls.
       if (this.channel.pendingBytes < pendingBytes) this.activeMs = clock.monotonicMs();
       const leftMs = this.activeMs + this.timeout! - clock.monotonicMs();
       this.idleTimer = undefined;

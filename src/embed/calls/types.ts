@@ -2,7 +2,7 @@ import type { Payload } from "../../api/payload.ts";
 
 /** A call that a member has made to this node. */
 export interface ReceivedCall {
-  /** The bytes of the caller. They belong to the handler. */
+  /** The bytes that the caller has sent. The handler may keep or change them. */
   readonly payload: Payload;
   /** The name that the caller claims. Any holder of the cluster's key can claim any name. */
   readonly sourceNode: string;
@@ -10,7 +10,10 @@ export interface ReceivedCall {
   readonly signal: AbortSignal;
 }
 
-/** Returns the answer to a call. No result is an empty answer. If it throws, the caller gets the error's message. */
+/**
+ * Returns the answer to a call. If the handler returns nothing, the answer is empty. If it throws, the caller gets the
+ * error's message.
+ */
 export type CallHandler = (call: ReceivedCall) => BytesOr<void> | Promise<BytesOr<void>>;
 
 type BytesOr<Nothing> = Uint8Array | string | Nothing;
@@ -47,7 +50,7 @@ export interface ReceivedStream {
 }
 
 /**
- * Uses a stream, and ends it. If its promise resolves after it has read to the end, the stream is ended for it. If it
- * throws or rejects, the opener's stream fails with the error's message.
+ * Uses a stream, and ends it. If the handler has read to the end when its promise resolves, the node ends the stream.
+ * If the handler throws or rejects, the opener's stream fails with the error's message.
  */
 export type StreamHandler = (received: ReceivedStream) => unknown;

@@ -16,9 +16,9 @@ import type { ServiceDeps } from "./deps.ts";
 import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
-/** What a program with the option `agent` needs beyond a node. */
+/** The additional settings of a node that was created with the option `agent`. */
 export interface UnderAgent extends AgentPlace {
-  /** Tells the instances of this process from those of others, such as its predecessor. */
+  /** A random ID that distinguishes this process's instances from those of other processes, such as its predecessor. */
   readonly id: string;
 }
 
@@ -30,11 +30,11 @@ export class AttachedProvider {
   private readonly checked: Provided;
   private readonly checks: InstanceChecks;
   private readonly urls: OwnUrls;
-  /** By URL: the last request that the agent has asked for. */
+  /** For the `url` of each instance: the result of the last HTTP request to it that the agent has asked for. */
   private readonly visits = new Map<string | undefined, ReportedVisit>();
   private readonly stopped = new AbortController();
   private provided: readonly Declaration[] = [];
-  /** See `ReportedInstance.origin`. */
+  /** The instances that are reported with `Worker.origin`: those with a random ID, until their drain begins. */
   private readonly withOrigin = new Set<Declaration>();
   private isReportDue = false;
 
@@ -68,7 +68,7 @@ export class AttachedProvider {
     return this.deps.serf.tags.own;
   }
 
-  /** Changes nothing if it throws. */
+  /** Adds an instance and reports it to the agent. Changes nothing if it throws. */
   add(options: ProvideOptions): ProvidedInstance {
     expectFewInstances(this.provided.length + 1);
     const one = this.checked.read(options, this.provided, this.idSuffix);
@@ -77,7 +77,7 @@ export class AttachedProvider {
     return { drain: () => this.drain([one]) };
   }
 
-  /** Never rejects, because the program must go on to finish its requests. */
+  /** Drains these instances, by default all. Never rejects, because the program must go on to finish its requests. */
   async drain(drained = this.provided): Promise<void> {
     const { catalog, host, keepingAlive } = this.deps;
     const { signal } = this.stopped;
@@ -111,7 +111,7 @@ export class AttachedProvider {
     this.attachment.stop();
   }
 
-  /** The checks wait for the agent, because they must use its address. */
+  /** Replaces the instances. Their checks start only when the agent is known, because they must use its address. */
   private change(provided: readonly Declaration[]): void {
     this.provided = provided;
     if (this.attachment.agent !== undefined && !this.stopped.signal.aborted) {
@@ -138,7 +138,7 @@ export class AttachedProvider {
       });
   }
 
-  /** Changes that come together share one report. */
+  /** Reports the instances to the agent from a timer, so that changes that come together share one report. */
   private reportSoon(): void {
     if (this.isReportDue) return;
     this.isReportDue = true;

@@ -18,8 +18,9 @@ interface Removal {
 }
 
 /**
- * Resolves when no consumer routes to the instances that a program has removed, when one is stuck, or when `stopped`
- * fires. The program finishes its own requests, and stays in pools by tag until it leaves, so neither counts.
+ * Resolves when no consumer routes to the instances that a program has removed, when a consumer is stuck, or when
+ * `stopped` fires. It does not wait for requests under way, which the program finishes itself. It also ignores pools
+ * that select members by tag, because the program stays in those until it leaves.
  */
 export async function awaitRouting(deps: ServiceDeps, { owner, remaining, removed }: Removal, stopped: AbortSignal) {
   const { catalog, host, serf } = deps;
@@ -30,7 +31,7 @@ export async function awaitRouting(deps: ServiceDeps, { owner, remaining, remove
   const services = [...new Set(removed.map(({ service }) => service))];
   const consumers = new Consumers((question, members) => askForRoutes({ serf, timers }, question, members));
   const judge = () => {
-    // An agent's list can still have the removed instances.
+    // The agent may still list the removed instances, so this program's instances are taken from `remaining` instead.
     const listed = listServices(serf.members().map((one) => catalog.describe(one)));
     const others = listed.filter(({ node, program = node }) => program !== self.name);
     const endpoints = drainedEndpoints(instances, [...others, ...remaining().map(describe)]);

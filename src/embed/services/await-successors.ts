@@ -3,7 +3,10 @@ import { servicesOf } from "../../services/instances.ts";
 import type { Declaration } from "../../services/own/declaration.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-/** The news of a successor needs a moment to get here, and that of its first check to get to the balancers. */
+/**
+ * The wait ends when no successor has been starting for this long. Gossip needs a moment to report a successor to this
+ * node, and to report its first passed check to the balancers.
+ */
 const quietMs = 1_000;
 const waitMsMax = 10_000;
 const pollMs = 100;

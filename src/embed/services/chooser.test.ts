@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SeededRandom } from "../../simulator/seeded-random.ts";
 import { type Candidate, Chooser } from "./chooser.ts";
 
-/** Returns the shares of the first of five instances: while it fails at once, and then while it works. */
+/** Returns the share of calls that the first of five instances gets: while it fails at once, and after it recovers. */
 function measureShares(everyMs: number, workMs: number): number[] {
   let nowMs = 0;
   const chooser = new Chooser({ clock: { monotonicMs: () => nowMs, wallMs: () => 0 }, random: new SeededRandom(1, 1) });

@@ -3,7 +3,7 @@ import type { Clock, Host, Random } from "../../base/host.ts";
 import { ownersOf } from "../owners.ts";
 
 export interface Candidate {
-  /** Keys are hashed with it, so its form must never change. */
+  /** The instance's name for `ownersOf`. Its format must never change, or keys would get other owners. */
   readonly name: string;
   readonly instance: ListedInstance;
 }
@@ -22,21 +22,22 @@ export function memberOf({ node, program = node }: ListedInstance): string {
 const heldMsMin = 100;
 const heldMsMax = 60_000;
 const heldMax = 4_096;
-/** The weight of the latest success in their usual time. */
+/** The weight of the latest successful call in `usualMs`, the moving average of their durations. */
 const smoothing = 1 / 16;
 
 /**
- * Chooses the owner of a key, or else the instance with the least load for its weight. Equals draw lots by weight. An
- * instance that fails quickly would always have the least load, so a failure counts for longer than a success takes.
+ * Chooses the owner of a key, or else the instance with the least load for its weight. Ties are broken at random, by
+ * weight. An instance that fails quickly would always have the least load, so a failure counts as load for longer than
+ * a success takes.
  */
 export class Chooser {
   private readonly random: Random;
   private readonly clock: Clock;
-  /** The calls and requests that this node has under way, and its recent failures. */
+  /** For each candidate: the number of this node's calls and requests under way, plus those that failed recently. */
   private readonly loads = new Map<string, number>();
-  /** Those failures. The oldest is the first. */
+  /** The recent failures that still count in `loads`, the oldest first. */
   private readonly held: { readonly name: string; readonly atMs: number }[] = [];
-  /** Undefined before the first success. */
+  /** The moving average of the time that a successful call or request takes. Undefined before the first success. */
   private usualMs: number | undefined;
 
   constructor({ clock, random }: Pick<Host, "clock" | "random">) {
@@ -61,7 +62,7 @@ export class Chooser {
     return chosen;
   }
 
-  /** Counts a call or request. Returns the function for its end. */
+  /** Adds a call or request to the candidate's load. Returns a function to call when it has ended. */
   begin({ name }: Candidate): (hasFailed: boolean) => void {
     const beganMs = this.clock.monotonicMs();
     this.addLoad(name, 1);

@@ -12,11 +12,11 @@ export interface ServiceDeps {
   readonly serf: Serf;
   readonly host: Host;
   readonly catalog: Catalog;
-  /** A fake node has its own members and answers. */
+  /** Calls and the member list go through the node, because the fake node of a test overrides both. */
   readonly node: Pick<CallingNode, "call"> & { members(): readonly SerfMember[] };
-  /** Only with "sockets" may the machine connect to the addresses of members. */
+  /** The kind of network that the node runs on. Real connections to members are allowed only with "sockets". */
   readonly network: "sockets" | "test" | undefined;
-  /** For checks and listeners. */
+  /** Runs the program's checks and listeners in the `AsyncLocalStorage` stores from the creation of the node. */
   readonly context: Context;
   keepingAlive<T>(work: Promise<T>): Promise<T>;
 }

@@ -1,14 +1,14 @@
 /**
- * One request with Node's `fetch`, and what `fetch` does not tell: whether anything was sent, whether bytes still move,
- * and when the last one has arrived. These come from its option `dispatcher`. Where that has no effect, as in Bun or
- * under a mock, a request counts as sent, and ends with its headers.
+ * Sends one request with Node's `fetch`, and tracks what `fetch` does not report: whether anything was sent, whether
+ * bytes still move, and when the last byte has arrived. The option `dispatcher` of `fetch` provides these facts. If it
+ * has no effect, as in Bun or under a mock, a request counts as sent, and as ended once the response headers arrive.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Host } from "../../base/host.ts";
 import { type BodyStream, chunksOf, usableStreamOf } from "./request-body.ts";
 
-/** An exchange is under way until its response has arrived whole, or has failed. Both calls can come twice. */
+/** An exchange ends when it fails or its whole response has arrived. `began` and `ended` can be called repeatedly. */
 interface ExchangeDeps extends Pick<Host, "clock"> {
   began(exchange: HttpExchange): void;
   ended(exchange: HttpExchange): void;
@@ -23,11 +23,11 @@ type Handler = Record<string, ((...details: never[]) => unknown) | undefined>;
 type Abort = (reason: Error) => void;
 interface Control {
   abort: Abort;
-  /** The caller does not read the response, so the server cannot send. */
+  /** True while the caller does not read the response, so that the server cannot send. */
   paused: boolean;
 }
 
-/** The names of a handler's methods, and the process's dispatcher, for both versions of those interfaces. */
+/** For undici's newer and older interface: the names of a handler's methods, and the key of the global dispatcher. */
 const dialects = [
   {
     start: "onRequestStart",
@@ -52,7 +52,10 @@ export class HttpExchange {
   private hasReadBody = false;
   private isBodyTaken = false;
   private control: Control | undefined;
-  /** Only until the headers have arrived. It holds the `Response`, whose collection must free the connection. */
+  /**
+   * Rejects the promise of `send`. It is cleared when the headers have arrived, because it refers to the `Response`.
+   * A `Response` that the program drops must be garbage collected, so that its connection is freed.
+   */
   private reject: Abort | undefined;
   private cutBy: Error | undefined;
   private receivedMs: number;
@@ -65,7 +68,7 @@ export class HttpExchange {
     this.receivedMs = deps.clock.monotonicMs();
   }
 
-  /** Call it once. */
+  /** Sends the request. Call it only once for an exchange. */
   async send(url: string, init: RequestInit): Promise<Response> {
     const { body, dispatcher: own } = init as RequestInit & { readonly dispatcher?: Dispatcher };
     const isMockActive = (own ?? findDispatcher())?.isMockActive;
@@ -77,9 +80,9 @@ export class HttpExchange {
         const real = own ?? findDispatcher(dialects[0].start in handler)!;
         if (isMockActive || !(Symbol.asyncIterator in Object(options.body)))
           return this.dispatch(real, options, handler);
-        // `fetch` keeps a copy of all that it has read of a body, so it must not read a long one itself.
+        // `fetch` keeps a copy of all that it has read of a body, so streams and blobs go directly to the dispatcher.
         const direct = stream ? this.takeBody(stream) : body instanceof Blob ? body.stream() : undefined;
-        // A wrapper of `fetch` that repeats the request must find the body used, and not empty.
+        // Cancelling marks the stand-in as used. Otherwise a wrapper of `fetch` that retries would send an empty body.
         if (direct && standIn?.locked === false) void standIn.cancel();
         return this.dispatch(real, { ...options, body: this.inParts(direct ?? (options.body as BodyStream)) }, handler);
       },
@@ -95,7 +98,7 @@ export class HttpExchange {
       if (this.state === "unknown") this.deps.ended(this);
       return response;
     } catch (error) {
-      // The next attempt may need the body.
+      // Keeps this exchange from reading the body later, because the next attempt may need it.
       this.isBodyTaken = true;
       this.deps.ended(this);
       throw error;
@@ -120,8 +123,9 @@ export class HttpExchange {
   }
 
   /**
-   * Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`. A
-   * write only fills this machine's buffer. So it counts up to `reachedMs`, when the other machine last answered.
+   * Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`.
+   * `reachedMs` is when the other machine last answered. Later writes do not count as movement, because a write only
+   * fills this machine's buffer.
    */
   cutIfSilent(limitMs: number, reachedMs: number, reason: Error): void {
     const nowMs = this.deps.clock.monotonicMs();
@@ -133,7 +137,10 @@ export class HttpExchange {
     this.control?.abort(reason);
   }
 
-  /** A dispatcher refuses an invalid request at once. Later errors without a connection are about the way to the server. */
+  /**
+   * Passes the request to the real dispatcher. An immediate error means that the request is invalid, so it must not
+   * count as a failure to connect. A later error without a connection means that the server cannot be reached.
+   */
   private dispatch(real: Dispatcher, options: { readonly body?: unknown }, handler: Handler): boolean {
     this.watch(handler);
     const takesMore = real.dispatch(options, handler);
@@ -165,7 +172,10 @@ export class HttpExchange {
       });
   }
 
-  /** The older handler pauses a response by returning false, and goes on by a function that comes with the headers. */
+  /**
+   * Tracks `paused` for undici's older interface. There, a handler pauses the response by returning false from
+   * `onData`, and resumes it with a function that `onHeaders` receives.
+   */
   private watchPauses(handler: Handler): void {
     const setPaused = (paused: boolean): void => {
       if (this.control !== undefined) this.control.paused = paused;
@@ -193,7 +203,7 @@ export class HttpExchange {
     }
   }
 
-  /** Only one reader gets the body. It reads nothing before it has a connection. */
+  /** Returns the body to the first caller, and undefined to later ones. Nothing is read until there is a connection. */
   private takeBody(body: BodyStream): BodyStream | undefined {
     if (this.isBodyTaken) return undefined;
     this.isBodyTaken = true;
@@ -206,7 +216,7 @@ export class HttpExchange {
     yield* chunksOf(body);
   }
 
-  /** The body for `fetch`. It is empty if the dispatcher has taken the real one by then. */
+  /** The body that `fetch` gets in place of the real stream. It is empty if the dispatcher takes that stream first. */
   private async *standIn(body: BodyStream): BodyStream {
     await nextTurn();
     const taken = this.takeBody(body);
@@ -214,16 +224,16 @@ export class HttpExchange {
   }
 }
 
-/** Returns the dispatcher of the process for one of the interfaces, by default for that of Node's `fetch`. */
+/** Returns undici's global dispatcher for its newer or older interface, by default the one that Node's `fetch` uses. */
 function findDispatcher(isNewer = Number.parseInt(process.versions["undici"] ?? "", 10) >= 8): Dispatcher | undefined {
-  // Node loads its HTTP client at the first use.
+  // Reading `Response` makes Node load its HTTP client, which sets the global dispatcher.
   void Response;
   const globals = globalThis as Record<symbol, Dispatcher | undefined>;
   const [newer, older] = dialects.map(({ global }) => globals[global]);
   return isNewer ? (newer ?? older) : (older ?? newer);
 }
 
-/** Calls `listener` after a method of the handler. */
+/** Wraps a method of the handler, so that `listener` runs after it with its first argument and its result. */
 function follow<Detail>(handler: Handler, name: string, listener: (detail: Detail, result: unknown) => void): void {
   const method = handler[name];
   handler[name] = function (this: Handler, ...details: never[]) {

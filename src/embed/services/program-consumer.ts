@@ -1,7 +1,10 @@
 import { type Consumer, programConsumer, type RouteQuestion } from "../../services/consumers/routes.ts";
 import type { ServiceClient } from "./service-client.ts";
 
-/** A program is a consumer of the services for which it has called `service`. See `OwnConsumers.find`. */
+/**
+ * Implements `OwnConsumers.find` for a program. A program is a consumer of the services for which it has called
+ * `node.service`.
+ */
 export async function findProgramConsumer(clients: ReadonlyMap<string, ServiceClient>, question: RouteQuestion) {
   const { draining, endpoints, services } = question;
   const asked = [...clients].filter(([name]) => services.length === 0 || services.includes(name.toLowerCase()));

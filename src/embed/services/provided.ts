@@ -12,7 +12,7 @@ import { type RequestUrl, requestUrl } from "../../services/own/own-urls.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvideOptions } from "./types.ts";
 
-/** The least time of a drain. Consumers that cannot confirm it have this time to follow. */
+/** The minimum duration of a drain. Consumers that cannot confirm a drain have this time to stop routing. */
 export const drainMs = 3_000;
 
 export class Provided {
@@ -27,7 +27,7 @@ export class Provided {
     this.address = address;
   }
 
-  /** Reads a further instance. `idSuffix` follows its default ID. Throws INVALID_OPTION or NOT_SUPPORTED. */
+  /** Parses a new instance's options. `idSuffix` is added to a default ID. Throws INVALID_OPTION or NOT_SUPPORTED. */
   read(options: ProvideOptions, others: readonly Declaration[], idSuffix = ""): Declaration {
     const given = readOptions(options);
     const one = options.id === undefined ? { ...given, id: `${given.id}${idSuffix}` } : given;
@@ -41,7 +41,7 @@ export class Provided {
     return one;
   }
 
-  /** Undefined for a node without sockets, as in a test. */
+  /** The function that requests the `url` of an instance. Undefined for a node without sockets, as in a test. */
   get requestUrl(): RequestUrl | undefined {
     const { context, network } = this.deps;
     if (network !== "sockets") return undefined;
@@ -70,7 +70,7 @@ function readOptions(options: ProvideOptions): Declaration {
   expectRecord("a service", options);
   const { check, tags = {}, ...others } = withoutUndefined(options);
   expectRecord("tags", tags);
-  // In a file, these values choose the default. In a program, they are the mistake of an unset variable.
+  // In a configuration file, null and "" choose the default. In a program, they come from an unset variable by mistake.
   for (const [key, value] of Object.entries(others))
     if (value === null || value === "") throw invalid(`${key} must not be null or empty`);
   if (check !== undefined && typeof check !== "function" && !isRecord(check))

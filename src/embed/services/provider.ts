@@ -11,9 +11,10 @@ import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
 /**
- * The instances of an embedded node. From the first one on, all changes of its tags pass through here.
+ * The instances of an embedded node. Once the node has had an instance, all changes of its tags go through this class.
  *
- * A program's drain removes its instance. Maintenance needs a list, and older consumers would show a failed check.
+ * A program's drain removes its instance, and does not put it into maintenance. For maintenance, members would have to
+ * fetch the node's list of instances, and older consumers would show a failed check.
  */
 export class Provider {
   /** The tags that the program has set. */
@@ -22,7 +23,10 @@ export class Provider {
   private readonly instances: OwnInstances;
   private readonly checked: Provided;
   private readonly stopped = new AbortController();
-  /** A program may pass back the tags that its node announces. These must not become its own, and outlast a drain. */
+  /**
+   * The names of the tags that announce instances. A program may pass `node.tags` back to `setTags`. These tags are
+   * then dropped, because as the program's own tags they would outlast a drain.
+   */
   private ownedTags: ReadonlySet<string> = new Set([listTag]);
 
   constructor(deps: ServiceDeps) {
@@ -45,7 +49,7 @@ export class Provider {
     this.instances.start(serf, catalog);
   }
 
-  /** Changes nothing if it throws. */
+  /** Adds an instance and announces it. Changes nothing if it throws. */
   add(options: ProvideOptions): ProvidedInstance {
     const one = this.checked.read(options, this.provided);
     const ownedTags = new Set(this.ownedTags).add(serviceTag(one.service, one.port, "up")[0]);
@@ -56,7 +60,7 @@ export class Provider {
     return { drain: () => this.drain([one]) };
   }
 
-  /** Never rejects, because the program must go on to finish its requests. */
+  /** Drains these instances, by default all. Never rejects, because the program must go on to finish its requests. */
   async drain(drained = this.provided): Promise<void> {
     const { serf, host, keepingAlive } = this.deps;
     const { drains } = this.instances;

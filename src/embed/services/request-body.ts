@@ -5,14 +5,17 @@ import { isArrayBuffer } from "node:util/types";
 
 export type BodyStream = AsyncIterable<Uint8Array | string>;
 
-/** `fetch` takes headers and body at once. So its caller may change them while a request waits for an instance. */
+/**
+ * Copies the headers and the body. Node's `fetch` reads both immediately, so a caller may feel free to change them
+ * while the request still waits for an instance.
+ */
 export function snapshotOf(init: RequestInit): RequestInit {
   const { body, headers } = init;
   const copied = headers && (Symbol.iterator in Object(headers) ? new Headers(headers) : { ...headers });
   return { ...init, ...(headers && { headers: copied }), ...(body && { body: copyBody(body) }) } as RequestInit;
 }
 
-/** Returns undefined for other bodies, and for a stream that `fetch` refuses. */
+/** Returns the body if it is a stream that `fetch` would accept, and otherwise undefined. */
 export function usableStreamOf({ body, keepalive }: RequestInit): BodyStream | undefined {
   const isStream = Symbol.asyncIterator in Object(body);
   return isStream && !keepalive && !isUsed(body as BodyStream) ? (body as BodyStream) : undefined;

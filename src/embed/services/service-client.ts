@@ -20,7 +20,7 @@ import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
 interface Way<T> extends ServiceCallOptions {
-  /** `refused` are the instances that have not taken it. */
+  /** Whether this instance can be tried next. `refused` are the instances that were tried, and ran nothing. */
   suits(instance: ListedInstance, refused: readonly ListedInstance[]): boolean;
   send(instance: ListedInstance): Promise<T>;
   /** Whether a result is a failure of the instance. */
@@ -31,7 +31,10 @@ interface Way<T> extends ServiceCallOptions {
 
 const notSentCodes = ["CALL_NOT_SENT", "NOT_SUPPORTED", "UNKNOWN_MEMBER"];
 const namedInstancesMax = 5;
-/** Gossip can report the drain of the last instance before the start of its successor. */
+/**
+ * How long calls wait if the service has no instance. Gossip can report the drain of the last instance before the start
+ * of its successor.
+ */
 const successorMsMax = 3_000;
 
 /** One service, as a node uses it. `Service` documents the methods. */
@@ -40,13 +43,13 @@ export class ServiceClient implements Service {
   private readonly deps: ServiceDeps;
   private readonly chooser: Chooser;
   private readonly watchers = new Set<() => void>();
-  /** Undefined after a change, until the next use. */
+  /** The cache of `candidates`. Undefined after a member has changed, until the next use. */
   private known: readonly Candidate[] | undefined;
   /** The requests under way, up to the last byte of their responses. */
   private readonly exchanges = new Map<HttpExchange, ListedInstance>();
   private readonly calls = new Set<{ readonly instance: ListedInstance }>();
   private hasView = false;
-  /** Set while calls find no instance. */
+  /** Set while calls find no instance. `isNew` is true for the first `successorMsMax` of that time. */
   private gap: { isNew: boolean } | undefined;
 
   constructor(name: string, deps: ServiceDeps) {
@@ -131,7 +134,10 @@ export class ServiceClient implements Service {
     await this.deps.keepingAlive(this.untilAvailable(signal, () => true));
   }
 
-  /** Returns what this client does with these endpoints. It leaves out those that it has nothing to do with. */
+  /**
+   * Returns for each endpoint whether this client routes to it, and how many requests are under way. An endpoint that
+   * is not routed and has no requests is left out.
+   */
   routesTo(endpoints: readonly string[], draining: readonly string[] = []): Route[] {
     const name = this.name.toLowerCase();
     const asked = new Set(endpoints);
@@ -142,7 +148,8 @@ export class ServiceClient implements Service {
         .filter(isAsked)
         .map(formatEndpoint),
     );
-    // A question cannot name an instance that has no port, or that shares its port with one that stays.
+    // `endpoints` lacks a drained instance that has no port, or that shares its port with an instance that stays. So
+    // calls also count if their instance is on a draining member and is not a candidate.
     const candidates = new Set(this.candidates.map((candidate) => candidate.name));
     const isDrained = (one: ListedInstance) => draining.includes(one.node) && !candidates.has(toCandidate(one).name);
     const called = Array.from(this.calls, ({ instance }) => instance).filter((one) => isAsked(one) || isDrained(one));
@@ -156,7 +163,7 @@ export class ServiceClient implements Service {
     });
   }
 
-  /** Takes any change of a member, and the end of the node. Watchers run outside the protocol's call. */
+  /** Called when a member changes or the node ends. Clears the cached instances, and calls watchers in a microtask. */
   review(): void {
     if (this.known === undefined) return;
     this.known = undefined;
@@ -171,7 +178,10 @@ export class ServiceClient implements Service {
     return this.known;
   }
 
-  /** Returns "" for an instance that gets calls. An agent's list can arrive before the news of its program. */
+  /**
+   * Returns why an instance gets no calls, or "" if it gets calls. An agent can list an instance before this node knows
+   * the instance's program as a member.
+   */
   private whyUnused({ program, serving, why }: ListedInstance): string {
     if (!serving) return why;
     const { status = "unknown" } = program === undefined ? { status: "alive" } : (this.deps.serf.member(program) ?? {});
@@ -202,7 +212,7 @@ export class ServiceClient implements Service {
         return result;
       } catch (error) {
         end(true);
-        // The reason of a signal can be the error of another call.
+        // An aborted call is never retried, even if the signal's reason is the "not sent" error of another call.
         cause = signal?.aborted ? undefined : whyNotSent(error as Error);
         if (cause === undefined) throw error;
         refused.push(candidate.instance);
@@ -213,7 +223,7 @@ export class ServiceClient implements Service {
   private async untilAvailable(signal: AbortSignal | undefined, keepsWaiting: () => boolean): Promise<void> {
     const { serf, catalog } = this.deps;
     const wait = (begin: (done: () => void) => void) => untilAborted(signal, () => new Promise<void>(begin));
-    // A node that has just started knows neither the members nor their lists.
+    // A node that has just started knows neither the members nor their instances.
     if (!this.hasView) await wait((done) => serf.joining.whenTried(() => catalog.whenComplete(done)));
     this.hasView = true;
     while (serf.state !== "shutdown" && this.candidates.length === 0 && keepsWaiting()) {
@@ -223,7 +233,10 @@ export class ServiceClient implements Service {
     if (serf.state === "shutdown") throw new SerfError("NOT_RUNNING", "the node was shut down");
   }
 
-  /** The time counts from the first call of a gap, so that calls fail at once during an outage. */
+  /**
+   * Whether a call should still wait for an instance. `successorMsMax` counts from the first call that found none, so
+   * that later calls fail at once during an outage.
+   */
   private isPatient(): boolean {
     if (this.gap !== undefined) return this.gap.isNew;
     const gap = { isNew: true };

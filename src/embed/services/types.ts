@@ -4,11 +4,11 @@ import type { CallOptions } from "../calls/types.ts";
 
 /** An instance that a program provides. */
 export interface ProvideOptions extends Omit<ServiceOptions, "port" | "check"> {
-  /** Where it listens. Without a port, it takes only calls. */
+  /** The port on which the instance listens. Without a port, it gets only calls, and no HTTP requests. */
   readonly port?: number | undefined;
   /**
-   * A function that runs every 5 seconds, and fails if it throws, returns false or a bad `Response`, or takes 3 seconds. Or a check of the
-   * agent, such as `{ http: "/health" }`.
+   * The health check: a function, or a check as in an agent's configuration, such as `{ http: "/health" }`. A function
+   * runs every 5 seconds. It fails if it throws, returns false or a `Response` that is not `ok`, or takes 3 seconds.
    */
   readonly check?: (() => unknown) | ServiceOptions["check"];
 }
@@ -17,7 +17,7 @@ export interface ProvideOptions extends Omit<ServiceOptions, "port" | "check"> {
 export interface ProvidedInstance {
   /**
    * Removes the instance from all pools. Resolves when balancers and programs have stopped routing to it, after 3 to 30
-   * seconds. Calls still work.
+   * seconds. The node still serves calls.
    */
   drain(): Promise<void>;
 }
@@ -28,7 +28,7 @@ export interface ServiceCallOptions extends CallOptions {
   readonly key?: string | undefined;
 }
 
-/** Spreads calls and requests over the instances of a service. Nothing that may have run is repeated. */
+/** Spreads calls and requests over the instances of a service. A call or request that may have run is not retried. */
 export interface Service {
   /** Calls a handler on the member of an instance. Rejects as `node.call` does, or with NO_INSTANCE if none takes it. */
   call(name: string, payload?: Uint8Array | string, options?: ServiceCallOptions): Promise<Payload>;
@@ -40,8 +40,8 @@ export interface Service {
   /** Returns the instances that get calls and requests, as far as the node knows them now. */
   instances(): readonly ListedInstance[];
   /**
-   * Returns the first `count` of `instances()` that a call with this `key` tries, by default only its owner. An instance is
-   * this node's own if its `program`, or else its `node`, is `localMember.name`. Throws INVALID_OPTION.
+   * Returns the first `count` instances that a call with this `key` would try, by default only the key's owner. An
+   * instance belongs to this node if `program ?? node` is `localMember.name`. Throws INVALID_OPTION.
    */
   ownersOf(key: string, count?: number): readonly ListedInstance[];
   /** Calls `listener` when `instances()` has changed. Returns a function that removes it. */

@@ -1,21 +1,28 @@
-/** A program as a worker of `node:cluster` or pm2, which replace their workers by themselves. */
+/** Detects whether this process is a worker of `node:cluster` or pm2. Both replace their workers by themselves. */
 
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
 export interface Worker {
-  /** A reload starts the successor of this process first, and stops this one when that has called `provide`. */
+  /**
+   * Whether this process is a worker of `node:cluster`. A reload then starts its successor first, and stops this
+   * process when the successor has called `provide`.
+   */
   readonly isInCluster: boolean;
-  /** A process with the same value is a plain restart of this one. Undefined if there is no such evidence. */
+  /**
+   * A hash of how this process was started. A process with the same hash is a plain restart of this one, and not a new
+   * version. Undefined if a restart cannot be recognized.
+   */
   readonly origin: string | undefined;
 }
 
-/** Resolves to undefined for a process that has no channel to its parent. Never rejects. */
+/** Resolves to undefined for a process that has no IPC channel to its parent. Never rejects. */
 export async function describeWorker(): Promise<Worker | undefined> {
   if (process.send === undefined) return undefined;
   const { isWorker: isInCluster } = (await import("node:cluster")).default;
   const { argv, env, ppid } = process;
-  // One pm2 runs all versions. It keeps `created_at` after a crash, and renews it when a command restarts the app.
+  // One pm2 process is the parent of all versions of an app, so `ppid` cannot tell them apart. `created_at` can: pm2
+  // keeps it after a crash, and renews it when a command restarts the app.
   const isOfPm2 = env["pm_id"] !== undefined;
   const start = isOfPm2 ? env["created_at"] && [env["pm_id"], env["created_at"]] : isInCluster && env;
   const script = start && (await stat(env["pm_exec_path"] ?? argv[1] ?? "").catch(() => undefined));

@@ -40,7 +40,7 @@ export interface MethodLogger {
 
 const methods = { TRACE: "debug", DEBUG: "debug", INFO: "info", WARN: "warn", ERR: "error" } as const;
 
-/** Accepts both kinds of loggers. Throws INVALID_OPTION for any other value. */
+/** Returns a `Logger` as it is, and converts a `MethodLogger` to one. Throws INVALID_OPTION if a method is missing. */
 export function toLogger(given: Logger | MethodLogger): Logger {
   if ("enabled" in given && "log" in given) return given;
   const missing = Object.values(methods).find((method) => typeof given[method] !== "function");
@@ -53,7 +53,7 @@ export function toLogger(given: Logger | MethodLogger): Logger {
   };
 }
 
-/** Wraps metrics that can throw. Some metrics libraries do that for names that they do not accept. */
+/** Wraps metrics so that their errors are caught. Some metrics libraries throw for names that they do not accept. */
 export function guardMetrics(metrics: Metrics): Metrics {
   return {
     increment: (name, by) => guard("metrics", () => metrics.increment(name, by)),

@@ -1,10 +1,13 @@
-/** Decides which node of a machine has the host name. Its nodes find each other by sockets that only one process can have. */
+/**
+ * Decides which of the nodes on one machine uses the host name as its node name. That node listens on a local socket
+ * that only one process can bind, and the other nodes detect it there.
+ */
 
 import { connect, createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { hostname } from "node:os";
 import { system } from "./system.ts";
 
-/** Any local user can ask the agent, or pose as one. */
+/** These limits are needed because any local user can connect to the agent's socket, or pose as the agent. */
 const questionLengthMax = 65_536;
 const answerMsMax = 3_000;
 const askersMax = 16;
@@ -19,8 +22,8 @@ export interface MachineName {
 
 /**
  * Returns the host name for the first node on this machine, and the host name with the port for further nodes. Always
- * adding the port would rename the nodes of existing clusters. For the same reason, an agent counts as the first node
- * only if the `seeds` lead to its cluster.
+ * adding the port would rename the nodes of existing clusters. For the same reason, an agent on this machine counts as
+ * the first node only if the `seeds` of the new node lead to that agent's cluster.
  */
 export async function chooseName(
   port: number,
@@ -34,7 +37,10 @@ export async function chooseName(
   return { name: isTaken ? `${name}-${port}` : name, release: () => close(server) };
 }
 
-/** Answers `chooseName` for an agent that has the host name. Resolves to a function that ends this. */
+/**
+ * Listens on behalf of an agent that is named after the host. `chooseName` in another process sends its seeds, and gets
+ * the answer whether one of them is in the agent's cluster. Resolves to a function that stops listening.
+ */
 export async function holdNameForAgent(isInCluster: (seed: string) => boolean): Promise<() => Promise<void>> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     void readAll(socket.unref()).then((seeds) => socket.end(seeds.split("\n").some(isInCluster) ? yes : ""));
@@ -44,7 +50,7 @@ export async function holdNameForAgent(isInCluster: (seed: string) => boolean): 
   return () => close(server);
 }
 
-/** Whether a program on this machine has taken the host name. */
+/** Whether a program on this machine that uses serf-ts as a library has the host name as its node name. */
 export function isNameOfProgram(): Promise<boolean> {
   const socket = connectTo(system.lockAddress(hostname()));
   return new Promise((resolve) => {
@@ -83,7 +89,7 @@ function readAll(socket: Socket): Promise<string> {
   });
 }
 
-/** Resolves to the code of the error, if it fails. */
+/** Resolves to undefined once the server listens, or to the error code if it cannot listen. */
 function listen(server: Server, address: ListenOptions): Promise<string | undefined> {
   return new Promise((resolve) => {
     server.on("error", (error: NodeJS.ErrnoException) => resolve(error.code));

@@ -49,11 +49,11 @@ export interface NodeHost extends Host {
 
 /** The host of an agent or of `createSerf`. */
 export interface MachineHost extends NodeHost {
-  /** The address of the sockets. It is "::" if "0.0.0.0" includes IPv6. */
+  /** The address that the sockets were bound to. For the bind address "0.0.0.0", it is "::" if the machine has IPv6. */
   readonly listensOn: string;
   /** Moves the sockets to a free port of this address, and resolves to that port. Rejects as `createNodeHost` does. */
   listenOn(address: string): Promise<number>;
-  /** Keeps the address of the started node true until `close`. */
+  /** Updates the started node's advertised address whenever the machine's addresses change, until `close`. */
   watchAddress(node: MovableNode, source: AddressSource): void;
 }
 
@@ -65,7 +65,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost
   return hostOn(bindSockets, options);
 }
 
-/** As `createNodeHost`, but "0.0.0.0" includes IPv6, as with HashiCorp Serf. */
+/** Like `createNodeHost`, but the bind address "0.0.0.0" also listens on IPv6, as in HashiCorp Serf. */
 export async function createMachineHost(options: NodeHostOptions): Promise<MachineHost> {
   return hostOn(bindDualStack, options);
 }
@@ -77,7 +77,7 @@ async function hostOn(
   const { bindAddress, metrics = silentMetrics } = options;
   const { udpReceiveBufferBytes = 2 * 1024 * 1024, acceptedStreamsMax = 1_024, sharesOutPackets = true } = options;
   const logger = singleLineLogger(toLogger(options.logger ?? silentLogger));
-  // After the check of the logger, so that its error leaves no socket open.
+  // Bind only after `toLogger`, so that no socket stays open if it throws for an invalid logger.
   const first = await bind(bindAddress, options.bindPort);
   let sockets = first;
   let bothClosed = whenClosed(sockets);

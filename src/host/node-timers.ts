@@ -3,7 +3,10 @@ import type { Timer, Timers } from "../base/host.ts";
 /** The longest delay that Node supports. It fires timers with a longer delay immediately. */
 const nodeDelayMsMax = 2 ** 31 - 1;
 
-/** The time limit for due timers without a delay, and then for those with one. Afterwards, waiting packets are read. */
+/**
+ * In one turn of the event loop, due timers without a delay get this much time, and then timers with a delay get the
+ * same. After that, Node reads the packets that are waiting.
+ */
 const turnMs = 5;
 
 /**
@@ -98,7 +101,7 @@ function beginTurn(): void {
 
 function fireNext(): void {
   const isPromptNext = !prompt.isEmpty && (delayed.isEmpty || performance.now() < promptEndMs);
-  // However long the others take, one timer with a delay fires in each turn.
+  // At least one due timer with a delay fires in each turn, however long the timers without a delay take.
   const mayEndTurn = !isPromptNext || delayed.isEmpty;
   try {
     (isPromptNext ? prompt : delayed).fireFirst();
@@ -110,7 +113,7 @@ function fireNext(): void {
   }
 }
 
-/** Runs resolved promises before the next timer, as Node does between its own timers. */
+/** Fires the next timer only after pending promise callbacks have run, as Node does between its own timers. */
 function afterPromises(): void {
   process.nextTick(fireNext);
 }

@@ -8,7 +8,7 @@ import { bytesToIp } from "../base/address.ts";
 
 type Command = readonly [file: string, ...args: string[]];
 
-/** The ways of one operating system. */
+/** The paths, commands and operations that depend on the operating system. */
 export interface System {
   /** Whether files have an owner and a mode, and processes can handle signals. */
   readonly isUnix: boolean;
@@ -16,20 +16,20 @@ export interface System {
   readonly npm: Command;
   /** The command that runs a line in the system's shell. */
   shell(line: string): Command;
-  /** The value of an environment variable, as one word of such a line. */
+  /** The shell syntax that expands an environment variable to a single word, in a line for `shell`. */
   shellVariable(name: string): string;
-  /** The options of `spawn` for a command. With `asGroup`, `signalGroup` reaches the processes that it starts. */
+  /** The options of `spawn` for a command. With `asGroup`, `signalGroup` also reaches the command's children. */
   spawnOptions(command: readonly string[], asGroup: boolean): SpawnOptions;
   /**
-   * Signals a process and those that it started. Windows ends them at once, whatever the signal. Returns false if there
-   * are none. Throws a TypeError for an unknown signal.
+   * Sends a signal to a process and its descendants. Windows ends them at once, whatever the signal. Returns false if
+   * none of them is running. Throws a TypeError for an unknown signal.
    */
   signalGroup(child: ChildProcess, signal: NodeJS.Signals): boolean;
   /** An address on which only one process of this machine can listen. The system frees it when the process ends. */
   lockAddress(hostName: string, holder?: "agent"): ListenOptions;
   /** The interface of the default route, if that is known. */
   defaultInterface(): string | undefined;
-  /** The IPv6 addresses that are temporary or deprecated. macOS and Windows list the stable ones first. */
+  /** The IPv6 addresses that are temporary or deprecated. Empty on macOS and Windows, which list stable ones first. */
   expiringAddresses(): readonly string[];
   /**
    * The addresses of an interface that Node does not list, because it has no carrier or is down. Undefined if no such
@@ -38,7 +38,7 @@ export interface System {
   addressesOfIdleInterface(name: string): readonly string[] | undefined;
 }
 
-/** Below the ports that systems give to outgoing connections. */
+/** The TCP port of `lockAddress`, except on Linux. It is below the ports that systems give to outgoing connections. */
 const lockPort = 27_946;
 
 const macos: System = {
@@ -56,19 +56,19 @@ const macos: System = {
       return false;
     }
   },
-  // The file of a Unix socket would outlive a crash.
+  // The lock is a TCP port, because the file of a Unix socket would remain after a crash.
   lockAddress: (_, holder) => ({ host: "127.0.0.1", port: holder === "agent" ? lockPort + 1 : lockPort }),
   defaultInterface: () => undefined,
   expiringAddresses: () => [],
   addressesOfIdleInterface: () => undefined,
 };
 
-/** IFA_F_TEMPORARY and IFA_F_DEPRECATED. */
+/** Linux's address flags IFA_F_TEMPORARY and IFA_F_DEPRECATED, as a mask for the flags in /proc/net/if_inet6. */
 const temporaryOrDeprecated = 0x21;
 
 const linux: System = {
   ...macos,
-  // A path that starts with a zero byte is not a file.
+  // The leading zero byte makes this an abstract Unix socket, which has no file.
   lockAddress: (hostName, holder) => ({ path: `\0serf-ts${holder === "agent" ? "-agent" : ""}/${hostName}` }),
   defaultInterface: () =>
     readTable("/proc/net/route").find(([, destination]) => destination === "00000000")?.[0] ??
@@ -92,11 +92,12 @@ const cmd = [win32.join(system32, "cmd.exe"), "/d", "/s", "/c"] as const;
 const windows: System = {
   isUnix: false,
   hostsFile: win32.join(system32, "drivers/etc/hosts"),
-  // npm.cmd would need a shell, which interprets the arguments.
+  // Node runs npm's script directly. npm.cmd would need a shell, which would interpret the arguments.
   npm: [process.execPath, win32.join(process.execPath, "../node_modules/npm/bin/npm-cli.js")],
   shell: (line) => [...cmd, `"${line}"`],
   shellVariable: (name) => `"%${name}%"`,
-  // cmd.exe does not understand Node's quoting. A detached process would open a console, and write its output there.
+  // Arguments for cmd.exe are passed verbatim, because it does not understand Node's quoting. `detached` is not set,
+  // because a detached process would open a console, and write its output there.
   spawnOptions: (command) => ({
     windowsHide: true,
     windowsVerbatimArguments: cmd.every((word, index) => command[index] === word),

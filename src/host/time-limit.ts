@@ -1,10 +1,11 @@
-/** More than the turns of the event loop that a request over TLS needs. */
+/** A time limit is split into this many slices. That is more than the event loop turns that a TLS request needs. */
 const slices = 10;
 
 /**
- * A `setTimeout` for the answer of another program. The limit passes in slices, and a stall of this process uses up
- * only one, however long it is. A plain timer would fire after the stall before the answer is read, or even asked for.
- * An agent that is short of CPU would then take healthy services out of their pools. `clearTimeout` cancels it.
+ * Like `setTimeout`, for waiting for the answer of another program. The limit is counted down in slices, and a stall of
+ * this process uses up only one slice, however long it lasts. A plain timer would fire right after the stall, before
+ * the answer is read or even requested. An agent that is short of CPU would then take healthy services out of their
+ * pools. `clearTimeout` cancels the returned timer.
  */
 export function setTimeLimit(expire: () => void, limitMs: number): NodeJS.Timeout {
   let left = slices;

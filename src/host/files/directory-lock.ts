@@ -20,17 +20,20 @@ export interface DirectoryLock {
 }
 
 const lockName = /^lock-[\da-f]{12}$/;
-/** The shortest limit of the systems. Node would cut a longer path. */
+/** The longest path of a Unix socket that all systems accept. Node would truncate a longer path. */
 const socketPathBytesMax = 103;
 
-/** Resolves to undefined if another process has the lock, or wants it too. Rejects if no socket can be made there. */
+/**
+ * Resolves to undefined if another process has the lock, or is trying to get it at the same time. Rejects if no socket
+ * can be created in the directory.
+ */
 export async function tryLockDirectory(directory: string): Promise<DirectoryLock | undefined> {
   if (!system.isUnix) return tryLockByPipe(directory);
   const descriptor = openSync(directory, "r");
   let server: Server | undefined;
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
-    // Closing removes the socket's file, by a path that needs the descriptor.
+    // Close the server first. That removes the socket's file, whose path under /proc needs the open descriptor.
     released ??= Promise.resolve(server && close(server)).then(() => closeSync(descriptor));
     return released;
   };
@@ -42,10 +45,10 @@ export async function tryLockDirectory(directory: string): Promise<DirectoryLock
     server = await listen(join(base, own));
     const others = readdirSync(base).filter((name) => lockName.test(name) && name !== own);
     const held = await Promise.all(others.map((name) => isHeld(join(base, name))));
-    // Another contender can have removed this socket, in the moment before it began to listen.
+    // Check that the own socket still exists. Before it listened, another contender may have removed it as stale.
     if (!held.includes(true) && existsSync(join(base, own))) return { release };
   } catch (error) {
-    // The same, in the moment before the socket got its mode.
+    // "chmod ENOENT" is a lost race, not a failure: another contender removed the socket before Node set its mode.
     if (!/chmod ENOENT/.test(messageOf(error))) {
       await release();
       throw error;
@@ -67,7 +70,7 @@ async function tryLockByPipe(directory: string): Promise<DirectoryLock | undefin
   }
 }
 
-/** Every user can connect, because the next agent may run as another one. */
+/** Every user may connect to the socket, because the next agent that tests the lock may run as a different user. */
 async function listen(path: string): Promise<Server> {
   const server = createServer((socket) => socket.destroy()).unref();
   server.listen({ path, exclusive: true, writableAll: system.isUnix });
@@ -80,14 +83,17 @@ function close(server: Server): Promise<void> {
   return new Promise((resolve) => server.close(() => resolve()));
 }
 
-/** Removes the socket of a process that has ended. A backup may have restored it as an ordinary file. */
+/**
+ * Whether a process listens on this lock socket. If none does, the stale file is removed. It can also be an ordinary
+ * file, if it was restored from a backup.
+ */
 async function isHeld(path: string): Promise<boolean> {
   const socket = connect({ path });
   try {
     await once(socket, "connect");
     return true;
   } catch (error) {
-    // Other errors include the full queue of a process that is paused.
+    // An error that is not listed below counts as a held lock. For example, a paused holder's accept queue can be full.
     const { code = "" } = error as NodeJS.ErrnoException;
     if (!["ECONNREFUSED", "ENOENT", "ENOTSOCK", "EACCES"].includes(code)) return true;
     rmSync(path, { force: true });

@@ -95,8 +95,8 @@ class SystemFile implements StoredFile {
     this.timer = undefined;
     const { handle } = this;
     this.handle = undefined;
-    // All writes have already been reported. Only a network file system can fail here, and its next write then fails
-    // too.
+    // A failure to close is ignored, because the results of all writes have already been reported. Only a network file
+    // system can fail here, and its next write then fails too.
     await handle?.close().catch(() => undefined);
   }
 

@@ -1,19 +1,19 @@
 import { readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
-/** The limit of Linux. */
+/** The most symbolic links that Linux follows in one path. */
 const linksMax = 40;
 
 /**
  * Returns the final target of a symbolic link, even if the target does not exist. Returns any other path unchanged.
- * Files are replaced by renaming another file. Replacing the target keeps the link that an operator created.
+ * A file is replaced by renaming another file over it. Renaming over the target keeps a link that an operator created.
  */
 export function followLinks(path: string): string {
   let target = path;
   for (let links = 0; links < linksMax; links++) {
     const next = readLink(target);
     if (next === undefined) return target;
-    // ".." in a link leads out of the real directory, also if the path reaches that by another link.
+    // A ".." in a link is relative to the link's real directory, even if `target` reaches it through another link.
     target = resolve(realpathSync(dirname(target)), next);
   }
   return path;

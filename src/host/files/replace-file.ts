@@ -11,17 +11,20 @@ import { followLinks, isDevice } from "./follow-links.ts";
 
 export interface Replacement {
   readonly content: Uint8Array;
-  /** Less the umask. */
+  /** The permissions of the new file. The umask is applied to them. */
   readonly mode: number;
   /** Returns the path of the temporary file, in the directory of the target. */
   temporaryFor(target: string): string;
   /** Can change the owner and the mode of the temporary file. */
   prepare?(handle: FileHandle): Promise<void>;
-  /** If it resolves to a problem, the old content stays. */
+  /** Validates the temporary file before the rename. If it resolves to an error message, the old content stays. */
   check?(temporary: string): Promise<string | undefined>;
 }
 
-/** Resolves to the problem of `check`, if there is one. Rejects with errors of the system. The old content then stays. */
+/**
+ * Replaces a file atomically. Resolves to the error message of `replacement.check`, if there is one. Rejects with
+ * errors of the system. In both cases, the old content stays.
+ */
 export async function replaceFile(path: string, replacement: Replacement): Promise<string | undefined> {
   const { content, mode } = replacement;
   const target = followLinks(path);
@@ -44,8 +47,9 @@ export async function replaceFile(path: string, replacement: Replacement): Promi
 }
 
 /**
- * The same as a blocking call, for files that change rarely. A device, such as /dev/null, is written and not replaced.
- * Returns an error message that contains the path, or undefined. After an error, the file has its old content.
+ * Replaces a file atomically like `replaceFile`, but blocks. Use it for files that change rarely. A device, such as
+ * /dev/null, is written and not replaced. Returns an error message that contains the path, or undefined. After an
+ * error, the file has its old content.
  */
 export function writeFileWhole(path: string, text: string, mode: number): string | undefined {
   const target = followLinks(path);

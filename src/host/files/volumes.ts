@@ -2,10 +2,13 @@
 
 import { readFileSync, realpathSync } from "node:fs";
 
-/** Memory, the `emptyDir` of Kubernetes, and the nameless volume that an engine creates for an image's `VOLUME`. */
+/**
+ * Matches the mounts that do not outlive their container: a tmpfs, an `emptyDir` of Kubernetes, and the anonymous
+ * volume that a container engine creates for an image's `VOLUME`.
+ */
 const temporary = / - tmpfs |kubernetes\.io~empty-dir|\/[\da-f]{64}\/_data /;
 
-/** True if something is mounted at the path that outlives the container. */
+/** True if the path is the mount point of a volume that outlives the container. */
 export function isLastingVolume(path: string): boolean {
   try {
     return hasLastingMount(readFileSync("/proc/self/mountinfo", "utf8"), realpathSync(path));

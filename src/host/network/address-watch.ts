@@ -19,10 +19,13 @@ import { readMachine } from "./machine-addresses.ts";
 import type { AddressSource, MovableNode } from "./movable-node.ts";
 import { type PathTest, ReturnPath, testByConnection } from "./return-path.ts";
 
-/** Node has no event for a changed address. This is less than members need to mark a node as failed. */
+/**
+ * How often the machine's addresses are polled, because Node has no event for a change. Members need longer than this
+ * to mark a node as failed.
+ */
 const lookEveryMs = 2_000;
 const rememberedMax = 8;
-/** An address that came within this time before the loss of another one was meant to replace it. */
+/** If an address was added at most this long before the node's address was lost, it counts as the replacement. */
 const renumberingMs = 5 * 60_000;
 
 const explanations: Partial<Record<Choice["reason"], string>> = {
@@ -39,28 +42,28 @@ export interface AddressWatchDeps extends Pick<Host, "clock" | "logger" | "timer
   readonly testPath?: PathTest;
 }
 
-/** Keeps the address that a node advertises true while the addresses of its machine come and go. */
+/** Keeps a node's advertised address up to date while its machine gains and loses addresses. */
 export class AddressWatch {
   private readonly node: MovableNode;
   private readonly source: AddressSource;
   private readonly deps: AddressWatchDeps;
   private readonly limitedLog: RateLimitedLog;
-  /** The address that the node has chosen. */
+  /** The node's preferred address. While it is unavailable, the node advertises a substitute. */
   private own: Candidate | undefined;
   /** The local addresses of the latest connections to other machines. */
   private sources: readonly string[] = [];
-  /** Their other ends, one for each machine. The latest is the last. */
+  /** The remote endpoints of the latest outgoing connections, one for each machine. The newest comes last. */
   private peers: readonly Endpoint[] = [];
-  /** The test of an own address at which nothing arrives. */
+  /** Tests whether members' replies reach an address of this machine at which nothing seems to arrive. */
   private path: ReturnPath | undefined;
-  /** The address that the node has left for that reason. It returns there when it works. */
+  /** The address that the node gave up because nothing arrived there. The node moves back once it works again. */
   private failed: Candidate | undefined;
-  /** The addresses of the machine when it last had that of the node, with the times at which they came. */
+  /** The machine's addresses, each with the time when it appeared. Not updated while the node's address is lost. */
   private addresses: ReadonlyMap<string, number> | undefined;
   /** Another machine has connected to the address of the node. */
   private hasAccepted = false;
   private lostAtMs: number | undefined;
-  /** The addresses that this process has announced to members before. */
+  /** The addresses that this process advertised to members, and has since moved away from. */
   private givenUp: readonly string[] = [];
   private timer: Timer | undefined;
 
@@ -89,8 +92,8 @@ export class AddressWatch {
   }
 
   /**
-   * Returns why this node must not talk to `remote`: another machine would get a loopback address for it.
-   * `localAddress` is this machine's end of the stream.
+   * Checks a new stream. Returns a reason to refuse it if `remote` is another machine and this node advertises a
+   * loopback address. `localAddress` is this machine's end of the stream.
    */
   screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
@@ -99,7 +102,7 @@ export class AddressWatch {
       this.peers = [...this.peers.filter(({ address }) => address !== remote.address), remote].slice(-rememberedMax);
     const { node, source } = this;
     const isFree = !source.isConfigured && isAnyAddress(this.deps.listening().address);
-    // The network that carries this stream may be younger than the last look.
+    // Check the addresses now, because the network that carries this stream may have come up since the last poll.
     if (isFree && (node.membership.size === 1 || isLoopback(node.localMember.address))) this.look(true);
     const { address } = node.localMember;
     if (!isLoopback(address) || this.isOwn(remote.address)) return undefined;
@@ -107,7 +110,8 @@ export class AddressWatch {
     const problem = `this node advertises ${address}, which other machines cannot reach. ${advice}`;
     if (direction === "outgoing") return problem;
     this.warn(`Another machine has connected, but ${problem}`);
-    // Connections to a port that a container publishes on its host's loopback come from the gateway.
+    // Accept the stream if the operator set the loopback address. A container can publish its port on the host's
+    // loopback, and connections from the host then seem to come from another machine, the gateway.
     return source.isConfigured ? undefined : problem;
   }
 
@@ -121,7 +125,7 @@ export class AddressWatch {
     this.look();
   }
 
-  /** If it is urgent, the node does not wait for a lost address. */
+  /** Reads the machine's addresses, and moves the node if needed. `isUrgent` skips the wait for a lost address. */
   private look(isUrgent = false): void {
     const machine = this.readMachine();
     if (machine === undefined) return;
@@ -147,21 +151,22 @@ export class AddressWatch {
       loss: isUrgent ? undefined : loss,
     });
     const place = locate(address, machine.interfaces);
-    // A node that has lost its address returns to it when it can.
+    // A substitute for a lost address must not become `own`, so that the node returns to the lost address when it can.
     const isByChoice =
       reason === "route" || reason === "listed" || (reason === "best" && address !== current && loss === undefined);
-    // The previous process may have left the same address.
+    // Remember the address that the node leaves as failed, to test it later. This includes "listed", because the node's
+    // previous process may have left the same address as unreachable.
     if (address !== current && (reason === "listed" || (isUnreached && reason === "route"))) this.failed ??= this.own;
     if (isByChoice && place !== undefined && isStable(place, machine)) this.own = place;
     if (reason === "wait") this.warnOfLoss(current, "Waiting for an address");
     else if (address !== current) this.move(address, explanations[reason]);
   }
 
-  /** Returns true if nothing arrives at `current`. Makes a failed address the node's own again when it works. */
+  /** Returns true if nothing arrives at `current`. Also tests `failed`, and makes it `own` again once it works. */
   private testPath(current: string): boolean {
     const { failed, peers } = this;
     const isSilent = this.node.reach.isUnanswered && !this.hasAccepted;
-    // If the connections come from `current`, no other address leads to the members.
+    // If all outgoing connections use `current`, a test is pointless: no other address has a route to the members.
     const isDoubtful = isSilent && this.sources.some((source) => source !== current);
     const address = failed?.address ?? (isDoubtful ? current : undefined);
     const silent = failed && this.path?.silent;
@@ -194,7 +199,7 @@ export class AddressWatch {
       );
   }
 
-  /** Returns undefined if the machine has the address `current`. */
+  /** Records the machine's addresses. Returns the details of the loss if `current` is missing, or else undefined. */
   private recordAddresses(current: string, { interfaces }: Machine): Situation["loss"] {
     const nowMs = this.deps.clock.monotonicMs();
     const place = locate(current, interfaces);
@@ -232,7 +237,7 @@ export class AddressWatch {
     this.node.move(to);
   }
 
-  /** In doubt, an address counts as this machine's. */
+  /** Whether this machine has the address. Also true if the machine's addresses cannot be read. */
   private isOwn(address: string): boolean {
     const machine = this.readMachine();
     return machine === undefined || locate(address, machine.interfaces) !== undefined;
@@ -255,7 +260,7 @@ export class AddressWatch {
   }
 }
 
-/** The address itself, or the stable one that has replaced it on its interface. */
+/** Returns `former`, unless the machine has lost it and a stable address has replaced it on the same interface. */
 function successorOf(former: Candidate, machine: Machine): Candidate {
   if (locate(former.address, machine.interfaces) !== undefined) return former;
   const isSuccessor = (one: Candidate) =>

@@ -3,8 +3,10 @@ import { machineOf } from "../../../test/support/fakes/machines.ts";
 import { chooseAddress, locate } from "./advertised-address.ts";
 
 /**
- * `start`: the choice without any connection. `via`: the system's source address for the seed. `join`: the choice with
- * that knowledge. `unreached`: the choice of a member at which nothing arrives. Each defaults to the one before.
+ * Machines, and the address that a node on each should advertise:
+ * - `start`: before any connection.
+ * - `join`: after it has connected to a seed from the source address `via`. Default: `start`.
+ * - `unreached`: as a member at whose address nothing arrives. Default: `join`.
  */
 // biome-ignore format: a table
 const machines: readonly { name: string; has: string; start: string; via?: string; join?: string; unreached?: string }[] = [

@@ -1,4 +1,4 @@
-/** The rules for the address that a node advertises. They are pure: `machine-addresses.ts` reads the machine. */
+/** Pure functions that choose the address that a node advertises. `machine-addresses.ts` reads their input. */
 
 import type { NetworkInterfaceInfo } from "node:os";
 import { Networks } from "../../base/networks.ts";
@@ -17,28 +17,31 @@ export interface Machine {
   readonly expiring?: readonly string[];
 }
 
-/** An address with its interface. `internal` ones are announced by a routing daemon, or shared with a load balancer. */
+/**
+ * An address with its interface. An `internal` address is on the loopback interface. Other machines can reach it if a
+ * routing daemon announces it, or if it is shared with a load balancer.
+ */
 export interface Candidate extends Entry {
   readonly interfaceName: string;
 }
 
-/** What a node knows when it chooses. At its start, that is only `listensOn`. */
+/** The facts from which a node chooses its advertised address. When it starts, only `listensOn` is known. */
 export interface Situation {
   /** "0.0.0.0" for IPv4 only, or "::". */
   readonly listensOn: string;
-  /** The local addresses of its connections to seeds and members on other machines. They show the system's routes. */
+  /** The local addresses of the node's connections to seeds and members on other machines. They show the routes. */
   readonly sources?: readonly string[];
-  /** The address that it advertises. */
+  /** The address that the node advertises now. */
   readonly current?: string;
-  /** The address that it has chosen. It differs from `current` while the node uses a substitute. */
+  /** The node's preferred address. It differs from `current` while the node uses a substitute. */
   readonly own?: Candidate | undefined;
-  /** Other nodes know its address. */
+  /** True if the node has joined a cluster, so that other nodes know its address. */
   readonly isMember?: boolean;
   /** Nothing has arrived at `current`, although members know it. */
   readonly isUnreached?: boolean;
-  /** The address at which members still list its previous process as alive. */
+  /** The address at which members still list this node as alive, from before its restart. */
   readonly listed?: string | undefined;
-  /** The machine has lost `current` this long ago. It had the addresses `before` then. */
+  /** Set if the machine lost `current`, `agoMs` ago. `before` lists the addresses that it had well before the loss. */
   readonly loss?: { readonly agoMs: number; readonly before: readonly string[] } | undefined;
 }
 
@@ -46,8 +49,8 @@ export interface Situation {
 export interface Choice {
   readonly address: string;
   /**
-   * - `best`: the best one for a node that no member knows.
-   * - `route`: it leads to the seeds or members, and the usual choice does not work.
+   * - `best`: the best-ranked address, for a node that no member knows yet.
+   * - `route`: this address has a route to the seeds or members, and the usual choice does not work.
    * - `listed`: the members know the node at this address.
    * - `own`: the node keeps its own address, or returns to it.
    * - `substitute`: it stands in for an own address that is lost or not stable.
@@ -56,7 +59,7 @@ export interface Choice {
   readonly reason: "best" | "route" | "listed" | "own" | "substitute" | "wait";
 }
 
-/** A restart of the network, or the renewal of a lease, takes less time. */
+/** How long a node waits for a lost address to return. A network restart or a DHCP renewal takes less time. */
 const lossPatienceMs = 10_000;
 
 /** The usual names of bridges to containers and virtual machines, on Linux, macOS and Windows. */
@@ -68,26 +71,29 @@ const guestAddress = "10.0.2.15";
 /**
  * Chooses the address of a node that listens on all addresses. Without a network, that is a loopback address.
  *
- * A route shows that an address leads to the cluster, but not that another one fails: both networks may be routed. So
- * the route wins only over an address that is local to the machine, or at which nothing arrives.
+ * The source address of a connection to the cluster is known to work, but the usual choice may work too: both networks
+ * may be routed. So the source address wins only if the usual choice is local to the machine, or receives nothing.
  */
 export function chooseAddress(machine: Machine, situation: Situation): Choice {
   const { current, isMember, isUnreached, listed, loss, own } = situation;
   const has = (address: string) => locate(address, machine.interfaces) !== undefined;
-  // The members would get answers at that address, and take this node for a second one with the name.
+  // Keep the address that the members list. If the node chose another, they would still get answers at the listed one,
+  // and would conclude that two nodes have the same name.
   if (listed !== undefined && !isLoopback(listed) && has(listed)) return { address: listed, reason: "listed" };
   if (isMember && !isUnreached && own !== undefined && own.address === current && has(current))
     return { address: current, reason: "own" };
 
   const options = listOptions(machine, situation);
   if (current === undefined || isLoopback(current)) return chooseAlone(options, options);
-  // A new address on the same interface is a new lease. All others were there before, for another purpose.
+  // A new stable address on the node's interface counts as a new DHCP lease, which replaces the lost address. Addresses
+  // that the machine had before the loss serve another purpose.
   const isNewLease = (one: Option) => one.isAtHome && one.isStable && !loss?.before.includes(one.address);
   const isPatient = !has(current) && loss !== undefined && loss.agoMs < lossPatienceMs;
   if (isPatient && !options.some((one) => one.address === own?.address || isNewLease(one)))
     return { address: current, reason: "wait" };
   if (isMember) return chooseAsMember(options, current, situation);
-  // The addresses of a booting machine come one by one. A bridge or tunnel that leads to no seed is not a better one.
+  // A booting machine gets its addresses one by one, so a node without members chooses again. But it does not switch to
+  // a bridge, or to a tunnel that leads to no seed.
   const isWanted = (one: Option) =>
     one.address === current || one.isAtHome || one.leadsOut || (one.leadsToPeers && !one.isBridge);
   return chooseAlone(options.filter(isWanted), options);
@@ -110,7 +116,7 @@ function chooseAsMember(options: readonly Option[], current: string, { isUnreach
   const atHome = [...(kept ? [kept] : []), ...options].filter(
     (one) => one.isAtHome && familyOf(one.address) === familyOf(current),
   );
-  // The cluster may not reach an address of another kind.
+  // Keep the kind of address (private or public, IPv4 or IPv6), because the cluster may be unable to reach another.
   const elsewhere = options.find((one) => one.leadsOut && kindOf(one.address) === kindOf(current));
   const next = atHome.find((one) => one.isStable) ?? kept ?? (routed?.isStable ? routed : (elsewhere ?? atHome[0]));
   return next === undefined ? { address: current, reason: "wait" } : { address: next.address, reason: "substitute" };
@@ -118,12 +124,12 @@ function chooseAsMember(options: readonly Option[], current: string, { isUnreach
 
 interface Option extends Candidate {
   readonly isBridge: boolean;
-  /** Other machines do not reach it, and often have the same address. */
+  /** Other machines cannot reach this address, and often have the same one themselves. */
   readonly isLocal: boolean;
   readonly isStable: boolean;
-  /** It is on the interface of the node's own address. */
+  /** This address is on the same interface as the node's preferred address, `Situation.own`. */
   readonly isAtHome: boolean;
-  /** It is on the interface of the default route, or may be. */
+  /** This address is on the default route's interface. If that is unknown: it is not internal, and not on a bridge. */
   readonly leadsOut: boolean;
   readonly leadsToPeers: boolean;
 }
@@ -143,16 +149,17 @@ function listOptions(machine: Machine, { listensOn, own, sources = [] }: Situati
       return {
         ...one,
         isBridge,
-        // Kubernetes routes the addresses of its bridges between nodes.
+        // A "cni" bridge is not local, because Kubernetes routes its addresses between machines.
         isLocal: (isBridge && !interfaceName.startsWith("cni")) || address === guestAddress,
         isStable: isStable(one, machine, own),
         isAtHome: interfaceName === own?.interfaceName,
         leadsOut: main === undefined ? !internal && !isBridge : interfaceName === main,
-        // The system prefers a temporary address as a source. The stable one of its network has the same route.
+        // Compare networks, not addresses. The system prefers a temporary IPv6 address as the source of a connection,
+        // but the stable address in the same network has the same route.
         leadsToPeers: routes.some((route) => route.interfaceName === interfaceName && includes(one, route.address)),
       };
     });
-  // A machine with IPv6 only can still have IPv4 for its containers.
+  // Bridges do not count, because an IPv6-only machine can still have IPv4 addresses for its containers.
   const hasIpv4 = all.some((one) => one.family === "IPv4" && !one.internal && !one.isBridge);
   const drawbacks: readonly ((one: Option) => number | boolean)[] = [
     (one) => !hasIpv4 && one.isBridge,
@@ -168,8 +175,9 @@ function listOptions(machine: Machine, { listensOn, own, sources = [] }: Situati
 }
 
 /**
- * False for an address that expires or floats between machines. keepalived and kube-vip add a single IPv4 address to
- * the network that the interface has, or had with the address `former`.
+ * False for an IPv6 address that expires, and for an IPv4 address that floats between machines. keepalived and kube-vip
+ * add a floating address as a /32, inside the network of another address of the interface. `former`, an address that
+ * the interface had earlier, also counts as such another address.
  */
 export function isStable(one: Candidate, machine: Machine, former?: Candidate): boolean {
   const { address, cidr, family, interfaceName } = one;
@@ -195,7 +203,7 @@ function includes({ address: own, cidr }: Entry, address: string): boolean {
   return own === address || (typeof cidr === "string" && isIn(new Networks([cidr]), address));
 }
 
-/** 0 to 3: private and public IPv4, private and public IPv6. */
+/** Returns 0 for a private IPv4 address, 1 for public IPv4, 2 for private IPv6 and 3 for public IPv6. */
 function kindOf(address: string): number {
   return (familyOf(address) === "ipv6" ? 2 : 0) + (isIn(privateNetworks, address) ? 0 : 1);
 }

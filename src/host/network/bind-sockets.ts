@@ -11,7 +11,7 @@ export interface BoundSockets {
   readonly port: number;
 }
 
-/** A port that is free for TCP is nearly always free for UDP too. */
+/** The attempts to find a free port. A few are enough: a port that is free for TCP is nearly always free for UDP. */
 const freePortTriesMax = 10;
 
 /**
@@ -30,14 +30,14 @@ export async function bindSockets(address: string, port: number): Promise<BoundS
   }
 }
 
-/** As `bindSockets`, but "0.0.0.0" includes IPv6 if the machine has it, as in Go. */
+/** Like `bindSockets`, but "0.0.0.0" also listens on IPv6 if the machine supports it, as in Go. */
 export async function bindDualStack(address: string, port: number): Promise<BoundSockets> {
   if (address !== "0.0.0.0") return bindSockets(address, port);
   try {
     return await bindSockets("::", port);
   } catch (error) {
     const { code, message, cause, hint } = error as SerfError;
-    // macOS and Windows would let an IPv4 socket share the port with that of another node.
+    // Do not fall back to IPv4 if the port is in use: macOS and Windows would let this node share it with another node.
     if (code === "ADDRESS_IN_USE") throw new SerfError(code, message.replace("[::]", address), { cause, hint });
     return bindSockets(address, port);
   }
@@ -107,7 +107,7 @@ const notPermitted: ListenProblem = {
   cause: "permission denied",
   hint: "Ports below 1024 need root or CAP_NET_BIND_SERVICE.",
 };
-/** By the error code of the system. */
+/** The reasons why listening can fail, keyed by the system's error code. */
 const listenProblems: Readonly<Record<string, ListenProblem>> = {
   EADDRINUSE: {
     code: "ADDRESS_IN_USE",

@@ -7,7 +7,7 @@ import { Networks } from "../../base/networks.ts";
 const bridgeName = /^(docker\d+|docker_gwbridge|br-[\da-f]{12}|(cni-)?podman\d+)$/;
 
 export class ContainerNetworks {
-  /** A bridge without containers is not listed, so a network stays once it was seen. */
+  /** The networks seen so far, by CIDR. None is removed, because Node does not list a bridge without containers. */
   private readonly networks = new Map<string, Networks>();
 
   /** Returns whether a network has been added. */
@@ -17,7 +17,10 @@ export class ContainerNetworks {
     return this.networks.size > size;
   }
 
-  /** Whether the address is in one of these networks, and `owner` is not. */
+  /**
+   * Whether `address` would reach a local container instead of the member that announces it. That is so if it is in a
+   * container network of this machine, and `owner`, the member's own address, is outside that network.
+   */
   hides(address: string, owner: string): boolean {
     return [...this.networks.values()].some((network) => network.contains(address) && !network.contains(owner));
   }
@@ -27,7 +30,7 @@ function listBridgeAddresses() {
   try {
     return Object.entries(networkInterfaces()).flatMap(([name, all]) => (bridgeName.test(name) && all) || []);
   } catch {
-    // A sandbox can forbid the question.
+    // A sandbox can forbid listing the network interfaces.
     return [];
   }
 }

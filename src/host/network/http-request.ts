@@ -30,7 +30,7 @@ export interface HttpRequest {
   readonly lookup?: LookupFunction;
   /** The number of bytes of the answer's body to return. Default: 0. */
   readonly bodyBytesMax?: number;
-  /** Replaces `bodyBytesMax` for a status of 300 or more. If such a body is late or cut, the answer has none. */
+  /** Replaces `bodyBytesMax` for a status of 300 or more. If such a body is late or incomplete, it is left out. */
   readonly refusalBytesMax?: number;
   /** Replaces the default verification of the server's certificate. */
   readonly tls?: Pick<ConnectionOptions, "ca" | "rejectUnauthorized" | "servername">;
@@ -144,7 +144,7 @@ function secure(socket: Socket, url: URL, tls: HttpRequest["tls"]): Socket {
   return connectSecure({ socket, host, servername: serverNameOf(url), ...tls });
 }
 
-/** Returns the server name for TLS, which must not be an address. Node would use the name in the header Host. */
+/** Returns the TLS server name (SNI), or "" for an IP address. By default, Node would take it from the Host header. */
 function serverNameOf(url: URL): string {
   const host = urlToHttpOptions(url).hostname ?? "";
   return isIP(host) === 0 ? host : "";

@@ -33,8 +33,8 @@ export function chooseInterfaceAddress(
 }
 
 /**
- * Throws if the interface does not exist. An interface without an address is accepted, because each question looks for
- * its address again.
+ * Throws if the interface does not exist. An interface without an address is accepted, because its address is looked up
+ * again for each mDNS query.
  */
 export function checkMulticastInterface(name: string): void {
   const known = Object.keys(networkInterfaces());

@@ -16,7 +16,10 @@ const resolverOfSystem: Resolver = {
   inDns: async (name) => (await Promise.all([resolve4, resolve6].map((ask) => ask(name).catch(() => [])))).flat(),
 };
 
-/** An unspecified address connects to loopback. The list also finds an IPv4 address in the form of IPv6. */
+/**
+ * The loopback, link-local and unspecified addresses. A connection to "0.0.0.0" or "::" also reaches loopback.
+ * `BlockList` matches the IPv4-mapped IPv6 form of an address too.
+ */
 const ownMachine = new BlockList();
 ownMachine.addSubnet("0.0.0.0", 8);
 ownMachine.addSubnet("127.0.0.0", 8);
@@ -28,12 +31,16 @@ export function isOwnMachine(address: string): boolean {
   return ownMachine.check(address.replace(/%.*/, ""), isIP(address) === 4 ? "ipv4" : "ipv6");
 }
 
-/** The connection uses the addresses that were examined, so a second answer of DNS cannot change them. */
+/**
+ * Returns a `lookup` for a connection that omits loopback and link-local addresses, and fails if no others remain. The
+ * connection uses exactly the addresses that were checked, so a second DNS answer cannot redirect it.
+ */
 export function lookupElsewhere({ inDns, inSystem }: Resolver = resolverOfSystem): LookupFunction {
   const others = (addresses: readonly string[]) => addresses.filter((address) => !isOwnMachine(address));
   const find = async (name: string) => {
     const known = others(await inSystem(name));
-    // Debian gives the machine's own name a loopback address in /etc/hosts. Visitors get the one from DNS.
+    // If the system returns only local addresses, ask DNS. Debian maps the machine's own name to a loopback address in
+    // /etc/hosts, but clients on other machines get the address from DNS.
     const mayBeInDns = name.includes(".") && !/(^|\.)localhost\.?$/.test(name);
     const found = known.length === 0 && mayBeInDns ? others(await inDns(name)) : known;
     if (found.length === 0) throw Object.assign(new Error(`${name} is on this machine`), { code: ownMachineCode });

@@ -10,8 +10,8 @@ import {
 } from "./advertised-address.ts";
 
 /**
- * Reads the addresses of this machine, and the rest only on demand. Throws if the process is out of open files, or in a
- * sandbox that hides the interfaces.
+ * Reads the addresses of this machine. `defaultInterface` and `expiring` are read only when they are accessed. Throws
+ * if the process is out of open files, or in a sandbox that hides the interfaces.
  */
 export function readMachine(): Machine {
   let expiring: readonly string[] | undefined;
@@ -41,7 +41,7 @@ export function isOwnAddress(address: string): boolean {
   return isLoopback(address) || listOwnAddresses().includes(address);
 }
 
-/** Returns the address with which a node starts that listens on `bindAddress`. */
+/** Returns the address that a node advertises at startup if it listens on `bindAddress`. */
 export function chooseFirstAddress(bindAddress: string): string {
   return isAnyAddress(bindAddress) ? chooseAddress(readMachine(), { listensOn: bindAddress }).address : bindAddress;
 }

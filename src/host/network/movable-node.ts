@@ -1,4 +1,4 @@
-/** What the watch over a node's address needs to know of the node. */
+/** The parts of a node that `AddressWatch` needs. */
 
 import type { Endpoint } from "../../base/address.ts";
 

@@ -132,7 +132,7 @@ export class MulticastLink {
     }
   }
 
-  /** The interface is a setting of the socket. Set it and send the packet in the same turn of the event loop. */
+  /** Sends to the group on one link. The outgoing interface is a socket option, so it is set right before the send. */
   private multicast(socket: Socket, { handle }: Link, packet: Uint8Array): void {
     const { group, port } = this.options;
     try {
@@ -181,8 +181,8 @@ function bind(family: IpFamily, port: number): Promise<Socket> {
       type: isIpv6 ? "udp6" : "udp4",
       ipv6Only: isIpv6,
       reuseAddr: port !== 0,
-      // Addresses are always literals. An immediate lookup sends the packet before the multicast interface changes
-      // again.
+      // Addresses are always IP literals. This lookup is synchronous, so a packet is sent before the socket's multicast
+      // interface is changed for the next link.
       lookup: (literal, _options, callback) => callback(null, literal, isIP(literal)),
     });
     socket.once("error", (cause) => {

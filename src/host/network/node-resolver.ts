@@ -13,7 +13,7 @@ export interface NodeResolverOptions {
 /** The timeout for each name server and attempt. */
 const queryTimeoutMs = 1_500;
 
-/** The number of a service's targets to look up. One that answers is enough, and each needs DNS queries. */
+/** The most SRV targets that are resolved. One reachable target is enough, and each one costs DNS queries. */
 const targetsMax = 16;
 
 /**

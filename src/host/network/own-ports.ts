@@ -5,10 +5,10 @@ import { canonicalIp } from "../../base/address.ts";
 import { probePort } from "./probe-port.ts";
 
 const connectMsMax = 1_000;
-/** Callers do not test more ports than this. */
+/** The most ports that callers may pass to `areOwnPortsClosed`. */
 export const ownPortsMax = 64;
 
-/** Without link-local addresses of IPv6, which need the name of their interface. */
+/** Returns this machine's addresses, except link-local IPv6 addresses, which need the name of their interface. */
 export function ownAddresses(): string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   return all.flatMap(({ address, scopeid }) => (scopeid ? [] : (canonicalIp(address) ?? address)));

@@ -23,8 +23,8 @@ class Socket {
   });
 
   /**
-   * Simulates a turn of the event loop, one millisecond long, that reads these packets. Returns the ports of the
-   * accepted ones.
+   * Simulates a turn of the event loop, one millisecond long, that reads these packets. Each packet is given as its
+   * sender's address. Returns the accepted packets.
    */
   turn(packets: readonly string[]): string[] {
     this.nowMs += 1;
@@ -73,7 +73,7 @@ describe("the packet gate", () => {
     socket.members = ["other"];
     socket.flood(501, "flooder");
     expect(socket.floods).toBe(1);
-    // 31 packets of a member and 64 of other senders in each window of 31 turns.
+    // In each window of 100 turns, the gate admits 32 packets of a member, and 64 of all non-members together.
     const { flooder, other } = socket.flood(1_000, "flooder");
     expect(flooder).toBeGreaterThanOrEqual(600);
     expect(flooder).toBeLessThanOrEqual(11 * 64);

@@ -8,8 +8,8 @@ const readsAtOnce = 32;
 /** The packets of one turn arrive at shorter intervals than this, unless handling one of them takes long. */
 const pauseMs = 5;
 /**
- * How long the socket must have been full before a flood starts. The backlog after a pause of the machine is read in
- * less time.
+ * How long the socket must have had a backlog before that counts as a flood. The backlog after a pause of the machine
+ * is read in less time.
  */
 const floodAfterMs = 500;
 const windowMs = 100;
@@ -20,7 +20,7 @@ const memberShare = 32;
  * address translation, and senders that flood.
  */
 const othersShare = 64;
-/** The flood ends if at most this many packets were dropped in a window. Handling them is then possible too. */
+/** The flood ends if at most this many packets were dropped in a window. The node can process that many extra. */
 const floodExcessMin = 256;
 
 export interface PacketGateOptions {
@@ -47,11 +47,11 @@ export class PacketGate {
   private refused = 0;
   private windowEndMs = 0;
   private isFlooded = false;
-  /** While turns are counted: the packets of this turn. Otherwise: the packets that arrived without a pause. */
+  /** With `countsTurns`, the packets read in this event loop turn. Otherwise, those since the last gap of `pauseMs`. */
   private readInTurn = 0;
   private lastReadMs = Number.NEGATIVE_INFINITY;
   private countsTurns = false;
-  /** The time of the first turn in the current sequence of full turns. */
+  /** Since when every turn of the event loop has read `readsAtOnce` packets, so that the socket was never empty. */
   private neverEmptySinceMs: number | undefined;
 
   constructor(options: PacketGateOptions) {
@@ -74,8 +74,9 @@ export class PacketGate {
   }
 
   /**
-   * A callback at the end of a turn costs about as much time as checking a packet. Turns are therefore counted only
-   * after as many packets as fit into one turn arrived without a pause. Counting stops after a turn with fewer packets.
+   * Counts the packets of each event loop turn, to detect a flood. That needs a callback at the end of each turn, which
+   * costs about as much time as checking a packet. So counting by turn starts only after `readsAtOnce` packets arrived
+   * without a pause. It stops after a turn with fewer packets.
    */
   private count(atMs: number): void {
     if (this.countsTurns) {

@@ -8,17 +8,26 @@ const pauseMs = 10_000;
 /** Calls `done` once: with true if the machine of `to` has answered a connection from the local address `from`. */
 export type PathTest = (from: string, to: Endpoint, done: (isAnswered: boolean) => void) => void;
 
-/** A refusal is an answer too, and the kernel accepts connections for a process that is slow or stopped. */
+/**
+ * Tests the path with a TCP connection. A refused connection counts as an answer too. The member's process may be slow
+ * or stopped, because its kernel accepts the connection.
+ */
 export const testByConnection: PathTest = (from, to, done) => {
   void probePort(to, limitMs, from).then((state) => done(state !== "silent"));
 };
 
-/** Finds out whether answers of members get back to one address of this machine. Missing acks have other causes too. */
+/**
+ * Tests whether members' replies reach one address of this machine. Missing acks alone do not prove that the address is
+ * unreachable, because they have other causes too.
+ */
 export class ReturnPath {
   readonly address: string;
   /** The result of the latest test. */
   works: boolean | undefined;
-  /** The members that did not answer. Others may be on the network of the address, so only their answers count. */
+  /**
+   * The members that did not answer the latest test. The next test asks only these, because the others may answer just
+   * because they are on the same network as `address`.
+   */
   silent: readonly Endpoint[];
   private readonly test: PathTest;
   private readonly clock: Clock;
@@ -31,7 +40,7 @@ export class ReturnPath {
     this.clock = clock;
   }
 
-  /** Begins a test, unless the last one is recent. Calls `changed` later if it has another result. */
+  /** Starts a test, unless the last one is recent. Calls `changed` later if the test changes `works`. */
   refresh(members: readonly Endpoint[], changed: () => void): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs < this.nextMs) return;

@@ -22,7 +22,8 @@ import { isBlocked, SpareSocket } from "./spare-socket.ts";
 import { toTransportFailure } from "./transport-failure.ts";
 
 /**
- * The time between two messages of the same kind. If no file can be opened, every incoming connection would cause one.
+ * The minimum time between two logged errors of the same kind. At the open-file limit, every incoming connection would
+ * otherwise log one.
  */
 const errorLogPeriodMs = 60_000;
 
@@ -43,7 +44,7 @@ export interface SocketTransportOptions {
 /** Sends packets over UDP and streams over TCP. */
 export class SocketTransport implements Transport {
   bound: Endpoint;
-  /** Returns the reason to close a new stream before it carries any data. */
+  /** Checks each new stream before it carries any data. Returns a reason to close it, or undefined to allow it. */
   screen: (remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string) => string | undefined = () =>
     undefined;
   private udp: UdpSocket;
@@ -85,7 +86,7 @@ export class SocketTransport implements Transport {
     this.prepareSockets();
   }
 
-  /** Continues with other sockets. Open streams stay. */
+  /** Closes the listening sockets, and uses these instead. Open streams are not affected. */
   replaceSockets(sockets: BoundSockets): void {
     for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
     this.closeSpare();
@@ -143,7 +144,10 @@ export class SocketTransport implements Transport {
     }
   }
 
-  /** The packet that finds the socket full leaves twice: from the spare one now, and from this one later. */
+  /**
+   * Sends from the main socket, or from the spare socket while the main one's send buffer is full. The first packet
+   * that finds the buffer full is sent twice: from the spare socket now, and from the main socket's queue later.
+   */
   private sendUnblocked(packet: Uint8Array, port: number, address: string): void {
     if (!isBlocked(this.udp)) this.udp.send(packet, port, address, this.packetSent);
     if (isBlocked(this.udp)) {
@@ -200,7 +204,7 @@ export class SocketTransport implements Transport {
     for (const stream of [...this.streams]) stream.destroy();
   }
 
-  /** One function for all packets, because the error contains the destination. */
+  /** The callback of `udp.send`. All packets can share it, because the error contains the destination. */
   private readonly packetSent = (error: Error | null): void => {
     if (error === null) return;
     const { address, port } = error as unknown as Endpoint;

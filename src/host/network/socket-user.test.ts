@@ -4,7 +4,7 @@ import { endianness } from "node:os";
 import { afterEach, expect, test, vi } from "vitest";
 import { findSocketUser, type SocketUser } from "./socket-user.ts";
 
-/** The content of each file, link or folder. A list has the results of successive readings. */
+/** A fake /proc: the content of each file, link or folder, by path. An array holds the results of successive reads. */
 type Proc = Record<string, string | Error | string[]>;
 
 const failure = (code: string) => Object.assign(new Error(code), { code });

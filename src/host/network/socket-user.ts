@@ -1,4 +1,7 @@
-/** Finds the user at the other end of a TCP connection, in the socket tables of Linux. So clients need no change. */
+/**
+ * Finds the local user at the other end of a TCP connection, in the socket tables of Linux. Clients therefore do not
+ * have to identify themselves.
+ */
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { endianness } from "node:os";
@@ -36,14 +39,15 @@ export async function isOwnListener({ address, port }: Endpoint): Promise<boolea
 
 /**
  * Returns a function that counts the connections to an endpoint, or undefined if the system does not list them. It
- * counts for the user and the network of the process, because only root can see which process holds a socket.
+ * counts all connections with the same user and network namespace as process `pid`, because only root can see which
+ * process holds a socket.
  */
 export async function readConnections(
   pid: number,
   hasIpv6: boolean,
 ): Promise<((endpoint: string) => number) | undefined> {
   const read = (name: string) => readIfOffered(`/proc/${pid}/${name}`).catch(() => "");
-  // The kernel walks all sockets for each table.
+  // Read the IPv6 table only if needed, because the kernel walks all sockets for each table.
   const [status, tcp, tcp6] = await Promise.all([read("status"), read("net/tcp"), hasIpv6 ? read("net/tcp6") : ""]);
   const owner = /^Uid:\s+\d+\s+(\d+)/m.exec(status)?.[1];
   if (owner === undefined || !/^ *\d+: /m.test(tcp + tcp6)) return undefined;
@@ -59,7 +63,7 @@ export async function readConnections(
   return (endpoint) => counts.get(column(parseEndpoint(endpoint)!, endpoint.startsWith("[") ? 16 : 4)) ?? 0;
 }
 
-/** `tables` is the text of /proc/net/tcp and tcp6. */
+/** Finds the client's socket of a connection in `tables`, which is the text of /proc/net/tcp and tcp6. */
 export function findRow(
   tables: string,
   client: Endpoint,
@@ -80,7 +84,10 @@ export function findRow(
   return "not-listed";
 }
 
-/** The address as 32-bit words in the machine's byte order. An IPv6 socket can have a mapped IPv4 address. */
+/**
+ * Formats an endpoint as in the socket tables: in hex, with the address as 32-bit words in the machine's byte order.
+ * `width` is 4 bytes for the IPv4 table, and 16 for the IPv6 table, which lists an IPv4 address in its mapped form.
+ */
 function column({ address, port }: Endpoint, width: number): string | undefined {
   const bytes = ipToBytes(address);
   if (bytes === undefined || bytes.length > width) return undefined;
@@ -93,7 +100,10 @@ function column({ address, port }: Endpoint, width: number): string | undefined 
 let reading: Promise<unknown> = Promise.resolve();
 let nextReading: Promise<string> | undefined;
 
-/** The kernel walks all sockets for each reading. So one runs at a time, and all who wait share the next. */
+/**
+ * Reads the socket tables. The kernel walks all sockets for each read, so only one read runs at a time. All callers
+ * that arrive meanwhile share the next read.
+ */
 function readTablesInTurn(): Promise<string> {
   nextReading ??= reading.then(async () => {
     nextReading = undefined;
@@ -103,13 +113,19 @@ function readTablesInTurn(): Promise<string> {
   return nextReading;
 }
 
-/** In a user namespace, all users from outside are listed with one id, usually that of "nobody". */
+/**
+ * Whether this user id may stand for any user outside this process's user namespace. The kernel lists all those users
+ * with one id, usually that of "nobody".
+ */
 async function standsForOthers(user: number): Promise<boolean> {
   if (user !== Number((await readIfOffered("/proc/sys/kernel/overflowuid")) || 65_534)) return false;
   return !/^\s*(0\s+0\s+4294967295\s*)?$/.test(await readIfOffered("/proc/self/uid_map"));
 }
 
-/** The kernel shows the open files of a process only to its own user, and never across a user namespace to the outside. */
+/**
+ * Whether a process of this user, in this user namespace, holds the socket. The kernel shows a process's open files
+ * only to the same user, and never shows those of a process outside the namespace.
+ */
 async function isHeldHere(inode: string): Promise<boolean> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name)))
     for (const descriptor of await readdir(`/proc/${pid}/fd`).catch(() => []))

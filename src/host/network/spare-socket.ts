@@ -19,7 +19,7 @@ export class SpareSocket {
   private readonly address: string;
   private socket: Socket | undefined;
 
-  /** `address`: the one that the node listens on. */
+  /** `address` is the address that the node listens on. */
   constructor(address: string) {
     this.address = address;
   }
@@ -43,7 +43,7 @@ export class SpareSocket {
 
   private open(): Socket {
     const socket = createGossipSocket(this.address).unref();
-    // Without this socket, as at the limit of open files, packets are lost. The protocol expects that.
+    // If the socket cannot be opened, as at the open-file limit, its packets are lost. The protocol tolerates loss.
     socket.on("error", () => undefined);
     return socket.bind({ address: this.address, port: 0, exclusive: true });
   }

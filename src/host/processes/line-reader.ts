@@ -23,7 +23,7 @@ export class LineReader {
     return [...lines, ...pieces];
   }
 
-  /** Returns the rest, which has no line feed. */
+  /** Returns the text after the last line feed. Call it when the stream has ended. */
   end(): string[] {
     const rest = this.rest + this.decoder.end();
     this.rest = "";

@@ -18,7 +18,7 @@ export interface OpenableStdio {
   release(): void;
 }
 
-/** Unused pipes, ready for the next child. They have no name in any directory, and neither end is open. */
+/** O_PATH descriptors of unused pipes, for the next child. The pipes have no file name, and neither end is open. */
 const pipes: number[] = [];
 const pipesMax = 8;
 
@@ -38,7 +38,7 @@ export function openStdio(input: Uint8Array | string, folder = "/dev/shm"): Open
     const path = `${folder}/serf-ts-${randomUUID()}`;
     const file = open(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL);
     unlinkSync(path);
-    // Write at a fixed position. The child then reads from the start of the file.
+    // A write at an explicit position leaves the file offset at 0, so the child reads the input from its start.
     const bytes = Buffer.from(input);
     if (bytes.length > 0 && writeSync(file, bytes, 0, bytes.length, 0) < bytes.length) throw new Error("no room");
     const pipe = pipes.pop() ?? makePipe(folder);
@@ -50,7 +50,7 @@ export function openStdio(input: Uint8Array | string, folder = "/dev/shm"): Open
     output.once("end", () => {
       isFree = true;
     });
-    // Without an end of the stream, another process may still write to the pipe.
+    // Reuse the pipe only if its stream has ended. Otherwise another process may still write to it.
     output.once("close", () => {
       if (isFree && pipes.length < pipesMax) pipes.push(pipe);
       else closeSync(pipe);

@@ -8,7 +8,7 @@ import { listProcesses, readOfProcess, signalProcess } from "./processes.ts";
 
 const pollMs = 100;
 
-/** Resolves to whether the group has ended within that time. Call it after the leader's exit. */
+/** Resolves to whether the group has ended within `timeoutMs`. Call it after the group's leader has exited. */
 export async function groupEndsIn({ pid }: ChildProcess, timeoutMs: number): Promise<boolean> {
   if (pid === undefined || !system.isUnix) return true;
   const untilMs = performance.now() + timeoutMs;
@@ -33,7 +33,8 @@ export function terminateIgnoring(leader: ChildProcess, signal: NodeJS.Signals):
 
 function hasProcesses(group: number): boolean {
   if (!signalProcess(-group, 0)) return false;
-  // Signals also reach zombies, which stay in a container without an init. Only Linux has the list, which omits them.
+  // Signal 0 also succeeds for zombies, which remain in a container without an init process. `listProcesses` omits
+  // zombies, but is empty on systems other than Linux.
   const all = listProcesses();
   return all.length === 0 || all.some((one) => one.group === group);
 }

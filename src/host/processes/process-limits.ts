@@ -12,11 +12,11 @@ export interface Usage {
 }
 
 /**
- * Stays open after the first read. The limit can be lowered below the number of open files, and no file could then be
- * opened.
+ * The descriptor of /proc/self/limits. It stays open after the first read, because the open-file limit can be lowered
+ * below the number of open files. The file could then not be opened again.
  */
 let limitsFile: number | undefined;
-/** The table of the kernel has about 1,300 bytes. */
+/** Enough for /proc/self/limits, which has about 1,300 bytes. */
 const limitsBytesMax = 4_096;
 
 /**
@@ -36,8 +36,8 @@ export function readOpenFilesLimit(): number | undefined {
 }
 
 /**
- * Returns the number of open files, or undefined if it is unknown. Counting needs one file itself. If none is left, the
- * number equals `limit`.
+ * Returns the number of open files, or undefined if it is unknown. Counting opens one file itself. If that fails
+ * because the open-file limit is reached, it returns `limit`.
  */
 export function countOpenFiles(limit: number): number | undefined {
   try {

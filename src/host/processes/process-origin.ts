@@ -1,9 +1,11 @@
 /**
  * Marks processes on Linux as started by an agent or by a run, for `serf cleanup`.
  *
- * A daemon loses its parent and its session, and can overwrite its environment. `sudo` also resets resource limits. A
- * control group would need a unit that delegates it. But every descendant inherits the filter for core dumps: see
- * core(5). The marks are its two bits for persistent memory (DAX), which change nothing else.
+ * The mark is stored in /proc/PID/coredump_filter, which every descendant inherits: see core(5). It uses the filter's
+ * two bits for persistent memory (DAX), which change nothing else.
+ *
+ * Other marks would not work. A daemon loses its parent and its session, and can overwrite its environment. `sudo` also
+ * resets resource limits. A control group would need a systemd unit that delegates it.
  */
 
 import { writeFileSync } from "node:fs";
@@ -26,11 +28,11 @@ export function setOrigin(origin: Origin): void {
   try {
     writeFileSync("/proc/self/coredump_filter", String((filter & ~allMarks) | marks[origin]));
   } catch {
-    // `serf cleanup` then decides by the environment.
+    // Without the mark, `serf cleanup` recognizes a process by its environment variables.
   }
 }
 
-/** If this process has the agent's mark, the processes that `start` spawns before it returns get that of a run. */
+/** Calls `start`. If this process is marked "agent", the processes spawned during the call are marked "run". */
 export function startAsRun<T>(start: () => T): T {
   if (originOf(process.pid) !== "agent") return start();
   setOrigin("run");

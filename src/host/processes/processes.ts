@@ -1,4 +1,4 @@
-/** Knows other processes by what Linux shows of them, and ends all processes of a script. */
+/** Inspects other processes through /proc on Linux, and ends all processes of a script. */
 
 import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,14 +8,14 @@ export interface ProcessFacts {
   readonly parent: number;
   readonly group: number;
   readonly session: number;
-  /** In ticks since the boot. With the id, it tells a process from a later one. */
+  /** The start time, in clock ticks since boot. It distinguishes this process from a later one with the same pid. */
   readonly started: string;
 }
 
 /** Linux's O_PATH: a descriptor that refers to a file without opening it. Node has no constant for it. */
 export const keepOnly = 0x200000;
 const pollMs = 25;
-/** A process that waits for a disk dies only when that has answered. */
+/** How long to wait for processes to die after SIGKILL. One that is blocked on a disk dies only when the I/O ends. */
 const killedMs = 2_000;
 
 /** Reads a line of /proc/PID/stat. Returns undefined for another text, and for a process that has ended. */
@@ -28,7 +28,7 @@ export function parseProcess(stat: string): ProcessFacts | undefined {
     : { pid: Number(pid), parent: Number(parent), group: Number(group), session: Number(session), started };
 }
 
-/** Returns "" if the process has ended, or hides that file. */
+/** Reads /proc/PID/FILE. Returns "" if the process has ended, or the file may not be read. */
 export function readOfProcess(pid: number | string, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "latin1");
@@ -37,11 +37,14 @@ export function readOfProcess(pid: number | string, file: string): string {
   }
 }
 
-/** Keeps the pipes that a process prints to open until this process exits, so that it gets no SIGPIPE. Reads nothing. */
+/**
+ * Opens the read ends of the stdout and stderr pipes of process `pid`, so that it gets no SIGPIPE when it prints. They
+ * stay open until this process exits. Nothing is read from them.
+ */
 export function holdOutputs(pid: number): void {
   for (const output of [1, 2]) {
     try {
-      // Opening anything but a pipe, such as a device, could have an effect.
+      // Check the type with O_PATH first. Opening anything but a pipe, such as a device, could have side effects.
       const file = openSync(`/proc/${pid}/fd/${output}`, keepOnly);
       if (fstatSync(file).isFIFO()) openSync(`/proc/self/fd/${file}`, constants.O_RDONLY | constants.O_NONBLOCK);
       closeSync(file);
@@ -67,7 +70,7 @@ export function listProcesses(): ProcessFacts[] {
   return pids.flatMap((pid) => findProcess(pid) ?? []);
 }
 
-/** Changes when the machine boots, or the container starts anew. Empty if that is not known. */
+/** Returns a string that changes when the machine reboots or the container restarts, or "" if it cannot be read. */
 export function bootIdentity(): string {
   const boot = readOfProcess("sys", "kernel/random/boot_id").trim();
   return boot && `${boot} ${findProcess(1)?.started ?? ""}`;
@@ -75,7 +78,7 @@ export function bootIdentity(): string {
 
 /**
  * Ends the processes of a session on Unix: by `signal`, and by SIGKILL after `graceMs` or when `hurry` fires. Resolves
- * to whether all are dead. Those of another user cannot be ended.
+ * to whether all of them have exited. Processes of another user cannot be ended.
  */
 export async function endSession(
   leader: number,
@@ -98,18 +101,25 @@ export async function endSession(
   }
 }
 
-/** Returns "sh (712), sleep (713)", or "" if it has no processes. Their arguments can be secrets. */
+/**
+ * Lists the processes of a session, such as "sh (712), sleep (713)", or returns "" if there are none. Their arguments
+ * are left out, because they can contain secrets.
+ */
 export function describeSession(leader: number): string {
   const own = listProcesses().filter(({ session }) => session === leader);
   const names = own.slice(0, 8).map(({ pid }) => `${readOfProcess(pid, "comm").trim()} (${pid})`);
   return names.join(", ") || (signalSession(leader, 0) ? `process group ${leader}` : "");
 }
 
-/** Returns whether it has processes. Programs such as `timeout` leave the process group, but not the session. */
+/**
+ * Signals every process of a session, and returns whether there were any. Signalling the process group is not enough:
+ * programs such as `timeout` leave the group, but not the session.
+ */
 function signalSession(leader: number, signal: NodeJS.Signals | 0): boolean {
   const all = listProcesses();
   const own = all.filter(({ session }) => session === leader);
-  // Other systems have no list, and `hidepid` hides the processes of other users.
+  // Fall back to the process group if the list is incomplete, which a missing pid 1 shows. Only Linux has the list, and
+  // its mount option `hidepid` hides the processes of other users.
   if (own.length === 0 && !all.some(({ pid }) => pid === 1)) return signalProcess(-leader, signal);
   return own.map(({ pid }) => signalProcess(pid, signal)).includes(true);
 }

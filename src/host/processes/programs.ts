@@ -28,13 +28,13 @@ const timeoutMsDefault = 30_000;
 const graceMsDefault = 5_000;
 /** How long to wait for the end of the output after the program has exited. Child processes may keep it open. */
 const lingerMs = 500;
-/** How long a group may outlive its leader. It covers the longest `stop_timeout` of the plugin `process`. */
+/** How long a process group may outlive its leader. It covers the longest `stop_timeout` of the plugin `process`. */
 const groupGraceMs = 8_000;
 const stopSignals: readonly string[] = ["SIGTERM", "SIGINT", "SIGQUIT"];
 
 export class Programs {
   private readonly graceMs: number;
-  /** The running programs. Each process leads its process group. A program of `start` runs until that is empty. */
+  /** The running programs. Each leads a process group. A program from `start` stays here until its group is empty. */
   private readonly running = new Map<
     ChildProcess,
     { readonly id: number | undefined; readonly exited: Promise<void> }
@@ -120,7 +120,7 @@ export class Programs {
     clearTimeout(timer);
   }
 
-  /** As in a shell, the program can open /dev/stdout and /dev/stderr, where the system allows that. */
+  /** Spawns a program for `run`. If the system allows it, the program can open /dev/stdout and /dev/stderr by name. */
   private async spawnToEnd(command: readonly string[], options: RunOptions) {
     const pipes = openPipes(options.input);
     if (pipes === undefined) {
@@ -157,7 +157,8 @@ export class Programs {
       throw notStarted(file, messageOf(error));
     }
     const exited = exitOf(child).then(async () => {
-      // A program of `run` may leave a service behind, for instance after a reload.
+      // Only programs from `start` have an id. A program from `run` keeps its group, because it may leave a service
+      // running on purpose, for instance after a reload.
       if (id !== undefined) await this.endGroup(child);
       this.running.delete(child);
     });
@@ -175,7 +176,7 @@ export class Programs {
 
   /** Ends the processes that are left in the group of a program after its own exit. */
   private async endGroup(child: ChildProcess): Promise<void> {
-    // Many servers take a second signal as an order to skip their shutdown.
+    // Avoid sending a process a second stop signal, because many servers then skip their graceful shutdown.
     const sent = this.sentStopSignals.get(child);
     if (sent === undefined) this.send(child, "SIGTERM");
     else terminateIgnoring(child, sent);
@@ -190,7 +191,7 @@ export class Programs {
   }
 }
 
-/** One for standard input and output, and one for standard error. */
+/** Opens two `OpenableStdio`: the first for standard input and output, the second for standard error. */
 function openPipes(input: RunOptions["input"] = ""): readonly [OpenableStdio, OpenableStdio] | undefined {
   const out = openStdio(input);
   const error = out && openStdio("");
@@ -200,7 +201,7 @@ function openPipes(input: RunOptions["input"] = ""): readonly [OpenableStdio, Op
   return undefined;
 }
 
-/** Servers such as HAProxy and nginx are in folders that the PATH of an ordinary user lacks. They are searched last. */
+/** Appends the sbin folders to PATH. Servers such as HAProxy and nginx are there, but a user's PATH lacks them. */
 function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   if (!system.isUnix) return env;
   const folders = (env["PATH"] || "/usr/local/bin:/usr/bin:/bin").split(":");

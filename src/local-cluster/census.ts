@@ -7,9 +7,12 @@ export interface CountedNode {
 
 /** Compares the member lists of all nodes with the actual state of the cluster. */
 export interface Census {
-  /** Running nodes. */
+  /** The number of running nodes. */
   readonly nodes: number;
-  /** Nodes whose member list is complete: of this cluster's nodes, exactly the reachable ones are alive in it. */
+  /**
+   * The number of nodes whose member list is complete: it shows all nodes that they can reach as alive, no other node
+   * of this cluster as alive, and no member as suspect.
+   */
   readonly complete: number;
   /** The share of all expected member entries that exist, from 0 to 1. */
   readonly seen: number;
@@ -21,7 +24,7 @@ export interface Census {
 
 type Table = ReturnType<Agent["serf"]["memberlist"]["inspect"]>["table"];
 
-/** The last count at one node. */
+/** The last count of one node's member table. It is reused until the table or the node's group changes. */
 interface Count {
   readonly table: Table;
   changes: number;
@@ -61,7 +64,10 @@ export class CensusTaker {
     return { ...census, seen: wanted === 0 ? 1 : seen / wanted };
   }
 
-  /** Returns the same array until another node leaves, because `count` compares arrays by identity. */
+  /**
+   * Returns the group without the nodes that have left. The result is the same array until another node leaves, because
+   * `count` compares groups by identity.
+   */
   private withoutLeft(group: readonly CountedNode[]): readonly CountedNode[] {
     const present = this.present.get(group) ?? group;
     if (!present.some(hasLeft)) return present;
@@ -79,7 +85,8 @@ export class CensusTaker {
     const { table } = count;
     if (count.changes === table.changeCount && count.group === group) return count;
     const alive = table.countIn("alive");
-    // Counting states is cheap. Check the names only if enough members are alive.
+    // `right` is how many nodes of the group the table shows as alive. Looking up each name is slow, so the cheap count
+    // `alive` serves as an estimate while it is too low for the list to be complete.
     count.right = alive < group.length ? alive : group.filter(({ name }) => isAlive(table, name)).length;
     count.guests = alive > count.right ? alive - [...this.names].filter((name) => isAlive(table, name)).length : 0;
     count.changes = table.changeCount;

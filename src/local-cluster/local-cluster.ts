@@ -20,7 +20,7 @@ import { CutTransport, Partition } from "./partition.ts";
 
 export interface LocalClusterOptions {
   readonly nodes: number;
-  /** The first nodes of this number listen for RPC. */
+  /** How many nodes listen for RPC, counted from the first node. */
   readonly rpcNodes: number;
   /** The address of the first node. The others use the next free ports. Port 0 chooses free ports. */
   readonly bind: Endpoint;
@@ -45,15 +45,15 @@ export interface EventSpread {
 const eventLimitMs = 60_000;
 
 /**
- * Clusters of up to this size use fast failure detection. It needs eight stream ends per node, and here all nodes share
- * one CPU core and one limit of open files.
+ * Only clusters of up to this many nodes use fast failure detection. It keeps eight TCP sockets open per node, and here
+ * all nodes share one CPU core and one limit of open files.
  */
 const closelyWatchedMax = 250;
 
-/** Concurrent joins. A node answers up to 128 push/pulls at a time, and each of these asks another node. */
+/** The most joins that run at once. Each is a push/pull with another node, which answers up to 128 at a time. */
 const joinsAtOnce = 16;
 
-/** All nodes join one of the first nodes, up to this number. */
+/** The maximum number of hubs. The hubs are the nodes that start first, and every other node joins one of them. */
 const hubsMax = 16;
 
 /** The interval at which `repair` looks for nodes with an empty broadcast queue. */
@@ -67,7 +67,7 @@ const sharedTelemetry = { metrics: silentMetrics, render: () => "", totals: () =
 
 /**
  * A cluster of real agents in this process. Each agent has its own UDP and TCP sockets and its own member list. Unlike
- * with `serf agent`, the agents share the process, its metrics and one directory of messages.
+ * with `serf agent`, the agents share the process, its metrics and one `Directory` of member names and descriptors.
  */
 export class LocalCluster {
   private readonly options: LocalClusterOptions;
@@ -81,7 +81,7 @@ export class LocalCluster {
   private nextPort: number;
   private nextRpcPort: number;
   private isStopping = false;
-  /** The nodes' log lines at level WARN and above. */
+  /** The log lines at level WARN and above of the nodes without RPC. A node with RPC has its own log. */
   readonly warnings = new LogBuffer(64);
 
   constructor(options: LocalClusterOptions) {
@@ -112,7 +112,7 @@ export class LocalCluster {
    * Joins all nodes. Each node joins one of the first nodes (hubs) and later synchronizes with a hub once more. The
    * hubs synchronize with each other in between, so they know every node.
    *
-   * Until then, no node sends broadcasts, and the messages queued meanwhile are dropped if all lists are complete.
+   * Broadcasts stay off until these steps are done. If all member lists are then complete, the queued ones are dropped.
    * Otherwise 1,000 nodes would each announce 1,000 joins to all others, which keeps one process busy for minutes.
    *
    * Rejects with JOIN_FAILED.
@@ -218,7 +218,8 @@ export class LocalCluster {
         const agent = await this.startAgentAt(name, port, rpcPort, servesRpc);
         // `join` turns broadcasts on when all nodes have joined.
         agent.serf.memberlist.disseminate("none");
-        // A seed joins each unknown member that probes it, and announces that to all.
+        // A node that has never tried to join an address acts as a seed: it joins each unknown member that probes it,
+        // and announces that join to all members. Setting this flag prevents that.
         agent.serf.joining.hasTriedAddresses = true;
         return { agent, name, endpoint: agent.bound };
       } catch (error) {

@@ -35,7 +35,7 @@ export class Partition {
 
 /**
  * Drops packets and streams that would cross a partition, without an error, as a real network does. Every node has such
- * a transport, so it only filters what the node sends. Streams that are already open continue.
+ * a transport, so filtering outgoing traffic is enough. Streams that are already open continue.
  */
 export class CutTransport implements Transport {
   private readonly inner: Transport;

@@ -41,7 +41,7 @@ export class AgentServices {
     }
   }
 
-  /** Resolves when the lists of instances have arrived. They stay current until `stop`. */
+  /** Resolves when the members' lists of service instances have arrived. The agent keeps them current until `stop`. */
   followInstances(): Promise<void> {
     this.stopFollowing ??= this.agent.catalog.follow();
     return new Promise((resolve) => this.agent.catalog.whenComplete(resolve));

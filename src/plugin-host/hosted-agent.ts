@@ -16,7 +16,7 @@ export interface HostedAgent {
     readonly joining: { readonly isLooking: boolean; watch(listener: () => void): () => void };
     readonly membership: { member(name: string): SerfMember | undefined };
   };
-  /** It reports every change at once. Events arrive later, because they are coalesced. */
+  /** The catalog reports each change of a member at once. `onEvent` reports it later, because events are coalesced. */
   readonly catalog: Pick<Catalog, "onChange" | "inPools" | "follow" | "whenComplete" | "isKept">;
   onEvent(listener: (event: SerfEvent) => void): () => void;
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;

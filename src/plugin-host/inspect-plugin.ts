@@ -8,7 +8,7 @@ const inspectTimeoutMs = 30_000;
 
 export interface Inspection {
   readonly description: PluginDescription;
-  /** The options, including those that `setup.texts` adds. */
+  /** The plugin's options, including the `key=value` arguments of a command (`setup.texts`). */
   readonly options: KeyedOptions;
 }
 

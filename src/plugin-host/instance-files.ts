@@ -75,13 +75,13 @@ export class InstanceFiles {
     if (problem !== undefined) throw failed(problem);
   }
 
-  /** Returns the copy of the last configuration that a load balancer has served. */
+  /** Returns the saved copy of the last configuration with which this instance's load balancer served its pools. */
   readServed(name: string): InstanceConfig | undefined {
     const config = this.readFile(name, this.servedPathOf(name));
     return "problem" in config ? undefined : config;
   }
 
-  /** Saves or removes that copy. The instance works without it, so failures are ignored. */
+  /** Saves or removes the copy that `readServed` returns. The instance works without it, so failures are ignored. */
   writeServed(name: string, config: InstanceConfig | undefined): void {
     const path = this.servedPathOf(name);
     try {
@@ -90,7 +90,7 @@ export class InstanceFiles {
     } catch {}
   }
 
-  /** Returns the balancer that the instance has announced last. A damaged file counts as none. */
+  /** Returns the balancer that the instance last announced to the cluster, or undefined if its file is damaged. */
   readBalancer(name: string): AnnouncedBalancer | undefined {
     try {
       return readStateFile(this.balancerPathOf(name), { what: "note", schema: balancerSchema, hint: "" });
@@ -99,7 +99,7 @@ export class InstanceFiles {
     }
   }
 
-  /** As `writeServed`. */
+  /** Saves or removes the file that `readBalancer` reads. The instance works without it, so failures are ignored. */
   writeBalancer(name: string, balancer: AnnouncedBalancer | undefined): void {
     const path = this.balancerPathOf(name);
     if (balancer !== undefined || existsSync(path)) writeStateFile(path, balancer);

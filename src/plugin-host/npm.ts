@@ -10,7 +10,7 @@ import type { PluginFound } from "../rpc/plugin-actions.ts";
 
 const installTimeoutMs = 5 * 60_000;
 const searchTimeoutMs = 30_000;
-/** The keyword that marks packages with plugins. */
+/** The npm keyword that marks a package as a plugin. */
 const keyword = "serf-ts-plugin";
 
 /**

@@ -5,7 +5,7 @@ import type { QueryEvent } from "../serf/events/events.ts";
 
 const callTimeoutMs = 30_000;
 const callsMax = 256;
-/** Queries that the plugin may have open at once. */
+/** The most queries that may wait for the plugin's answer at once. */
 const queriesMax = 256;
 
 interface QuestionDeps {

@@ -4,29 +4,29 @@ import { ownerRefusal, type PluginAccess, type PluginCaller, whyRestricted } fro
 import type { PluginActionName, PluginOptionView } from "../rpc/plugin-actions.ts";
 
 export interface ActionRule {
-  /** The client chooses a command, code or a path, or can read secrets. */
+  /** Only the agent's owner may use the action: it lets a client choose a command, code or a path, or read secrets. */
   readonly needsOwner: boolean;
-  /** It changes the files of the plugins. */
+  /** The action changes the plugins' files, so `plugin_access=files` forbids it. */
   readonly changes: boolean;
 }
 
 export const actionRules: Readonly<Record<PluginActionName, ActionRule>> = {
   list: { needsOwner: false, changes: false },
   search: { needsOwner: false, changes: false },
-  // See `withoutTexts`.
+  // Any client may ask, because `withoutTexts` hides possible secrets from all but the owner.
   info: { needsOwner: false, changes: false },
-  // `serf monitor` shows the same lines.
+  // Any client may read a plugin's log, because `serf monitor` shows the same lines.
   logs: { needsOwner: false, changes: false },
   install: { needsOwner: true, changes: true },
   configure: { needsOwner: true, changes: true },
   enable: { needsOwner: false, changes: true },
   disable: { needsOwner: false, changes: true },
   remove: { needsOwner: false, changes: true },
-  // Unless the plugin declares its action as `open`.
+  // This rule does not apply to an action that its plugin declares as `open`. Any client may call such an action.
   call: { needsOwner: true, changes: false },
 };
 
-/** Resolves to the message for a client that may not do `what`, such as "plugin install". */
+/** Resolves to an error message if the client may not do `what`, such as "plugin install", and else to undefined. */
 export async function findRefusal(
   what: string,
   rule: ActionRule,

@@ -12,7 +12,7 @@ import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
 import { findEntry, sourceOf } from "./sources.ts";
 
-/** How long to wait for an instance to start before it is stopped for good. */
+/** How long disabling or removing an instance waits for it to finish starting. */
 const retireWaitMs = 5_000;
 
 type Texts = readonly (readonly [key: string, text: string])[];
@@ -164,7 +164,10 @@ export class PluginAdmin {
     return instance;
   }
 
-  /** A mistake in a load balancer's file must not freeze its servers. It keeps what it served, as after SIGHUP. */
+  /**
+   * Starts an instance when the agent starts. If a load balancer's file has a mistake, the instance runs with the last
+   * configuration that it served, as it does after SIGHUP. Otherwise nothing would update the balancer's servers.
+   */
   private async resume(instance: PluginInstance): Promise<void> {
     const { config } = instance;
     const served = this.host.options.files?.readServed(config.name);
@@ -234,7 +237,7 @@ export class PluginAdmin {
     const { config: before, cause } = instance;
     let { automatic } = instance;
     const dependants = this.host.dependantsOf(instance);
-    // Its dependants are about to stop, and an automatic instance without dependants would be removed.
+    // Clear the flag during the restart. The dependants stop next, and the host removes an unused automatic instance.
     instance.automatic = false;
     // Dependants stop first and start again when the instance runs.
     await Promise.all(dependants.map((dependant) => dependant.halt()));
@@ -267,7 +270,7 @@ export class PluginAdmin {
     return inspectPlugin(setup, spawn, timers);
   }
 
-  /** Checks that every plugin it needs is available, and that none of them needs it in turn. */
+  /** Checks that all dependencies of a plugin are available, and that none of them is circular. */
   private async checkBases(config: InstanceConfig, { name, buildsOn }: PluginDescription, trail: readonly string[]) {
     if (trail.includes(name))
       throw new SerfError("PLUGIN_INVALID", `Circular dependency: ${[...trail, name].join(" needs ")}`);
@@ -337,7 +340,10 @@ export class PluginAdmin {
     return instance;
   }
 
-  /** Returns what the instance's file has. Throws if a command would overwrite an operator's edit. */
+  /**
+   * Returns the configuration that is in the instance's file. Throws if the file has an edit that the agent could not
+   * apply and has not kept in `refused`, because a command that saves the file would overwrite that edit.
+   */
   private savedConfigOf({ fileProblem, refused, config }: PluginInstance): InstanceConfig {
     if (fileProblem === "" || refused !== undefined) return refused ?? config;
     throw new SerfError(

@@ -11,7 +11,7 @@ const options = [
   { type: "text" },
 ];
 
-/** An agent with the plugin "web", and one client. */
+/** Creates a fake agent with the plugin "web", and one client. */
 function setUp(access: PluginAccess, client: "the owner" | "another user") {
   const performed: unknown[] = [];
   const logged: string[] = [];

@@ -96,7 +96,7 @@ export class PluginCommands {
     throw new SerfError("PLUGIN_REFUSED", refusal);
   }
 
-  /** The log of an instance, which also reports new lines. Throws PLUGIN_UNKNOWN. */
+  /** Returns the log of an instance. The caller can also subscribe to its new lines. Throws PLUGIN_UNKNOWN. */
   logs(instance: string): LogBuffer {
     return this.admin.find(instance).logs;
   }
@@ -135,7 +135,7 @@ export class PluginCommands {
     return { plugins: npm ? [...found, ...(await searchPackages(word))] : found };
   }
 
-  /** Throws PLUGIN_UNKNOWN. */
+  /** Returns whether the plugin lets every client call this action. Throws PLUGIN_UNKNOWN. */
   private isOpen({ name: wanted, action }: PluginActionInput<"call">): boolean {
     return this.admin.find(wanted).description?.actions[action]?.open === true;
   }

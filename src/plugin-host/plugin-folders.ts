@@ -1,8 +1,8 @@
 /**
  * Chooses the plugin directories of an agent.
  *
- * In the image, the agent reads plugin files in /etc/serf/plugins, and saves changes to them there. It saves newly
- * installed plugins in /var/lib/serf, unless only /etc/serf or /etc/serf/plugins is a writable volume.
+ * In the container image, the agent reads plugin files in /etc/serf/plugins, and saves changes to them there. It saves
+ * newly installed plugins in /var/lib/serf, unless only /etc/serf or /etc/serf/plugins is a writable volume.
  */
 
 import { statSync } from "node:fs";
@@ -16,13 +16,16 @@ import { isLastingVolume } from "../host/files/volumes.ts";
 type Places = Pick<AgentConfig, "pluginDir" | "dataDir" | "configPaths">;
 
 export interface PluginFolders {
-  /** An instance is read and changed in the first that has its file. So a saved copy never hides a deployed file. */
+  /**
+   * All plugin directories. The agent reads and changes an instance's file in the first directory that has it. So a
+   * copy that the agent has saved never hides a file that the operator has deployed with the configuration.
+   */
   readonly all: readonly string[];
-  /** The one for new instances. */
+  /** The directory in which the agent saves new instances. */
   readonly home: string;
 }
 
-/** Undefined if the agent has no place for plugins. */
+/** Returns undefined if the agent has no plugin directory, data directory or configuration path. */
 export function choosePluginFolders(places: Places, isVolume = isLastingVolume): PluginFolders | undefined {
   const { pluginDir } = places;
   if (pluginDir !== "") return { all: [resolve(pluginDir)], home: resolve(pluginDir) };
@@ -30,7 +33,7 @@ export function choosePluginFolders(places: Places, isVolume = isLastingVolume):
   const first = all[0];
   const last = all.at(-1);
   if (first === undefined || last === undefined) return undefined;
-  // A container may keep only its configuration over a replacement.
+  // New instances go to the data directory, unless only the configuration directory outlives the container.
   const lasts = (folder: string) => [folder, dirname(folder)].some((path) => isVolume(path) && mayWrite(path));
   return { all, home: first !== last && lasts(first) && !lasts(last) ? first : last };
 }

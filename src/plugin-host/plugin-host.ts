@@ -20,7 +20,7 @@ import type { SpawnThread } from "./worker-thread.ts";
 
 export interface PluginHostOptions {
   readonly agent: HostedAgent;
-  /** For plugins that connect to the agent as a client. */
+  /** The settings with which a plugin can connect to the agent as an RPC client. */
   readonly rpcAccess: RpcAccess;
   readonly services: PluginServices;
   readonly spawn: SpawnThread;
@@ -50,7 +50,7 @@ export class PluginHost {
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));
   }
 
-  /** Adds an instance, which `begin` starts. */
+  /** Adds an instance without starting it. Call the instance's `begin` to start it. */
   add(config: InstanceConfig, automatic = false): PluginInstance {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
@@ -66,7 +66,7 @@ export class PluginHost {
     return instance;
   }
 
-  /** Forgets an instance that has stopped, and its balancer. */
+  /** Forgets an instance that has stopped, and stops announcing its balancer to the cluster. */
   delete(name: string): void {
     this.instances.get(name)?.announceBalancer(undefined);
     this.instances.delete(name);
@@ -113,8 +113,8 @@ export class PluginHost {
   }
 
   /**
-   * Returns the instance that serves those who need a plugin: the one named like the plugin, or else the first enabled
-   * one.
+   * Returns the instance that other plugins use if they depend on `plugin`. It is the enabled instance that is named
+   * like the plugin, or else the plugin's first enabled instance.
    */
   baseFor(plugin: string): PluginInstance | undefined {
     const enabled = [...this.instances.values()].filter(({ config }) => config.plugin === plugin && config.enabled);
@@ -176,7 +176,11 @@ export class PluginHost {
     throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
   }
 
-  /** An instance that has served keeps its place. Among the others, a new one yields, and then the later name. */
+  /**
+   * Returns the other instances of the same plugin that have priority over this one if both want the same file or
+   * address. An instance that has served its pools always has priority. If neither has served, this one yields if it
+   * was just added or changed, or if its name sorts later.
+   */
   private rivalsOf({ name, plugin }: InstanceConfig, cause: StartCause): InstanceConfig[] {
     const yields = (other: string) => !this.instances.get(name)?.served && (cause !== "restart" || other < name);
     return [...this.instances.values()]
@@ -184,7 +188,7 @@ export class PluginHost {
       .flatMap(({ served, config }) => served ?? (yields(config.name) ? config : []));
   }
 
-  /** Plugins see the end of the search for the cluster as a change of this node. */
+  /** Reports the local member to the plugins as changed whenever this node starts or stops looking for its cluster. */
   private followJoining(): () => void {
     const { serf } = this.options.agent;
     let wasLooking = serf.joining.isLooking;
@@ -276,12 +280,12 @@ export class PluginHost {
   }
 
   private addAutomatic(plugin: string): PluginInstance | undefined {
-    // If an instance of that name is disabled or broken, the operator meant that one. Do not replace it.
+    // Do not replace a disabled or broken instance of that name: the operator intends that instance to be used.
     if (!Object.hasOwn(this.options.builtIn, plugin) || this.instances.has(plugin)) return undefined;
     const base = this.add(builtInConfig(plugin), true);
     if (this.options.builtIn[plugin]!.startsOnDemand) {
       base.standBy();
-      // The plugin directory looks the same with and without the thread.
+      // Create the data directory now, so that the plugin directory looks the same before and after the thread starts.
       void this.makeDataDirectory(plugin).catch(() => undefined);
     } else base.begin();
     return base;

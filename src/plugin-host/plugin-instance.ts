@@ -34,7 +34,7 @@ export interface InstanceDeps {
   log(level: LogLevel, line: string): void;
 }
 
-/** A plugin instance over all its sessions. It keeps the state, the log and the schedule of retries. */
+/** A plugin instance. It keeps the state, the log and the schedule of retries across its threads (sessions). */
 export class PluginInstance {
   config: InstanceConfig;
   /** The instance was not installed. It runs because other plugins need it. */
@@ -43,24 +43,27 @@ export class PluginInstance {
   /** The description from the last session that could be loaded. */
   description: PluginDescription | undefined;
   status = "";
-  /** The failed members that it keeps in its pools. */
+  /** The names of the failed members that the plugin keeps in its pools. */
   kept: readonly string[] = [];
   failOpenEndpoints: ReadonlySet<string> = new Set();
-  /** False while a load balancer does not serve the pools of `config`. */
+  /** False while the plugin's load balancer serves its pools with neither the current nor the former options. */
   isServing = true;
-  /** The last configuration that a load balancer has served, also in an earlier run of the agent. */
+  /** The last configuration with which the plugin's load balancer served its pools. It survives agent restarts. */
   served: InstanceConfig | undefined;
   problem = "";
   restarts = 0;
-  /** Why it starts. Further attempts have the same cause, until one succeeds. */
+  /** Why the plugin is being started. Retries keep the same cause until a start succeeds. */
   cause: StartCause = "restart";
   /** The problem with the instance's file, or an empty string. */
   fileProblem = "";
-  /** What the file had at the agent's start, if `served` runs in its place. Commands can still correct it. */
+  /**
+   * The configuration that was in the instance's file when the agent started, if it failed to load and `served` runs
+   * instead. Commands such as `serf plugin configure` start from it, so they can still correct it.
+   */
   refused: InstanceConfig | undefined;
   readonly logs = new LogBuffer(512, 4096);
   session: PluginSession | undefined;
-  /** True from `standBy` until its first thread runs or has ended. */
+  /** True while the instance counts as running without a started thread: from `standBy` until one starts or ends. */
   isOnStandby = false;
 
   private readonly deps: InstanceDeps;
@@ -86,7 +89,7 @@ export class PluginInstance {
     return this.state === "running" || this.isOnStandby;
   }
 
-  /** Counts as running, but leaves the start of its thread to the first call. */
+  /** Marks the instance as running without starting its thread. The first call to the plugin starts the thread. */
   standBy(): void {
     this.isOnStandby = true;
     this.enter("running");
@@ -116,7 +119,7 @@ export class PluginInstance {
     }
   }
 
-  /** Starts the plugin. Everything that it needs is running. */
+  /** Starts the loaded plugin. Call this only when all plugins that it needs are running. */
   proceed(selfName: string, members: readonly PluginMember[]): void {
     this.session?.start(selfName, members);
     this.enter("starting");
@@ -135,7 +138,10 @@ export class PluginInstance {
     this.announceDisabled(this.balancer);
   }
 
-  /** The balancer of a disabled plugin stays announced if a probe can tell whether it runs. */
+  /**
+   * Keeps announcing the balancer of a disabled plugin only if its address or ports are known. A probe can then show
+   * whether the balancer still runs.
+   */
   announceDisabled(balancer: AnnouncedBalancer | undefined): void {
     this.announceBalancer(balancer?.frontend || balancer?.ports ? balancer : undefined);
   }
@@ -159,14 +165,14 @@ export class PluginInstance {
     void this.session?.stop(reason);
   }
 
-  /** Resolves when the plugin runs, or with the reason why it does not run now. */
+  /** Resolves to undefined when the plugin runs or if it is disabled, or to the reason why it cannot start now. */
   settled(): Promise<string | undefined> {
     if (this.state === "running" || this.state === "disabled") return Promise.resolve(undefined);
     if (this.state === "failed") return Promise.resolve(this.problem);
     return new Promise((resolve) => this.waiters.push(resolve));
   }
 
-  /** Resolves `settled` with a reason: the plugin cannot start until another one runs. */
+  /** Resolves the pending `settled` calls with `reason`, because a plugin that this one needs has failed. */
   reportBlocked(reason: string): void {
     for (const resolve of this.waiters.splice(0)) resolve(reason);
   }

@@ -1,6 +1,6 @@
 /**
- * The instances of services that plugins have declared. They outlast a plugin's failure and a restart of the agent, until
- * the plugin declares them anew. Their checks decide meanwhile.
+ * The service instances that plugins have declared. They outlast a plugin's failure and a restart of the agent, until
+ * the plugin declares them again. Until then, their health checks decide whether they are available.
  */
 
 import { join } from "node:path";
@@ -12,18 +12,21 @@ import type { PluginServiceOptions } from "../plugins/plugin.ts";
 import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
-/** Returns a problem for each instance, which is empty if it is accepted. */
+/** Declares a plugin's service instances. Returns a string for each: why it was refused, or "" if it was accepted. */
 type Declare = (plugin: string, instances: readonly PluginServiceOptions[]) => readonly string[];
 
 const schema = v.object({
   atMs: v.number(),
-  /** Absent before 0.8.0. */
+  /** Identifies the machine's boot. Files written by versions before 0.8.0 lack this field. */
   boot: v.optional(v.string()),
   instances: v.array(v.custom<PluginServiceOptions>(() => true)),
   urls: v.optional(savedUrls),
 });
 
-/** Leaves out the start of process 1. An agent in a container of its own restarts while the other containers run on. */
+/**
+ * Identifies the machine's boot, without the start time of process 1 that `bootIdentity` appends. That time changes
+ * when the agent's own container restarts, although the containers of the service instances keep running.
+ */
 const machineBoot = () => bootIdentity().split(" ")[0];
 
 export class PluginServices {
@@ -44,7 +47,7 @@ export class PluginServices {
     return problems;
   }
 
-  /** Leaves a state file for the next process, which can be of an older version. */
+  /** Saves each plugin's service instances in a state file for the next agent, which may be an older version. */
   handOver(): void {
     for (const [plugin, instances] of this.files ? this.declared : [])
       writeStateFile(this.pathOf(plugin), {
@@ -56,8 +59,8 @@ export class PluginServices {
   }
 
   /**
-   * Call it before the agent joins. A state file counts once, and only for a restart: after a pause or a boot, its
-   * ports can belong to other containers.
+   * Restores the service instances that `handOver` saved, and deletes the state files. Call it before the agent joins.
+   * A file is ignored after a long downtime or a reboot, because its ports can then belong to other containers.
    */
   takeOver(): void {
     try {
@@ -70,7 +73,7 @@ export class PluginServices {
           this.set(name, withUrls(savedState.instances, savedState.urls));
       }
     } catch {
-      // The plugins declare their instances in a moment.
+      // The saved state is not essential: the plugins declare their instances again when they start.
     }
   }
 

@@ -26,7 +26,6 @@ const stopTimeoutMs = 10_000;
 const terminateTimeoutMs = 5_000;
 const bufferBytesMax = 512 * 1024 * 1024;
 
-/** The functions and services that a session uses. */
 export interface SessionDeps {
   readonly spawn: SpawnThread;
   readonly timers: TimerSource;
@@ -43,7 +42,7 @@ export interface SessionDeps {
   use(input: RequestInput<"use">): Promise<unknown>;
 }
 
-/** Called in the order of events. `ended` is the last call. */
+/** A session calls these methods in the order in which things happen. `ended` is the last call. */
 export interface SessionListener {
   loaded(description: PluginDescription, options: Readonly<Record<string, unknown>>): void;
   started(): void;
@@ -52,7 +51,7 @@ export interface SessionListener {
   ended(reason: string | undefined): void;
 }
 
-/** A plugin from the start of its thread to the end. The session owns the thread and serves its requests. */
+/** A plugin for the lifetime of one thread. The session owns the thread and serves its requests. */
 export class PluginSession {
   /** The names of the queries that the plugin answers. */
   answering: ReadonlySet<string> = new Set();
@@ -63,7 +62,7 @@ export class PluginSession {
   private readonly feed: UpdateFeed;
   private readonly budget: RequestBudget;
   private readonly questions: OpenQuestions;
-  /** Resolvers for lines that the thread has not handled yet, by the number of the program. */
+  /** By program id: a promise resolver for each batch of output lines that the thread has not handled yet. */
   private readonly linesTaken = new Map<number, (() => void)[]>();
   private cancelPing: (() => void) | undefined;
   private cancelDeadline: (() => void) | undefined;
@@ -102,7 +101,7 @@ export class PluginSession {
     this.ping();
   }
 
-  /** Starts the plugin. Everything that it needs is running. */
+  /** Starts the loaded plugin. Call this only when all plugins that it needs are running. */
   start(selfName: string, members: readonly PluginMember[]): void {
     this.setDeadline(startTimeoutMs, "it has not started");
     this.thread.post({ kind: "start", selfName, members });

@@ -2,7 +2,7 @@ import { SerfError } from "../base/errors.ts";
 import { TokenBucket } from "../base/limits/token-bucket.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 
-/** Requests that a plugin may make at once after a pause, and per second in the long run. */
+/** A plugin may make `burst` requests at once after a pause, and `perSecond` requests a second in the long run. */
 const burst = 500;
 const perSecond = 500;
 const waitingMax = 1024;

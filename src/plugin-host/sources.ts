@@ -1,4 +1,4 @@
-/** Finds the module of a plugin from what the operator names. */
+/** Finds the module of a plugin from the built-in name, path or npm package that the operator has given. */
 
 import { existsSync, statSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
@@ -8,7 +8,8 @@ import type { PluginSource } from "../plugins/thread/messages.ts";
 import type { InstanceConfig } from "./instance-config.ts";
 
 /**
- * The usual module names, for a folder whose package.json does not name one. TypeScript requires a Node that runs it.
+ * The module names to try in a folder whose package.json does not name one. The `.ts` names are tried only if this
+ * version of Node runs TypeScript.
  */
 const usualEntries = ["index.js", "index.mjs", "index.cjs", "plugin.js", "plugin.mjs", "plugin.cjs"];
 const typescriptEntries = ["index.ts", "plugin.ts"];
@@ -64,8 +65,8 @@ function entryOfPackage(folder: string): string | undefined {
 }
 
 /**
- * Resolves the `exports` of a package.json: a string, or the first matching condition. If there are several entries,
- * "." counts.
+ * Resolves the `exports` of a package.json: a string, or the first matching condition. If the package exports several
+ * paths, the path "." is used.
  */
 function entryOfExports(exports: unknown): string | undefined {
   if (typeof exports === "string") return exports;

@@ -2,7 +2,7 @@ import type { PluginMember } from "../plugins/plugin.ts";
 import type { PluginOccurrence, PluginUpdate } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 
-/** Events that wait for a slow plugin. Beyond this limit the oldest are dropped. */
+/** The most events that may wait for a slow plugin. Beyond this limit the oldest are dropped. */
 const eventsMax = 1024;
 /** Changes within this time are sent together. */
 const gatherMs = 1;

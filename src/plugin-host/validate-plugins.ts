@@ -50,12 +50,18 @@ export async function validatePlugins(
   return result;
 }
 
-/** To check its options, a plugin's module is loaded. The agent's user can often write to the plugin directory. */
+/**
+ * Returns true if this process is root and another user can change one of the paths. Checking a plugin's options loads
+ * its module, so that user's code would run as root. The agent's user can often write to the plugin directory.
+ */
 function wouldGainRoot(paths: readonly string[]): boolean {
   return process.geteuid?.() === 0 && !paths.flatMap((path) => [path, realpathSync(path)]).every(belongsToRoot);
 }
 
-/** Others can write to a sticky directory such as /tmp, but cannot replace its entries. */
+/**
+ * Returns whether only root can change the path and its parent directories. A sticky directory such as /tmp passes:
+ * other users can write to it, but cannot replace root's entries.
+ */
 function belongsToRoot(path: string): boolean {
   const stats = lstatSync(path);
   const isShared = (stats.mode & 0o002) !== 0 || ((stats.mode & 0o020) !== 0 && stats.gid !== 0);

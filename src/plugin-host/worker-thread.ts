@@ -14,14 +14,14 @@ export interface ThreadHandle {
 
 export interface ThreadListener {
   received(message: FromThread): void;
-  /** Called once, as the last call. */
+  /** Called once, when the thread has ended. No message arrives afterwards. */
   ended(why: string): void;
 }
 
 export type SpawnThread = (setup: ThreadSetup, listener: ThreadListener) => ThreadHandle;
 
 const heapMbMax = 256;
-/** A busy thread fills its young generation and keeps it, so this is a cost of every running plugin. */
+/** Limits V8's young generation. A busy thread fills it and keeps the memory, so every running plugin costs this. */
 const youngMbMax = 4;
 
 /** Returns a function that starts threads with the module at `path`. Each thread has its own heap limit. */

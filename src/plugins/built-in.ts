@@ -3,9 +3,12 @@ import type { Plugin } from "./plugin.ts";
 interface BuiltInPlugin {
   /** Repeats the description of the declaration, so that listing plugins does not load them. */
   readonly description: string;
-  /** It controls programs by signals. */
+  /** The plugin controls programs by signals, which Windows lacks. */
   readonly needsUnix?: true;
-  /** Without options, it only answers calls. So an instance that runs for other plugins needs no thread before the first. */
+  /**
+   * Without options, the plugin only answers calls from other plugins. So an instance that exists only for them gets
+   * its thread at the first call.
+   */
   readonly startsOnDemand?: true;
   load(): Promise<{ readonly plugin: Plugin }>;
 }

@@ -63,7 +63,7 @@ export interface PluginAction {
   readonly doc: string;
   /**
    * Lets every RPC client use the action, not only the agent's owner. Set it only if the action shows no secret, and if
-   * its words choose no command, code or path.
+   * its arguments cannot choose a command, code or a path.
    */
   readonly open?: boolean;
 }
@@ -71,8 +71,8 @@ export interface PluginAction {
 /** The result of `start`. */
 export interface RunningPlugin {
   /**
-   * Ends the work that the plugin started without its context. The context ends its own timers and programs. The limit
-   * is 10 seconds.
+   * Releases what the plugin has opened itself, such as sockets. Timers and programs that were started through the
+   * context end automatically. The time limit is 10 seconds.
    */
   stop?(ending: PluginEnding): void | Promise<void>;
   /**

@@ -11,7 +11,7 @@ import { Scheduler } from "../runtime/scheduler.ts";
 import { plugin } from "./index.ts";
 import { type CheckPluginOptions, taggedCheckFields as checkFields } from "./options.ts";
 
-/** Exit codes by command line, 0 at first. */
+/** Creates a bench. A test sets a command's outcome in `results`, by command line. The default is exit code 0. */
 function benchOf(checks: readonly object[], tags: Readonly<Record<string, string>> = {}) {
   const results: Record<string, Partial<ProcessResult>> = {};
   const bench = createPluginBench(plugin, {

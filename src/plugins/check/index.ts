@@ -36,10 +36,10 @@ class HealthWatch implements RunningPlugin {
   private readonly loops: readonly CheckLoop[];
   private isInMaintenance: boolean;
   private readonly tags: readonly ServiceTag[];
-  /** The tags of this node that were set last, by key. */
+  /** The last known value of each tag of this node, by key. An unchanged value is not sent again. */
   private readonly sentTags: Map<string, string | undefined>;
   private tagProblem: string | undefined;
-  /** Tags are updated one after another. */
+  /** The latest update of the tags. The next one waits for it, so that updates never overlap. */
   private turn: Promise<void> = Promise.resolve();
 
   constructor(context: PluginContext<CheckPluginOptions>) {
@@ -63,7 +63,8 @@ class HealthWatch implements RunningPlugin {
         ),
     );
     this.sentTags = new Map(Object.entries(members.self().tags));
-    // Maintenance and an unreachable address hide the value that this plugin has set before.
+    // While the node is in maintenance or unreachable, its health tag shows "down", whatever this plugin has set.
+    // So treat the value as unknown, and send it again.
     if (this.isInMaintenance || isCutOff(members.self())) this.sentTags.set(healthTag, undefined);
   }
 
@@ -74,7 +75,7 @@ class HealthWatch implements RunningPlugin {
     await this.runAll();
   }
 
-  /** Marks the services as healthy if the plugin is removed. Otherwise a service that is down now would stay down. */
+  /** If the plugin is removed, marks its services as healthy, because nothing would ever reset a "down" tag. */
   async stop(ending: PluginEnding): Promise<void> {
     for (const loop of this.loops) loop.stop();
     await this.turn;
@@ -93,7 +94,7 @@ class HealthWatch implements RunningPlugin {
     await Promise.all(this.loops.map((loop) => loop.runNow()));
   }
 
-  /** Maintenance is the time to replace a service, so its end asks for new results. */
+  /** Runs all checks again when maintenance ends, because a service may have been replaced during it. */
   private followMaintenance(): Promise<void> | undefined {
     if (this.isInMaintenance === (maintenanceOf(this.context.members.self()) !== undefined)) return undefined;
     this.isInMaintenance = !this.isInMaintenance;
@@ -128,8 +129,8 @@ class HealthWatch implements RunningPlugin {
     try {
       await this.context.tags.update(Object.fromEntries(set), removed);
     } catch (error) {
-      // After a timeout, the agent has the tags and continues to send them. After other errors, the next result
-      // retries.
+      // A timeout counts as success: the agent has set the tags, and continues to broadcast them. After any other
+      // error, the update is tried again at the next result of a check.
       if (!(error instanceof SerfError) || error.code !== "TIMEOUT") {
         this.tagProblem = `cannot set the tags of this node: ${messageOf(error)}`;
         return;

@@ -34,7 +34,7 @@ describe("service tags", () => {
     const tag = new ServiceTag("web", [check]);
     const returns: number[] = [];
     const downs: number[] = [];
-    // It fails every other second, for five hours.
+    // The check fails every other second, for five hours.
     for (let second = 0; second < 5 * 3600; second++) {
       const before = tag.isUp;
       check.isUp = second % 2 === 0;
@@ -68,7 +68,10 @@ describe("service tags", () => {
   });
 });
 
-/** "+" passes and "-" fails. "P" and "F" do so during maintenance, and "h" lets an hour pass. */
+/**
+ * Each character is one result of the check: "+" passes and "-" fails. "P" passes and "F" fails during maintenance.
+ * "h" passes an hour later.
+ */
 test.each([
   ["returns at once from an outage during maintenance", "+-+-+-+F+", true],
   ["waits if maintenance ended before the outage", "+-+-+-+P-+", false],

@@ -3,10 +3,10 @@
 /** How often a service can come back within an hour without a delay. */
 const returnsFree = 3;
 const hourMs = 3_600_000;
-/** The minimum time between further returns. */
+/** Once a service has come back `returnsFree` times in an hour: the minimum time from one recovery to the next. */
 const returnPauseMs = 600_000;
 
-/** The values of a tag. */
+/** The key of a tag, and its values while the service is up and down. */
 export interface TagValues {
   readonly key: string;
   readonly up: string;
@@ -28,9 +28,9 @@ interface Watched {
 }
 
 /**
- * Combines the checks of one service. It is down as soon as one of them is down, and up when all are up. After three
- * returns within an hour, it stays down for at least ten minutes after the last one. So a flapping service changes its
- * tag fewer than 20 times an hour. An outage during maintenance does not count.
+ * Combines the checks of one service. The service is down as soon as one check is down, and up when all are up. After
+ * three recoveries within an hour, the next must wait until ten minutes after the last. So a flapping service changes
+ * its tag fewer than 20 times an hour. An outage during maintenance does not count.
  */
 export class ServiceTag {
   readonly text: string;
@@ -54,7 +54,7 @@ export class ServiceTag {
     return this.checks.every(({ isUp }) => isUp);
   }
 
-  /** Call this after every result, and when maintenance begins. */
+  /** Updates `isUp` from the checks. Call it after every result of a check, and when maintenance begins. */
   review(nowMs: number, isInMaintenance = false): void {
     if (this.checks.some(({ isUp }) => isUp === false)) this.isUp = false;
     this.isPlanned ||= isInMaintenance && this.isUp === false;

@@ -8,7 +8,7 @@ import { table } from "../text/table.ts";
 import type { TaggedCheckOptions } from "./options.ts";
 import type { ServiceTag } from "./service-tag.ts";
 
-/** `tag`: for example "web=up". Null while the tag is not set. */
+/** The status of a check, with the tag that it sets, such as "web=up". `tag` is null while the tag is not set. */
 type TaggedStatus = CheckStatus & { readonly tag: string | null };
 
 /** Returns the checks as a table and as JSON. */

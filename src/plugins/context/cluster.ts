@@ -13,23 +13,33 @@ export interface PluginMember extends KnownInstances {
   readonly tags: Readonly<Record<string, string>>;
   /** Only for this node: true while it still looks for its cluster. The list then lacks members that may be alive. */
   readonly isJoining?: boolean;
-  /** @internal The member as pools see it, if that differs: with its instances, and as before during a restart. */
+  /**
+   * @internal The version of this member to build pools from, if it differs. It includes the member's instances.
+   * While the member's agent restarts, it shows the state from before the restart.
+   */
   readonly inPools?: PluginMember | undefined;
 }
 
 /** An instance of a service that a plugin declares. */
 export interface PluginServiceOptions extends ServiceOptions {
-  /** The plugin's own verdict, if it has one. With "up", `check` must pass too. With a verdict, `port` can be 0 for none. */
+  /**
+   * The instance's health, if the plugin knows it. With "up", `check` must pass too. If `health` is set, `port` can be
+   * 0 for an instance without a port.
+   */
   readonly health?: "starting" | "up" | "down" | undefined;
-  /** @internal Its ID in the last call, if that was another. The instance keeps its verdict, maintenance and version. */
+  /**
+   * @internal For a renamed instance: its ID in the previous call of `set`. The instance keeps its health, maintenance
+   * and version.
+   */
   readonly formerId?: string | undefined;
 }
 
 /** The instances of services that a plugin adds to this node. */
 export interface PluginServices {
   /**
-   * Replaces them all. Resolves to a problem for each, which is empty if the agent has accepted it. They stay while the
-   * plugin or the agent restarts, and go when the plugin is disabled or removed.
+   * Replaces all instances that this plugin has added. Resolves to one string for each instance: why the agent has
+   * refused it, or "" if it was accepted. The instances stay while the plugin or the agent restarts. They are removed
+   * when the plugin is disabled or removed.
    */
   set(instances: readonly PluginServiceOptions[]): Promise<readonly string[]>;
 }
@@ -99,8 +109,8 @@ export interface PluginQueryResult {
 /** Sends and answers queries. */
 export interface PluginQueries {
   /**
-   * Answers queries with that name. Undefined sends no answer, and neither does an error, which is logged. Each name
-   * can have one answerer. Returns a function that removes it.
+   * Answers queries with that name. If `answerer` returns undefined or throws, no answer is sent. An error is logged.
+   * Each name can have one answerer. Returns a function that removes it.
    */
   answer(
     name: string,

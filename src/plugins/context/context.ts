@@ -7,13 +7,16 @@ import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from
 /**
  * @internal Why a plugin starts.
  *
- * - "change": an operator has changed its options. If the start fails, the agent returns to the former ones.
+ * - "change": an operator has changed its options. If the start fails, the agent restores the old options.
  * - "addition": an operator has installed or enabled it, and it has not run since.
  * - "restart": nobody waits for the result. The agent has started, or the running plugin has failed.
  */
 export type StartCause = "change" | "addition" | "restart";
 
-/** @internal With which options a load balancer serves the instance's pools. With "none", it is listed as "waiting". */
+/**
+ * @internal Whether a load balancer runs with the plugin's current options, runs with its former options, or does not
+ * serve the plugin's pools at all. With "none", the plugin is listed as "waiting".
+ */
 export type Serving = "current" | "former" | "none";
 
 /** The functions that a plugin offers to other plugins. */
@@ -36,7 +39,7 @@ export interface PluginContext<O = unknown> {
   readonly events: PluginEvents;
   readonly queries: PluginQueries;
   readonly tags: PluginTags;
-  /** Older agents do not have it. */
+  /** Adds instances of services to this node. Undefined on older agents. */
   readonly services?: PluginServices;
   readonly agent: PluginAgent;
   readonly logger: PluginLogger;
@@ -52,15 +55,21 @@ export interface PluginContext<O = unknown> {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
-    /** Makes the agent fetch lists of instances while the plugin runs. Resolves when the members have them. */
+    /**
+     * Makes the agent fetch the other members' lists of service instances, as long as the plugin runs. Resolves when
+     * `members` includes these lists.
+     */
     readInstances(): Promise<void>;
-    /** Names the failed members that stay in its pools, and their endpoints, for listings, the doctor and the metrics. */
+    /**
+     * Reports the failed members that the plugin keeps in its pools, and their endpoints. Listings, `serf doctor` and
+     * the metrics show them.
+     */
     reportKept(names: readonly string[], endpoints: readonly string[]): void;
     /** Reports whether a load balancer serves the pools of this instance. */
     reportServing(serving: Serving): void;
-    /** Makes the agent announce that this instance has servers which stay in use while the agent is away. */
+    /** Announces this plugin's balancer to the cluster. It keeps using its servers while the agent is down. */
     announce(balancer: AnnouncedBalancer | undefined): void;
-    /** Returns the other instances of this plugin that have the older right to their files and addresses. */
+    /** Returns the other instances of this plugin that take precedence if both want the same file or address. */
     rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;
   };
   /** Aborted when the plugin must stop. */

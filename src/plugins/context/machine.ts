@@ -59,9 +59,9 @@ export interface PluginScheduler {
    */
   every(intervalMs: number, fire: () => void | Promise<void>): () => void;
   /**
-   * Combines many requests for the same work. Each call of the returned function requests it. The work runs when
-   * `quietMs` have passed without a call, but at most `waitMaxMs` after the first. It never runs twice at once: a call
-   * during the work makes it run again.
+   * Returns a function that schedules `work`, and combines many calls into one run. The work runs when `quietMs` have
+   * passed without a call, but at most `waitMaxMs` after the first call. It never runs twice at once: a call during the
+   * work makes it run again.
    */
   debounce(
     work: () => void | Promise<void>,

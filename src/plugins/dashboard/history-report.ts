@@ -4,7 +4,7 @@ import { parseDuration } from "../../base/go/duration.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeEvent, isMemberEvent, type LogEntry, toSentence } from "../../dashboard/page/cluster-event.ts";
 
-/** The answer of a plugin has a limit. */
+/** The most events to print, because the result of a plugin's action is limited in size. */
 const entriesMax = 500;
 
 export function historyReport(find: (sinceMs: number) => readonly LogEntry[], words: readonly string[]) {

@@ -46,7 +46,7 @@ export const plugin = definePlugin({
   async start({ agent, dataDirectory, logger, options, setStatus }) {
     const { listen, publicUrl, readOnly, tlsCert, tlsKey, token } = options;
     const access = await agent.rpcAccess();
-    // A module of its own, so that the threads of other plugins do not load it.
+    // Import the server only here, so that the threads of other plugins do not load it.
     const { readTls, serveAgent } = await import("../../dashboard/index.ts");
     const warn = (message: string): void => logger.warn(message);
     const inMemory = (error: unknown): string => {

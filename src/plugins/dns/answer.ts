@@ -6,14 +6,14 @@ import { encodeData, ResponseWriter } from "./response.ts";
 import type { Zone } from "./zone.ts";
 import type { RecordTarget, ZoneRecord } from "./zone-member.ts";
 
-/** The circumstances of a question. */
+/** How a DNS question has arrived, and the server's settings and state that affect its answer. */
 export interface Asking {
   readonly isUdp: boolean;
   /** The maximum length of a UDP message, even if the client accepts more. */
   readonly udpBytesMax: number;
   /** Whether questions about other names are forwarded to resolvers. */
   readonly forwards: boolean;
-  /** The agent has not met its cluster. Clients must ask another server, and not cache that a name is missing. */
+  /** The agent has not joined yet. Unknown names then get SERVFAIL, so clients ask elsewhere and cache no NXDOMAIN. */
   readonly isJoining?: boolean;
   /** Returns a number from 0 to 1, without 1. */
   readonly random: () => number;
@@ -25,8 +25,8 @@ export type Decision = { readonly kind: "answer"; readonly bytes: Uint8Array } |
 const plainUdpBytesMax = 512;
 const streamBytesMax = 65_535;
 /**
- * The answer of RFC 8482 to a question for all types. After an error, resolvers would assume that this server does not
- * know the zone.
+ * The placeholder record that answers a question of type ANY (RFC 8482). An error code is not used, because resolvers
+ * would then assume that this server does not know the zone.
  */
 const refusesAny = encodeData({ type: "HINFO", data: { cpu: "RFC8482", os: "" } });
 
@@ -105,7 +105,7 @@ class ZoneAnswer {
       }
       if (target !== undefined) targets.set(target.key, target);
     }
-    // Clients usually ask for these addresses next. They are optional, because clients can ask for them.
+    // Add the addresses of the SRV and NS targets, which saves clients a question. Those that do not fit are left out.
     if (!isTruncated) this.addAddresses(targets.values());
     return this.finish("NOERROR", isTruncated);
   }
@@ -122,7 +122,10 @@ class ZoneAnswer {
   }
 }
 
-/** One step of a shuffle, because of thousands of records only a few may be needed. */
+/**
+ * Returns a random item from index `drawn` onwards, as one step of a Fisher-Yates shuffle. A full shuffle would be
+ * wasted if only a few of thousands of records fit into the answer.
+ */
 function draw<T>(list: T[], drawn: number, random: () => number): T {
   const index = drawn + Math.floor(random() * (list.length - drawn));
   const chosen = list[index]!;

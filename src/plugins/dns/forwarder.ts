@@ -1,11 +1,13 @@
 /**
- * Forwards questions about other names to resolvers, byte for byte, and returns their answers.
+ * Forwards questions about names outside the zone to resolvers, byte for byte, and returns their answers.
  *
- * A resolver may pass a question back to this server, where it looks like that of another client. Therefore the first
- * repeat of a question waits while the resolver gets a probe: a question for the same name with a random type. No client
- * asks that, so if the probe arrives here, the resolver is part of a loop, and all repeats wait for the first question.
- * Otherwise each repeat is forwarded by itself, so that a lost packet delays only its own client. A loop that the probe
- * misses ends at `forwardedMax` or `tcpRepeatsMax`.
+ * A "repeat" is a question that arrives while an equal one is being forwarded. It may come from another client, or from
+ * a resolver that passes the question back to this server in a loop. To find out, the first repeat waits while the
+ * resolver gets a "probe": a question for the same name with a random type, which no client asks.
+ *
+ * If the probe arrives here, the resolver is part of a loop, and all repeats wait for the first question. Otherwise
+ * each repeat is forwarded by itself, so that a lost packet delays only its own client. A loop that the probe misses
+ * ends at `forwardedMax` or `tcpRepeatsMax`.
  */
 
 import { randomInt } from "node:crypto";
@@ -26,28 +28,37 @@ export interface ForwarderOptions {
 }
 
 /**
- * Questions that may wait for an answer. Each has its own socket, so that a forged answer must match both port and id.
+ * The most questions that may wait for a resolver at once. Each has its own socket, so that a forged answer must match
+ * both port and id.
  */
 export const forwardedMax = 256;
 /** How often to ask a server that does not answer. The second attempt follows after the other servers. */
 const roundsMax = 2;
 /**
- * Unanswered names in a row after which a server is asked last. A single one may be a domain whose servers are down.
+ * A resolver that gives no answer for this many different names in a row moves to the end of the list. One name is not
+ * enough, because that domain's own servers may be down.
  */
 const unansweredMax = 2;
 /**
- * How long such a server is asked last. It then returns to its place, because it may know names that the others do not.
+ * How long an unresponsive resolver stays at the end of the list. It then returns to its place, because it may know
+ * names that the others do not.
  */
 const silentMs = 60_000;
 /**
  * Errors after which another server may succeed. The C library, c-ares and dnsmasq also try the next server after them.
  */
 const failures: readonly number[] = [rcodes.SERVFAIL, rcodes.NOTIMP, rcodes.REFUSED];
-/** Types that no record has. Resolvers forward them like any other (RFC 3597). */
+/** The record types of loop probes. No real record has them, but resolvers forward them like any other (RFC 3597). */
 const probeTypes = { min: 0xf000, max: 0xffff };
-/** How long a repeated question that has failed is not forwarded again. The retry of a resolver would renew its loop. */
+/**
+ * After a question with repeats has failed, equal questions are not forwarded for this long. Otherwise a looping
+ * resolver would start the loop again with its retry.
+ */
 const failedMs = 1_000;
-/** Further repeats over TCP wait for the first question. The connections of a loop would push out those of clients. */
+/**
+ * The most repeats of one question that are forwarded over TCP. Further ones wait for the first question's answer.
+ * Otherwise a loop would open so many connections that those of real clients are closed.
+ */
 const tcpRepeatsMax = 16;
 
 /** A question as it has arrived. */
@@ -57,10 +68,10 @@ interface Asked {
   readonly isUdp: boolean;
 }
 
-/** The repeats of a question that is being forwarded. */
+/** Decides whether repeats are forwarded or wait. A repeat is a question that equals one still being forwarded. */
 class Repeats {
   count = 0;
-  /** Repeats wait for `release`. */
+  /** If true, new repeats are not forwarded at once, but wait for `release`. */
   areHeld = false;
   /** Called for the next repeat only. Unless it resolves to true, that repeat waits for `release`. */
   onNext: (() => Promise<boolean> | undefined) | undefined;
@@ -75,7 +86,7 @@ class Repeats {
     this.resolve(server);
   }
 
-  /** Resolves to the server that a repeat may ask, if any. */
+  /** Resolves when a repeat may go on: to "all" servers, to the one that has answered, or to undefined for none. */
   async admit(): Promise<Endpoint | "all" | undefined> {
     const { onNext } = this;
     this.count += 1;
@@ -93,7 +104,7 @@ export class Forwarder {
   private readonly repeats = new Map<string, Repeats>();
   /** For each recent probe, the function to call if it comes back. */
   private readonly probes = new Map<string, () => void>();
-  /** The servers whose loop is in the log. */
+  /** The resolvers for which a warning about a loop has been logged. */
   private readonly warned = new Set<string>();
   private underway = 0;
   private isStopped = false;
@@ -139,14 +150,17 @@ export class Forwarder {
     return answer;
   }
 
-  /** A repeat needs an answer of its own, because that of the first can depend on options such as a cookie. */
+  /**
+   * Forwards a question that equals one under way. The first question's answer cannot be reused, because it can depend
+   * on EDNS options such as a cookie.
+   */
   private async askRepeat(asked: Asked, repeats: Repeats): Promise<Uint8Array | undefined> {
     repeats.areHeld ||= !asked.isUdp && repeats.count >= tcpRepeatsMax;
     const admitted = await repeats.admit();
     if (admitted === undefined) return undefined;
     const servers = admitted === "all" ? this.silentLast(await this.options.servers(), asked.isUdp) : [admitted];
     const answer = await this.askInTurn(servers, asked, new Repeats());
-    // In a loop that the probe has missed, each retry of a resolver would otherwise begin another.
+    // After a failure, forward no more repeats. If the probe has missed a loop, each retry would start a new loop.
     if (answer === undefined || isFailure(answer)) repeats.release();
     return answer;
   }
@@ -184,7 +198,8 @@ export class Forwarder {
     const attempt = new AbortController();
     const onLoop = (): undefined => {
       repeats.areHeld = true;
-      // The last server keeps its chance: if its repeat fails, it may ask another resolver.
+      // Give up on a looping server, unless it is the last. Then fail only the questions that it passes back, because
+      // it may still get an answer from another resolver.
       if (isLast) repeats.release();
       else attempt.abort();
     };
@@ -196,7 +211,7 @@ export class Forwarder {
     return answer;
   }
 
-  /** Resolves to whether the server has answered the probe. */
+  /** Sends a loop probe, and calls `onLoop` if it comes back here. Resolves to whether the server has answered it. */
   private async probe(server: Endpoint, asked: Asked, signal: AbortSignal, onLoop: () => void): Promise<boolean> {
     const { scheduler, logger, timeoutMs } = this.options;
     const probe = probeFor(asked);
@@ -218,8 +233,8 @@ export class Forwarder {
   }
 
   /**
-   * Records an unanswered name. Without this, every question would wait for a dead server first, longer than some
-   * programs do.
+   * Records that a server gave no answer for a name, so that a dead server moves to the end of the list. Otherwise
+   * every question would first wait for that server's timeout, and some programs give up sooner.
    */
   private recordSilence(key: string, name: string): void {
     const names = this.unanswered.get(key) ?? new Set();
@@ -279,7 +294,7 @@ const askOverUdp: Ask = ({ address, port }, question, accept, fail) => {
   // Ignore other messages, which may be forged. The real answer may still follow.
   socket.on("message", (bytes) => isOpen && accept(bytes));
   socket.on("connect", () => isOpen && socket.send(question, (error) => error !== null && fail()));
-  // With a callback, a failure such as a missing route would not be an "error" event.
+  // Pass no callback: Node would report a failure, such as a missing route, to it and not as an "error" event.
   socket.connect(port, address);
   return () => {
     if (isOpen) socket.close();
@@ -305,7 +320,7 @@ function subjectOf({ type, key }: Question): string {
   return `${type} ${key}`;
 }
 
-/** A repeated probe of another server needs no probe of its own. */
+/** Whether the question is itself a loop probe, from another server. A repeat of it shows a loop without probing. */
 function isProbe({ request }: Asked): boolean {
   return request.question.type >= probeTypes.min;
 }

@@ -160,7 +160,7 @@ export const plugin = definePlugin({
 /** Keeps the zone up to date with the member list. */
 class LiveZone {
   current: Zone;
-  /** The zone was built before the agent had met its cluster. */
+  /** The zone was built before the agent had joined its cluster. */
   isJoining = false;
   private readonly context: PluginContext<Options>;
   private readonly known: KnownMembers;
@@ -213,7 +213,10 @@ class LiveZone {
   }
 }
 
-/** Tags are names and TXT records too. Those of a fail-open member must not show a service as up that is not kept. */
+/**
+ * Takes a failed member that stays in the zone because some of its services still answer. Sets the tags of its other
+ * services to "down", because the zone also publishes tags, as names and TXT records.
+ */
 function withOthersDown(failOpen: PluginMember): PluginMember {
   const others = instancesInTags(failOpen.tags).filter(
     (one) => !failOpen.instances?.some(({ service }) => service === one.service),

@@ -126,8 +126,8 @@ class TcpListener {
 }
 
 /**
- * A TCP connection. Each message follows its length (RFC 7766). Clients may send any number of messages, and answers
- * come in any order.
+ * A TCP connection. Each message has a two-byte length prefix (RFC 7766). Clients may send any number of messages, and
+ * answers come in any order.
  */
 class Connection {
   private readonly socket: Socket;
@@ -181,7 +181,7 @@ class Connection {
 
   private receive(bytes: Uint8Array): void {
     this.waiting += 1;
-    // Only complete messages count. Otherwise single bytes could keep a connection open.
+    // Only a complete message restarts the idle timer. Otherwise single bytes could keep a connection open.
     this.beginIdle();
     const reply = (answer: Uint8Array | undefined): void => {
       const wasFull = this.isFull();

@@ -26,8 +26,8 @@ const beyondAscii = /[\x80-\xff]/;
 const hostLetters = /^[a-z0-9_\-\u{80}-\u{10ffff}]+$/iu;
 
 /**
- * Returns the same key for all spellings that the zone treats as equal. These are differences in case, and UTF-8 and
- * its ASCII form.
+ * Returns the same key for all spellings that the zone treats as equal. It ignores case, and whether a label is written
+ * in UTF-8 or in its ASCII form (`xn--...`).
  */
 export function keyOf(labels: Labels): string {
   return wireKeyOf(labels.map(toAsciiLabel));
@@ -51,7 +51,7 @@ export function wireKeyOf(labels: Labels): string {
   return labels.map(foldLabel).join(".");
 }
 
-/** Escapes dots, so that a dot inside a label differs from one between labels. */
+/** Lower-cases ASCII letters and escapes dots, so that a dot inside a label differs from one between labels. */
 function foldLabel(label: string): string {
   if (!/[A-Z\\.]/.test(label)) return label;
   return label.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/[\\.]/g, "\\$&");

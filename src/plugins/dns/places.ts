@@ -6,7 +6,7 @@ import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
 import { type MemberOptions, remembered, ZoneMember } from "./zone-member.ts";
 
-/** "between" is a name that only exists because longer names contain it. */
+/** The kinds of names in the zone. A "between" name, such as "node.serf", exists only because names below it do. */
 export type EntryKind = "apex" | "node" | "group" | "service" | "reverse" | "between";
 
 export interface Place {
@@ -21,8 +21,8 @@ export interface PlacedMember {
 }
 
 /**
- * The maximum length of a name that precedes "node", "role" or "tag" alone, and of each of two names that precede
- * "tag". With a zone of 40 bytes, the total stays within 255 bytes.
+ * The maximum length of NAME in NAME.node.ZONE and NAME.role.ZONE ("single"), and of each of VALUE and KEY in
+ * VALUE.KEY.tag.ZONE ("paired"). With a zone of 40 bytes, the whole name stays within the 255 bytes of DNS.
  */
 const singleBytesMax = 190;
 const pairedBytesMax = 100;

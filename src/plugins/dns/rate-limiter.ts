@@ -2,8 +2,8 @@ import { ipToBytes } from "../../base/address.ts";
 import { TokenBucket } from "../../base/limits/token-bucket.ts";
 
 /**
- * Networks that are counted separately. Further networks share one allowance, so forging many source addresses gains
- * nothing.
+ * The most networks that have a rate limit of their own. Further networks share one limit, so forging many source
+ * addresses gains nothing.
  */
 const networksMax = 10_000;
 
@@ -20,11 +20,11 @@ interface Allowance {
 export class RateLimiter {
   private readonly perSecond: number;
   private readonly nowMs: () => number;
-  /** In order of their last use. */
+  /** The allowance of each network, least recently used first. */
   private readonly networks = new Map<string, Allowance>();
   private readonly others: Allowance;
 
-  /** 0 means no limit. */
+  /** A `perSecond` of 0 means no limit. */
   constructor(perSecond: number, nowMs: () => number = () => performance.now()) {
     this.perSecond = perSecond;
     this.nowMs = nowMs;

@@ -35,7 +35,7 @@ function answerTo(bytes: Uint8Array, isUdp = true, address = "127.0.0.1"): Buffe
 
 const question = encode({ type: "query", id: 7, questions: [{ name: "web1.node.serf", type: "A" }] });
 
-/** Returns a question with one change. */
+/** Returns a copy of the valid question, after `change` has modified its bytes. */
 function changed(change: (bytes: Buffer) => void): Buffer {
   const bytes = Buffer.from(question);
   change(bytes);

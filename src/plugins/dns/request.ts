@@ -7,7 +7,7 @@ export const headerBytes = 12;
 /** The maximum length of a question. Valid questions are much shorter. */
 export const requestBytesMax = 4_096;
 const nameBytesMax = 255;
-/** Allows OPT, TSIG and two more records. */
+/** The most records in the additional section of a question: OPT, TSIG and two more. */
 const additionalsMax = 4;
 
 export const rcodes = {

@@ -9,9 +9,9 @@ import { system } from "../system.ts";
 
 export const dnsPort = 53;
 const resolverFile = "/etc/resolv.conf";
-/** More than any C library uses. */
+/** The most name servers to take from resolv.conf. No C library uses that many. */
 const resolversMax = 8;
-/** The interval for reading the file again. It changes with the network. */
+/** The interval for reading resolv.conf again. The file changes when the machine joins another network. */
 const rereadMs = 5_000;
 
 /** Parses "10.0.0.2", "10.0.0.2:5353", "::1" or "[::1]:5353". Returns undefined for anything else. */
@@ -55,7 +55,7 @@ export class Resolvers {
     if (nowMs - this.readAtMs > rereadMs) {
       this.readAtMs = nowMs;
       const before = this.servers;
-      // While the agent cannot open files, it can read neither the file nor its own addresses.
+      // Keep the previous list on failure. Out of file descriptors, neither resolv.conf nor the interfaces can be read.
       this.servers = this.read().catch(() => before);
     }
     return this.servers;
@@ -73,7 +73,7 @@ function asEmpty(error: NodeJS.ErrnoException): string {
   return "";
 }
 
-/** Windows has no such file. Node knows its name servers. */
+/** Reads resolv.conf. Windows has no such file, so there the same text is made from the servers that Node reports. */
 async function readResolverFile(): Promise<string> {
   if (system.isUnix) return readFile(resolverFile, "utf8");
   return new Resolver()

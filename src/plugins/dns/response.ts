@@ -64,7 +64,7 @@ export function encodeData(record: Exclude<Described, { type: "A" | "AAAA" | "SR
   };
 }
 
-/** Address and SRV records come in thousands, for which `dns-packet` is too slow. */
+/** Encodes an A or AAAA record by hand. A zone has thousands of address and SRV records, and `dns-packet` is slow. */
 export function encodeAddress(ip: string, bytes: Uint8Array): RecordData {
   const type = bytes.length === 16 ? "AAAA" : "A";
   return { type: types[type], bytes, key: bytes.join(), described: { type, data: ip } };
@@ -88,7 +88,7 @@ function readLabels(bytes: Buffer): Labels {
   return labels;
 }
 
-/** The keys of a name and of each name above it. The zone's names recur in many answers. */
+/** Caches the key of each suffix of a name, for name compression. The zone's names recur in many answers. */
 const suffixKeys = new WeakMap<Labels, readonly string[]>();
 
 function suffixKeysOf(labels: Labels): readonly string[] {
@@ -100,11 +100,11 @@ function suffixKeysOf(labels: Labels): readonly string[] {
   return keys;
 }
 
-/** Holds the longest message, and a record that turns out not to fit. */
+/** The buffer for writing answers. It holds the longest message plus one record that turns out not to fit. */
 const draft = Buffer.alloc(2 * 65_536);
 const draftView = new DataView(draft.buffer);
 
-/** All writers share one buffer. Finish each before you create the next. */
+/** Writes one DNS response. All writers share one buffer, so call `finish` before you create the next writer. */
 export class ResponseWriter {
   private readonly header: Header;
   private readonly edns: Edns | undefined;
@@ -177,7 +177,7 @@ export class ResponseWriter {
     return option;
   }
 
-  /** Returns the offset after the name. Its end becomes a pointer if the message contains the same labels already. */
+  /** Writes a name, and returns the offset after it. A suffix that the message has already is written as a pointer. */
   private writeName(labels: Labels, start: number): number {
     if (labels === this.question) return writePointer(headerBytes, start);
     const keys = suffixKeysOf(labels);
@@ -196,7 +196,7 @@ export class ResponseWriter {
     let offset = start;
     for (let index = 0; index < keys.length; index++) {
       const key = keys[index]!;
-      // The rest of the name is a pointer or out of reach for pointers.
+      // Stop if this suffix is in the message already, or if its offset is too large for a pointer.
       if (this.offsets.has(key) || offset > pointerMax) return;
       this.offsets.set(key, offset);
       offset += 1 + labels[index]!.length;
@@ -211,7 +211,7 @@ function writePointer(target: number, start: number): number {
 
 /** Returns the offset after the bytes. */
 function writeBytes(bytes: Uint8Array, start: number): number {
-  // For an address, a loop is faster than the call.
+  // For the few bytes of an IP address, a loop is faster than `set`.
   if (bytes.length > 16) draft.set(bytes, start);
   else for (let index = 0; index < bytes.length; index++) draft[start + index] = bytes[index]!;
   return start + bytes.length;

@@ -1,4 +1,4 @@
-/** A member and its instances as records. They are encoded on demand, and last until the member changes. */
+/** The DNS records of a member and its instances. They are encoded on demand, and cached until the member changes. */
 
 import { ipToBytes } from "../../base/address.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
@@ -15,7 +15,7 @@ export interface MemberOptions {
   readonly weightTag: string;
 }
 
-/** A name with one address: NODE.node.ZONE or HEX.addr.ZONE. */
+/** A host name that a record points to, with its address. It is NODE.node.ZONE, or HEX.addr.ZONE for an IP in hex. */
 export interface RecordTarget {
   readonly labels: Labels;
   readonly address: RecordData | undefined;
@@ -34,7 +34,7 @@ const portMax = 65_535;
 export class ZoneMember {
   readonly node: RecordTarget;
   readonly tags: Readonly<Record<string, string>>;
-  /** The available instances of each service that it declares. */
+  /** The available instances of each service that the member declares. */
   readonly services: ReadonlyMap<string, readonly AnnouncedInstance[]>;
   private readonly source: PluginMember;
   private readonly options: MemberOptions;
@@ -52,12 +52,12 @@ export class ZoneMember {
     this.services = services;
   }
 
-  /** Address records have no weight, so they leave out an instance whose own weight is 0. */
+  /** Returns a service's hosts for A and AAAA records. These have no weight, so instances of weight 0 are left out. */
   targetsOf(service: string): readonly RecordTarget[] {
     return (this.services.get(service) ?? []).filter(({ weight }) => weight !== 0).map((one) => this.targetOf(one));
   }
 
-  /** Returns the names HEX.addr.ZONE that its SRV records can have. */
+  /** Returns the names HEX.addr.ZONE of this member's instances whose address differs from the member's. */
   addressTargets(): Iterable<RecordTarget> {
     for (const instances of this.services.values()) for (const one of instances) this.targetOf(one);
     return this.targets.values();
@@ -84,7 +84,7 @@ export class ZoneMember {
   }
 }
 
-/** Returns the services in a member's tags and list, whatever their health. Names can repeat. */
+/** Returns the services named in a member's tags or in its instances, whatever their health. Names can repeat. */
 export function serviceNamesOf({ tags, instances = [] }: PluginMember): readonly string[] {
   return serviceNamesIn(tags).concat(instances.map(({ service }) => service));
 }

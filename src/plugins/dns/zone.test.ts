@@ -201,7 +201,7 @@ describe("names that are not valid in DNS", () => {
     const zone = zoneOf(member("größe", "10.0.0.7", { note: 'a "b" \\c' }));
     expect(ask("größe.node.serf", "A", { zone }).records).toEqual(["10.0.0.7"]);
     expect(ask('a "b" \\c.note.tag.serf', "A", { zone }).records).toEqual(["10.0.0.7"]);
-    // A dot inside a label does not separate labels.
+    // Unlike these characters, a dot separates labels.
     expect(parseName("a.b")).toEqual(["a", "b"]);
   });
 
@@ -254,7 +254,7 @@ describe("long DNS answers", () => {
     const { bytes, records, message } = ask("web.role.serf", "A", { zone, ...options });
     expect(message?.flag_tc).toBe(true);
     expect(bytes).toBeLessThanOrEqual(limit);
-    // A record with pointers as names has 16 bytes.
+    // An A record with a compressed name has 16 bytes, so less than that may stay unused.
     expect(bytes).toBeGreaterThan(limit - 16);
     expect(records.length).toBeGreaterThanOrEqual(Math.floor((limit - 60) / 16));
   });

@@ -47,13 +47,13 @@ export type Lookup =
 
 const textStringBytesMax = 255;
 /**
- * The times for secondary servers, in seconds: refresh, retry and expire. There are none, because every node can
- * answer.
+ * The times that the SOA record gives to secondary servers, in seconds. The zone has no secondary servers, because
+ * every node can answer.
  */
 const transferTimes = { refresh: 60, retry: 10, expire: 3_600 };
 const protocolLabels: readonly string[] = ["_tcp", "_udp"];
 
-/** A name with its members. */
+/** A name of the zone, with the members that it resolves to. */
 class Entry {
   readonly labels: Labels;
   kind: EntryKind;
@@ -80,7 +80,7 @@ export class Zone {
   private readonly nameServer: ZoneRecord;
   private readonly entries = new Map<string, Entry>();
   private readonly suffix: string;
-  /** The services that any member announces, even if it is down or gone. */
+  /** The services that any member announces, even if the service is down, or the member has left or failed. */
   private readonly services = new Set<string>();
   private readonly members: readonly ZoneMember[];
   private addresses: Map<string, RecordTarget> | undefined;
@@ -131,7 +131,10 @@ export class Zone {
     for (const { labels, address } of this.addressesByHex().values()) yield { labels, records: [{ data: address! }] };
   }
 
-  /** Created on demand, because there can be thousands, and most clients take them from additional records. */
+  /**
+   * Returns the names HEX.addr.ZONE by their first label. The map is built on demand: there can be thousands, and most
+   * clients never ask, because SRV answers include the addresses.
+   */
   private addressesByHex(): ReadonlyMap<string, RecordTarget> {
     this.addresses ??= new Map(
       this.members.flatMap((member) => [...member.addressTargets()]).map((target) => [target.labels[0]!, target]),
@@ -147,7 +150,7 @@ export class Zone {
     return { kind: "answer", apex: this.options.zone, records: data?.type === type ? [{ data }] : [] };
   }
 
-  /** Adds a name, and the member unless the name only exists because of longer ones. */
+  /** Adds a name to the zone, and the member to that name. A "between" name is only a parent, and gets no member. */
   private enter({ labels, key, kind }: Place, member?: ZoneMember): void {
     let entry = this.entries.get(key);
     if (entry === undefined) {
@@ -206,9 +209,9 @@ export class Zone {
   private serversOf(entry: Entry, asked: string): readonly ZoneRecord[] {
     const exists = (name: string) =>
       this.services.has(name) || (name !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, `${name}_port`)));
-    // In "_http._tcp.api.service.serf", a name that is no service only names the protocol of api.
+    // In "_http._tcp.api.service.serf", if no service is called http, "_http" is only a protocol. Answer for api.
     const service = entry.kind === "service" && !exists(asked) ? entry.labels[0]! : asked;
-    // Clients choose the service name, so only cache names that exist.
+    // A client can ask for any service name. All unknown names share one cache entry, so that the cache stays small.
     const isNamed = exists(service);
     return entry.remembered(isNamed ? `SRV ${service}` : "SRV", () =>
       distinct(entry.members.flatMap((member) => member.serversOf(isNamed ? service : undefined))),

@@ -1,4 +1,7 @@
-/** Follows the labelled containers. The engine's list is the truth, and an event is a reason to read it. */
+/**
+ * Tracks the containers that have serf labels. Their state comes from the container list of the engine (Docker or
+ * Podman). An event of the engine triggers a new reading of that list.
+ */
 
 import { messageOf } from "../../base/errors.ts";
 import type { PluginScheduler } from "../plugin.ts";
@@ -10,7 +13,7 @@ import { isLabelled } from "./labels.ts";
 import { runsInContainer } from "./main-process.ts";
 
 const tickMs = 1_000;
-/** The interval at which the containers' processes are looked for, while the engine is away. */
+/** While the engine does not answer: the interval for checking whether the containers' processes still run. */
 const processesMs = 100;
 const ticksPerList = 5;
 const ticksPerInspection = 30;
@@ -22,12 +25,12 @@ interface Known {
   readonly container: Container | undefined;
   /** Why the last inspection has failed. `container` is then from an earlier one. */
   readonly failure?: string;
-  /** The agent could see its process at the last inspection. */
+  /** Whether the agent could see the container's main process in /proc at the last inspection. */
   readonly isVisible?: boolean;
 }
 
 export class ContainerWatch {
-  /** Why the last reading has failed. */
+  /** Why the last attempt to read the containers from the engine has failed. */
   problem: string | undefined;
   private readonly engine: Engine;
   private readonly scheduler: PluginScheduler;
@@ -51,14 +54,15 @@ export class ContainerWatch {
     this.readSoon = scheduler.debounce(() => this.read(), { quietMs: 10, waitMaxMs: 50 });
     let ticks = 0;
     scheduler.every(tickMs, async () => {
-      // Podman has no event for the beginning of a stop. Only its list shows it.
+      // Read at every tick if events can be missed or the last reading failed. Podman sends no event when a container
+      // begins to stop: only its list shows that.
       const isUrgent = this.events.destroyed || this.problem || (engine.isPodman && this.known?.size);
       if (++ticks % ticksPerInspection === 0) await this.readAll();
       else if (isUrgent || ticks % ticksPerList === 0) await this.read();
     });
   }
 
-  /** Oldest first. Undefined until the engine has answered once. */
+  /** The labelled containers, oldest first. Undefined until the engine has answered once. */
   get containers() {
     if (this.known === undefined) return undefined;
     return [...this.known]
@@ -76,7 +80,7 @@ export class ContainerWatch {
     return this.read();
   }
 
-  /** Resolves after a reading that began after the call. */
+  /** Reads the containers from the engine. If a reading is under way, one more follows, which all callers share. */
   private read(): Promise<void> {
     this.nextReading ??= this.reading.then(async () => {
       this.nextReading = undefined;
@@ -94,7 +98,7 @@ export class ContainerWatch {
   }
 
   private async readEngine(): Promise<void> {
-    // The subscription comes first, so that no container can start unseen.
+    // Subscribe to events before listing the containers, so that no start of a container is missed in between.
     if (this.events.destroyed) {
       if (!this.followsProcesses) this.followProcesses();
       this.events = await this.engine.subscribe((event) => this.receive(event));
@@ -104,7 +108,7 @@ export class ContainerWatch {
     const labelled = (await this.engine.list()).filter(({ Labels }) => isLabelled(Labels));
     const known = new Map<string, Known>();
     await forEachLimited(labelled, inspectionsAtOnce, async ({ Id, Names }) => {
-      // Links add names such as "/other/alias".
+      // Use the container's own name, "/name". Docker's links add further names such as "/other/alias".
       const one = await this.inspect(Id, Names.find((name) => name.lastIndexOf("/") === 0)?.slice(1) ?? Id);
       if (one.container || one.failure) known.set(Id, one);
     });
@@ -114,8 +118,8 @@ export class ContainerWatch {
   }
 
   /**
-   * While the engine is away, forgets the containers whose processes have ended. A Docker that starts again gives their
-   * ports to others, before it answers.
+   * While the engine does not answer, forgets the containers whose processes have ended. A restarting Docker gives
+   * their ports to other containers before its API answers again.
    */
   private followProcesses(): void {
     const ended = [...(this.known ?? [])].filter(
@@ -132,7 +136,7 @@ export class ContainerWatch {
 
   private async inspect(id: string, name: string): Promise<Known> {
     const before = this.known?.get(id);
-    // The events of another container can change the ports of one that uses its network.
+    // Always inspect a container that uses another one's network: its ports can change without an event of its own.
     const isIndependent = !before?.container?.HostConfig.NetworkMode.startsWith("container:");
     if (before && isIndependent && this.current.has(id)) return { ...before, name };
     this.current.add(id);
@@ -140,13 +144,14 @@ export class ContainerWatch {
       const container = await this.engine.inspect(id);
       const was = before?.container?.State;
       const is = container?.State;
-      // After a restart with live-restore, newer Dockers restart the health check too (moby#47051).
+      // When a newer Docker daemon restarts with live-restore, it resets the health of running containers to
+      // "starting". Keep the previous health.
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;
       this.crashes.record(id, container?.RestartCount ?? 0, Date.now());
       return { name, container, isVisible: container !== undefined && runsInContainer(container.State.Pid, id) };
     } catch (error) {
-      // If the whole engine has failed, so has the reading.
+      // If the engine itself is down, this throws and fails the whole reading. Otherwise only this container fails.
       await this.engine.ping();
       return {
         ...before,
@@ -163,7 +168,7 @@ export class ContainerWatch {
     const signal = Number(Attributes["signal"]);
     if (Action === "kill" && signal > 0) {
       this.signals.set(id, (this.signals.get(id) ?? new Map()).set(signal, timeNano / 1e6));
-      // A reading can be slow, and an engine that shuts down answers none.
+      // Report the signal at once. Reading the containers can be slow, and an engine that shuts down does not answer.
       this.scheduler.after(0, this.changed);
     }
     const readAgain = (): void => {

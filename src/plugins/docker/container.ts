@@ -1,4 +1,4 @@
-/** From what the engine reports about one container to its state and its instances. */
+/** Derives a container's state and its instances from the data that Docker or Podman reports about it. */
 
 import { constants, networkInterfaces } from "node:os";
 import type { Checked } from "../../base/options/options.ts";
@@ -15,7 +15,10 @@ const verdicts: Record<string, PluginServiceOptions["health"]> = {
   unhealthy: "down",
 };
 
-/** `signals` has the last time of each signal. `seenMs` is when the engine last listed the container. */
+/**
+ * Returns a container's state, such as "running", "healthy" or "stopping". `signals` has the time at which it last got
+ * each signal. `seenMs` is when the engine last listed the container.
+ */
 export function stateOf(
   { State, Config }: Container,
   signals: ReadonlyMap<number, number> | undefined,
@@ -29,7 +32,7 @@ export function stateOf(
   return State.Health.Status in verdicts ? State.Health.Status : "running";
 }
 
-/** A container that is paused or stopping has none. So it must pass a new check when it comes back. */
+/** Returns a container's instances. A paused or stopping one has none, so it must pass a new check when it resumes. */
 export function instancesIn(container: Container, id: string, state: string, nodeAddress: string) {
   const { services, problems } = readLabels(container.Config.Labels);
   const instances: PluginServiceOptions[] = [];
@@ -52,7 +55,7 @@ function withoutPort(service: string, state: string): Checked<{ port: number }> 
   };
 }
 
-/** Without an address, the instance follows that of the node. */
+/** Returns where others can reach a container's port. A result without an address means the node's address. */
 function findEndpoint(container: Container, port: number, node: string): Checked<{ address?: string; port: number }> {
   const { networkOwner } = container;
   const { HostConfig, NetworkSettings } = networkOwner ?? container;
@@ -89,7 +92,7 @@ function findEndpoint(container: Container, port: number, node: string): Checked
   };
 }
 
-/** Docker cannot publish a port on an address that only a NAT has. */
+/** Whether an interface of this machine has the address. Docker cannot publish a port on the address of a NAT. */
 function isOwnAddress(wanted: string): boolean {
   try {
     return Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === wanted));

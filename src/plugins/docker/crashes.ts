@@ -11,7 +11,7 @@ interface History {
 }
 
 export class Crashes {
-  /** By ID, least recently seen first. A container that crashes can be missing from a list. */
+  /** By container ID, least recently seen first. Entries expire by age, as a crashing container is often not listed. */
   private readonly histories = new Map<string, History>();
 
   /** `restarts` is the engine's count, which includes no restart by an operator. */

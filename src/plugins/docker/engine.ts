@@ -8,7 +8,7 @@ import { setTimeLimit } from "../system.ts";
 const answerMsMax = 5_000;
 const answerLengthMax = 32 * 1024 * 1024;
 const eventLengthMax = 1024 * 1024;
-/** Past events show which containers got their stop signal before the connection. */
+/** How far back a subscription asks for events, to learn of stop signals that were sent before it connected. */
 const replaySeconds = 120;
 
 const text = v.nullish(v.string(), "");
@@ -92,7 +92,7 @@ export class Engine {
     });
   }
 
-  /** Says what has failed, and what to do. */
+  /** Turns the error of a request into a message for the operator: what has failed, and what to do. */
   explain(error: unknown): string {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EACCES")
@@ -120,7 +120,7 @@ export class Engine {
     });
   }
 
-  /** The time limit ends when `read` has finished. */
+  /** Sends a GET request, and passes the response to `read`. The time limit applies until `read` has finished. */
   private async request<T>(path: string, read: (response: IncomingMessage) => T | Promise<T>): Promise<T> {
     const request = get({ socketPath: this.socket, path, agent: false, signal: this.signal });
     let timer: NodeJS.Timeout | undefined;

@@ -30,7 +30,7 @@ export const plugin = definePlugin({
   },
   async start(context) {
     const registrar = new Registrar(context);
-    // At the start of a machine, the engine can come later than the agent.
+    // When the machine boots, Docker may start after the agent. So a restart of the plugin does not wait for it.
     if (context.pools?.cause === "restart") context.scheduler.after(0, () => registrar.watch.readAll());
     else await registrar.list();
     return { actions: { list: () => registrar.list() } };
@@ -43,11 +43,11 @@ interface Entry {
   readonly name: string;
   readonly state: string;
   readonly startedMs: number;
-  /** The services that its labels name, also if it has no instance. */
+  /** The services that the container's labels name, even those without an instance. */
   readonly services: readonly string[];
   readonly instances: readonly PluginServiceOptions[];
   readonly problems: readonly string[];
-  /** Docker chooses its port among all free ones, at each start. */
+  /** Whether a service's port is published without a fixed host port. Docker then picks a free one at each start. */
   readonly hasAnyPort: boolean;
 }
 
@@ -110,8 +110,8 @@ class Registrar {
         const formerId = before.get(id)?.name ?? name;
         return formerId === name ? instances : instances.map((one) => ({ ...one, formerId }));
       });
-    // A container that has restarted between two readings must not inherit the verdict of its former process. Nor must
-    // a new one with the name of another.
+    // A container that has restarted since the last reading, or has taken another's name, must not inherit the old
+    // health. So first register only the other containers, which makes the agent forget that health.
     const starts = new Map(this.entries?.map(({ name, startedMs }) => [name, startedMs]));
     const lasting = entries.filter(
       ({ id, name, startedMs }) => (before.get(id)?.startedMs ?? starts.get(name) ?? startedMs) === startedMs,
@@ -151,7 +151,7 @@ class Registrar {
     const named = containers.flatMap(({ name, problems }) =>
       problems.map((problem) => `container ${name}: ${problem}`),
     );
-    // The agent logs the text, and cuts a long one.
+    // The agent logs this text, and cuts it if it is long. So begin with the count and the command that shows all.
     if (named.length > 1) named.unshift(`${named.length} problems, which "serf plugin ${context.instance} list" shows`);
     context.setProblem([watch.problem ?? [], named].flat().map(escapeUnprintable).join("; ") || undefined);
     const count = containers.flatMap(({ instances }) => instances).length;

@@ -1,6 +1,6 @@
 /**
- * Reads the labels of a container. Images carry labels too, so none can choose a command, a file or the host of a check.
- * The agent guards the requests of `serf.url`.
+ * Reads the labels of a container. Labels can come from an untrusted image, so no label can choose a command, a file or
+ * the host that a check connects to. The agent refuses requests for `serf.url` that lead to a local address.
  */
 
 import { isIP } from "node:net";
@@ -12,20 +12,23 @@ import { readFields, readService } from "../../services/own/declaration.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** One failed check is not enough: a restart of Docker with live-restore interrupts published ports for a moment. */
+/**
+ * The failed checks in a row after which an instance is down. One is not enough: a restart of Docker with live-restore
+ * interrupts published ports for a moment.
+ */
 const fall = 2;
 
-/** An empty value cancels a label of the image. */
+/** Returns the `serf.*` labels without the empty ones, so that a container can cancel a label of its image. */
 function ownLabels(labels: Labels) {
   return Object.entries(labels).filter(([key, value]) => key.startsWith("serf.") && value !== "");
 }
 
-/** A container of `docker compose run` has the labels of its service, but another job. */
+/** Whether a container has serf labels. One from `docker compose run` inherits them, but only runs a one-off task. */
 export function isLabelled(labels: Labels): boolean {
   return ownLabels(labels).length > 0 && labels["com.docker.compose.oneoff"] !== "True";
 }
 
-/** The services have the ports inside the container, or 0 if they have none. */
+/** Returns the services that the labels declare. `port` is the port inside the container, or 0 if there is none. */
 export function readLabels(labels: Labels): { services: ServiceOptions[]; problems: string[] } {
   const own = ownLabels(labels);
   const weight = labels["serf.weight"];
@@ -58,7 +61,7 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
   return { services, problems };
 }
 
-/** The agent would refuse the requests to a local address, and the site would then count as down. */
+/** Parses `serf.url`. Refuses a local address: the agent would not request it, and the site would count as down. */
 function readUrlLabel(value: string): ReturnType<typeof readUrl> {
   const read = readUrl(value);
   const host = "value" in read ? new URL(read.value).hostname.replace(/^\[|\]$/g, "") : "";

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 
 /**
- * Whether this process is a live one of that container. False also where the agent cannot see it: in a container of its
- * own, or on another system than Linux.
+ * Whether the process `pid` is running in the container `id`. Also false if the agent cannot see the process, because
+ * the agent runs in a container itself, or not on Linux.
  */
 export function runsInContainer(pid: number, id: string): boolean {
   try {

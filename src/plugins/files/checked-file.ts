@@ -30,7 +30,7 @@ export interface CheckedFile {
   readonly owner?: FileOwner;
   /** Checks the new content in a temporary file beside the target. Returns the problem, or undefined. */
   readonly check?: (temporaryPath: string) => Promise<string | undefined>;
-  /** Called last, without a file. If it returns a problem, the old content stays too. */
+  /** Called after `check`, just before the file is changed. If it returns a problem, the old content stays. */
   readonly confirm?: () => Promise<string | undefined>;
   /** Writes into the existing file. A mount point, such as /etc/hosts in a container, cannot be replaced. */
   readonly inPlace?: boolean;
@@ -45,7 +45,7 @@ export type FileOutcome =
   | { readonly kind: "refused"; readonly problem: string };
 
 const modeDefault = 0o644;
-/** The warnings so far. They would repeat if another program restores the owner after each write. */
+/** The warnings already given. Each is given once, even if another program restores the owner after each write. */
 const warned = new Set<string>();
 
 /**
@@ -62,7 +62,7 @@ export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> 
   const setRights = async (handle: FileHandle): Promise<void> => {
     const owner = file.owner ?? before;
     if (owner !== undefined) await give(handle, owner, file.owner !== undefined);
-    // A change of the owner can remove permissions, and so does the umask. Therefore set them last.
+    // Set the mode last, because the umask and a change of the owner can both remove permission bits.
     if (((await handle.stat()).mode & 0o7777) === mode) return;
     await handle.chmod(mode).catch((error) => (file.mode === undefined ? undefined : Promise.reject(error)));
   };
@@ -99,8 +99,8 @@ interface FileToWrite {
 }
 
 async function replace(file: CheckedFile, { path, content, mode, setRights }: FileToWrite): Promise<FileOutcome> {
-  // Some programs read every `*.json` or `*.cfg` file of a folder at any time, and must not find this one. A check
-  // keeps the original ending, because it may depend on it.
+  // The temporary file ends in ".tmp", because some programs read every `*.json` or `*.cfg` file of a folder at any
+  // time. With a check, it keeps the original extension, because the check may depend on that.
   const ending = file.check === undefined ? ".tmp" : "";
   const problem = await replaceFile(path, {
     content,
@@ -167,7 +167,7 @@ async function give(handle: FileHandle, { uid, gid }: FileOwner, isRequired: boo
   } catch (error) {
     if (isRequired)
       throw new Error(`cannot give the file to user ${uid} and group ${gid}: ${messageOf(error)}`, { cause: error });
-    // Every user can give a file to one of their own groups.
+    // Try to keep at least the group: every user can give a file to one of their own groups.
     await handle.chown(ownUid, gid).catch(() => undefined);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Keeps files equal to the members. After a change of members, each file is rendered as a whole, checked, and replaced
- * if it differs. Then its reader is notified. After a failure the old content stays, and the next attempt comes later.
+ * Keeps files up to date with the member list. After a change of members, each file is rendered as a whole, checked,
+ * and replaced if it differs. Then the program that uses the file is reloaded. After a failure, the old content stays,
+ * and the update is tried again later.
  */
 
 import { readFile, stat } from "node:fs/promises";
@@ -30,7 +31,7 @@ export interface ManagedFile {
    * Returns the content. If it throws or rejects, the error is shown as the file's problem, and the old content stays.
    */
   render(): string | Uint8Array | Promise<string | Uint8Array>;
-  /** Returns the part of a content that `render` makes, if the rest belongs to others. Can throw like `render`. */
+  /** For a file that other programs edit too: returns the part that this plugin generates. Can throw like `render`. */
   ownPart?(content: Buffer): Buffer;
   readonly check?: string;
   /** Called after the check. If it returns a problem, the old content stays, as after a failed check. */
@@ -49,8 +50,9 @@ export interface ManagedFile {
 }
 
 /**
- * The state of a file. "waiting": the file may have members that this node does not know yet. "failed": the problem
- * begins with the path. Unless `isWritten`, the file has its old content.
+ * The result of updating a file.
+ * - "waiting": the file was not written, because it may list members that this node does not know yet.
+ * - "failed": `problem` begins with the file's path. Unless `isWritten`, the file has its old content.
  */
 export type FileReport =
   | { readonly kind: "written" }
@@ -79,9 +81,9 @@ export class FileKeeper {
   private readonly files = new Map<string, ManagedFile>();
   private readonly problems = new Map<string, string>();
   private readonly owed: OwedReloads;
-  /** For each file whose reload is owed: the content that its program still has. */
+  /** For each file that was written but not reloaded yet: the old content, which its program still uses. */
   private readonly loaded = new Map<string, string>();
-  /** @internal The files whose program was switched off at their last reload. */
+  /** @internal The files whose last reload failed because their program was not running. */
   readonly switchedOff = new Set<string>();
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
@@ -149,12 +151,15 @@ export class FileKeeper {
     return (await Promise.all(shown)).join("\n");
   }
 
-  /** Why files cannot follow the members. Empty if all do. */
+  /** The problems of all files whose last update has failed. Empty if there are none. */
   get problem(): string {
     return [...this.problems.values()].join("; ");
   }
 
-  /** Does not wait for a write or a reload that is under way. `guess` stands in for a rendering that fails. */
+  /**
+   * Returns the loaded, written and wanted content of each file, without waiting for a write or a reload that is under
+   * way. If a file cannot be rendered, `guess` supplies its wanted content.
+   */
   readContents(guess: () => string): Promise<FileContents[]> {
     const read = async ({ destination: path, render }: ManagedFile): Promise<FileContents> => {
       const wanted = await Promise.resolve().then(render).catch(guess);
@@ -164,7 +169,7 @@ export class FileKeeper {
     return Promise.all([...this.files.values()].map(read));
   }
 
-  /** Resolves to the ports at which the programs of the files may take their clients. */
+  /** Resolves to the ports on which the programs that use these files may listen, guessed from the files' text. */
   async readOwnPorts(): Promise<number[]> {
     const read = async (path: string) => this.loaded.get(path) || (await readOrEmpty(path));
     return this.ownPortsIn((await Promise.all(this.destinations.map(read))).join("\n"));
@@ -201,7 +206,7 @@ export class FileKeeper {
     return report;
   }
 
-  /** Whether new content could drop servers that only the existing file knows. */
+  /** Whether the file must not be written yet, because it may list servers that the starting agent does not know. */
   private async mustStay(file: ManagedFile): Promise<boolean> {
     if (!this.known.isWaiting) return false;
     try {
@@ -209,7 +214,7 @@ export class FileKeeper {
       if (!this.known.mayHaveOtherServers(file.destination, before)) return false;
       return !before.equals(ownPartOf(file, await file.render()));
     } catch (error) {
-      // A file that cannot be read may still be replaced. `writeNow` reports all other problems.
+      // Keep an unreadable file: its servers are unknown, and a write might succeed. `writeNow` reports other errors.
       return (error as NodeJS.ErrnoException).code === "EACCES";
     }
   }
@@ -252,7 +257,7 @@ export class FileKeeper {
           return problem === undefined ? undefined : `the check refuses the new content: ${problem}`;
         },
       }),
-      // The debt is saved first, because the plugin can end at any time.
+      // Save that a reload is pending before the file is replaced, because the plugin can end at any time.
       confirm: async () => (await file.confirm?.()) ?? this.oweReload(file),
     };
     try {
@@ -265,12 +270,15 @@ export class FileKeeper {
 
   private async oweReload({ destination, reload, signal }: ManagedFile): Promise<undefined> {
     const isOwed = Boolean(reload || signal);
-    // If the file is new, its program can only start with the content that is written now.
+    // Remember the content that the program has loaded. For a new file it is empty, and the written content counts.
     if (isOwed && !this.loaded.get(destination)) this.loaded.set(destination, await readOrEmpty(destination));
     return this.owed.set(destination, isOwed);
   }
 
-  /** Returns the problem, or undefined. A program that is switched off will start with the written content. */
+  /**
+   * Reloads the file's program. Returns the problem, or undefined. A program that is not running counts as having the
+   * new content, because it will read the file when it starts.
+   */
   private async reload(file: ManagedFile, content: string | Uint8Array): Promise<string | undefined> {
     const problem = await this.notifyProgram(file);
     const { destination } = file;

@@ -24,14 +24,14 @@ export const fileOptions = {
   mode: option(fileMode(), "", 'Permissions of the file, in octal: "0640". Default: unchanged. New files have 0644.'),
 } as const;
 
-/** The limit of the wait in known-members.ts. */
+/** Limits how long a plugin uses its saved members after a start. See `KnownMembers`. */
 export const startWaitOption = option<number | undefined>(
   durationMs(0, 600_000),
   undefined,
   "The longest time after a start for which the plugin keeps its former members, until the agent has joined. Default: as long as the agent looks for its cluster, or 10s if it has no other address to join. 0s drops them at once.",
 );
 
-/** When files are written. */
+/** The options that control when files are written. */
 export const paceOptions = {
   quietMs: option(durationMs(0, 60_000), 200, "Files are written when the members have not changed for this time."),
   waitMaxMs: option(durationMs(0, 600_000), 5_000, "Maximum delay of a change if the members keep changing."),

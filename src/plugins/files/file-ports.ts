@@ -4,7 +4,7 @@ const portPattern = /(?::|listen|port)[\s"=:]{0,8}([1-9]\d{1,4})\b(?!\.)/gi;
 const ipEndpoint = /(?:[\d.]{7,15}|\[[\da-f:]{2,39}\]):\d{1,5}/g;
 const ipWithPortField = /\b\d{1,3}(?:\.\d{1,3}){3}\D{1,80}port\w{0,6}\W{1,8}\d{1,5}/gi;
 const namedEndpoint = /\b[a-z][\w-]{0,63}:(\d{1,5})\b/gi;
-/** A file need not name these. */
+/** A program may listen on the default ports of HTTP and HTTPS although its file does not name them. */
 const webPorts = [80, 443];
 
 /** Returns how often the text has each port without an IP address before it, as in "web-1:8000". */
@@ -15,7 +15,10 @@ export function countBarePorts(text: string): ReadonlyMap<number, number> {
   return counts;
 }
 
-/** Returns the ports at which the file's program may take its clients. `instances` are the endpoints of its servers. */
+/**
+ * Returns the ports on which the program that uses this file may listen. `instances` are the endpoints of its backend
+ * servers, which are skipped.
+ */
 export function findOwnPorts(text: string, instances: ReadonlySet<string>): number[] {
   const ofInstances = new Set([...instances].map((endpoint) => endpoint.replace(/.*:/, "")));
   const own = text

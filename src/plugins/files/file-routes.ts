@@ -10,13 +10,14 @@ export interface FileContents {
   readonly loaded: string;
   /** The content on the disk, if that can be newer. A program that has restarted has this one. */
   readonly written?: string;
-  /** The content for today's members. */
+  /** The content as rendered from the current members. */
   readonly wanted: string;
 }
 
 /**
- * An endpoint is "routed" if the program has it, and "missing" if it should. A drain concerns only those that the file
- * should lose, because a template may list an instance in any state.
+ * Reports an endpoint as "routed" if the program has loaded it, and as "missing" if only the wanted content has it.
+ * For a drain, reports only endpoints that the wanted content drops, because a template may list an instance in any
+ * state.
  */
 export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): Route[] {
   const { loaded, path, wanted, written = loaded } = file;
@@ -31,8 +32,8 @@ export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDr
 }
 
 /**
- * Returns a function that counts how often the text has an endpoint. A host name can stand for any address, so with
- * `byPort` the port alone counts too. That is only a guess, and a file that is up to date needs none.
+ * Returns a function that counts the mentions of an endpoint in the text. With `byPort`, the port without an IP address
+ * counts too, because a host name can stand for any address. That is a guess, so it is only used for outdated files.
  */
 function mentionsIn(text: string, byPort: boolean): (endpoint: string) => number {
   const endpoints = endpointsInText(text);
@@ -40,7 +41,7 @@ function mentionsIn(text: string, byPort: boolean): (endpoint: string) => number
   return (endpoint) => Number(endpoints.has(endpoint)) + (ports.get(parseEndpoint(endpoint)!.port) ?? 0);
 }
 
-/** The port is the next number after an address. Some programs have the two in separate fields. */
+/** Finds each IP address, and takes the next number as its port, since some formats have them in separate fields. */
 function endpointsInText(text: string): Set<string> {
   const matches = text.matchAll(/(\b\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:]{2,39}\])(?=\D{1,80}(\d{1,5})\b)/g);
   return new Set(Array.from(matches, ([, address, port]) => `${address}:${port}`));

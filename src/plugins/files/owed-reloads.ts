@@ -1,4 +1,7 @@
-/** The files whose reader has not been notified since they changed. The debt outlasts the process and its options. */
+/**
+ * Tracks the files that have changed, but whose program has not been reloaded yet. The list is saved, so it survives a
+ * restart of the plugin and a change of its options.
+ */
 
 import * as v from "valibot";
 import { readPluginState, type StateFolder, savePluginState } from "./plugin-state.ts";
@@ -7,7 +10,7 @@ const stateFileName = "reloads.json";
 
 export class OwedReloads {
   private readonly folder: StateFolder;
-  /** Resolves when the last change is saved. */
+  /** The files with a pending reload. Resolves when the last change of this list is saved. */
   private paths: Promise<readonly string[]> | undefined;
 
   constructor(folder: StateFolder) {

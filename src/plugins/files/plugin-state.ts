@@ -1,4 +1,4 @@
-/** Small JSON files that an instance leaves for its next process. It must work without them, so nothing here rejects. */
+/** Small JSON files that keep a plugin's state across restarts. A plugin must work without them, so nothing rejects. */
 
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";

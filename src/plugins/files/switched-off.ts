@@ -1,8 +1,8 @@
-/** Tells a program that is switched off from one that runs with a stale file. Both make its reload fail. */
+/** After a failed reload, finds out whether the program is not running at all, or still runs with the old file. */
 
 import { areOwnPortsClosed, ownPortsMax } from "../system.ts";
 
-/** How a reload fails without its program: through an admin API, systemd, Docker, and a pid file. */
+/** The errors of a reload if the program is not running: from an admin API, systemd, Docker, and a pid file. */
 const offMessages = [
   /dial (?:tcp 127\.0\.0\.1:\d+|tcp \[::1\]:\d+|unix \S+): connect: (?:connection refused|no such file)/,
   /is not active, cannot reload/,
@@ -11,8 +11,8 @@ const offMessages = [
 ];
 
 /**
- * The failure alone is no proof, because a program can run without its admin API, or outside its unit. So this machine
- * must also refuse connections at each of the program's `ports`.
+ * Whether a reload has failed because the program is not running. The error message is not proof: a program can run
+ * without its admin API, or outside its systemd unit. So each of the program's `ports` must also refuse connections.
  */
 export async function isSwitchedOff(failure: string, ports: readonly number[]): Promise<boolean> {
   const saysSo = offMessages.some((message) => message.test(failure));

@@ -6,7 +6,7 @@
 import { isIP } from "node:net";
 import type { PluginMember } from "../plugin.ts";
 
-/** The names that are accepted. */
+/** The options that decide which names a member gets in the hosts file. */
 export interface NameRules {
   /** Added to node names. Names with dots must end in it. Empty for no domain. */
   readonly domain: string;

@@ -9,7 +9,7 @@ import { KnownMembers } from "./known-members.ts";
 
 const blue = { service: "shop", id: "blue", port: 80, verdict: "up" } as const;
 
-/** The members a and b were saved, with an instance each. */
+/** Starts a plugin whose saved state has the members a and b, with one instance each. */
 async function restart() {
   const folder = mkdtempSync(join(tmpdir(), "serf-known-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -1,7 +1,7 @@
 /**
- * The members that a plugin's files, pools and zones are made from. After a start, the agent knows none of the others
- * until it has joined. So each instance saves its members, and uses them during this wait. A member whose agent
- * restarts stays alive here.
+ * The members that a plugin's files, pools and zones are made from. After a start, the agent knows no other member
+ * until it has joined. So each plugin saves its members, and uses the saved ones during this "start wait". A member
+ * whose agent restarts is still listed as alive.
  */
 
 import { createHash } from "node:crypto";
@@ -23,10 +23,10 @@ type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "da
 
 /** Without `start_wait`, the time that an agent waits to be joined if it has no cluster to look for. */
 const aloneWaitMs = 10_000;
-/** A member that this node does not meet after its own restart may have left meanwhile. */
+/** After this node's restart: how long a saved member stays listed without being seen. It may have left meanwhile. */
 const unmetMsMax = 15_000;
 
-/** `v.record` would drop tags such as "constructor". */
+/** An object of strings. `v.record` is not used, because it would drop keys such as a tag named "constructor". */
 const stringsSchema = v.custom<Readonly<Record<string, string>>>(
   (value) =>
     typeof value === "object" && value !== null && Object.values(value).every((one) => typeof one === "string"),
@@ -45,9 +45,9 @@ const memberSchema = v.object({
 });
 
 const savedSchema = v.object({
-  /** The other members. Absent if the instance has only ever waited. */
+  /** The other members. Absent if the plugin has never got past the wait for the agent's join. */
   members: v.optional(v.array(memberSchema)),
-  /** The agent has ended for a restart at this time, in milliseconds since 1970. */
+  /** Present if the agent has stopped for a restart: when (milliseconds since 1970), and its own member at the time. */
   restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
   /** The digests of the files that were made from these members, by path. */
   files: stringsSchema,
@@ -64,7 +64,7 @@ export class KnownMembers {
   private readonly saved: Saved;
   private readonly startWaitMs: number | undefined;
   private readonly digests = new Map<string, string>();
-  /** After this node's own restart: the members from before. They may all restart with it. */
+  /** After this node's own restart, treats each saved member as restarting too, since all may restart together. */
   private readonly restarts: Restarts<PluginMember>;
   private readonly expected = new Map<string, PluginMember>();
   /** The saved members whose current instances have not arrived since the start. */
@@ -96,7 +96,7 @@ export class KnownMembers {
     this.restarts = new Restarts(context.scheduler, () => this.notify());
     if (isRestart) this.expect([...members, restart.self].filter(({ status }) => status === "alive"));
     this.hadFormer = this.isWaiting || isRestart;
-    // A restart can end between two uses of the list.
+    // `list` notices that a member's restart has ended. Call it at every change, so that no end is missed.
     context.members.onChange(() => this.list());
   }
 
@@ -111,13 +111,13 @@ export class KnownMembers {
     return this.context.members.self();
   }
 
-  /** Call it before the first use of services. Without it, the agent fetches no lists of instances. */
+  /** Makes the agent fetch the members' lists of instances. Call it before the first use of services. */
   readInstances(): Promise<void> {
     this.reading ??= this.context.pools!.readInstances();
     return this.reading;
   }
 
-  /** The members that the agent has met. */
+  /** The members in the agent's own list. Each keeps its saved instances until its current ones have been fetched. */
   live(): readonly PluginMember[] {
     return this.context.members.list().map((given) => {
       const member = given.inPools ?? given;
@@ -136,7 +136,10 @@ export class KnownMembers {
     return shown.length === live.length ? live : shown.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** The saved members after the wait, while the agent has met none or a pool keeps them. Only gossip may be blocked. */
+  /**
+   * Returns saved members that the agent has not seen since its start: all if it is still alone after the start wait,
+   * or else those that a pool keeps. Their services may still work, if only gossip is blocked.
+   */
   unmet(): readonly PluginMember[] {
     const isAlone = !this.isWaiting && !this.isCutShort && this.context.members.list().length === 1;
     if (!isAlone && this.failOpenNames.size === 0) return [];
@@ -144,7 +147,10 @@ export class KnownMembers {
     return this.savedBesides(this.list()).filter(isUnmet);
   }
 
-  /** The end of the wait is a change too. Its time counts from this call, so that the listener cannot miss it. */
+  /**
+   * Calls the listener when the members change, and when the start wait times out. That timer starts with this call,
+   * so that the listener cannot miss it.
+   */
   onChange(listener: () => void): void {
     this.context.members.onChange(listener);
     this.listeners.push(listener);
@@ -166,8 +172,8 @@ export class KnownMembers {
   }
 
   /**
-   * Whether an existing file may have servers that `list` lacks: an earlier version has written it, or another program
-   * has changed it since. Only during the wait.
+   * Whether an existing file may have servers that `list` lacks: an earlier version of serf-ts has written it, or
+   * another program has changed it since. Always false once the start wait is over.
    */
   mayHaveOtherServers(path: string, content: string | Uint8Array): boolean {
     if (!this.isWaiting || content.length === 0) return false;
@@ -175,7 +181,7 @@ export class KnownMembers {
     return digest === undefined ? this.saved.members === undefined : digest !== digestOf(content);
   }
 
-  /** Returns the line for the log if such a file is not written. */
+  /** Returns the log line for a file that is not written because of `mayHaveOtherServers`. */
   whyFileStays(path: string): string {
     return `${path} stays as it is, because its members are not saved and ${this.reasonToWait}. To write it now, set start_wait=0s`;
   }
@@ -185,7 +191,10 @@ export class KnownMembers {
     this.digests.set(path, digestOf(content));
   }
 
-  /** Whether the content differs from the one that was saved as made from the members, or else from `last`. */
+  /**
+   * Whether `content` differs from what the plugin wrote to the file before this start, according to the saved digest.
+   * Without a saved digest, compares with `last`.
+   */
   isRewritten(path: string, content: string, last = content): boolean {
     return (this.saved.files[path] ?? digestOf(last)) !== digestOf(content);
   }
@@ -244,7 +253,8 @@ export class KnownMembers {
     const self = this.list().find(({ name }) => name === this.self().name)!;
     const restart = isRestarting(self) ? { atMs: Date.now(), self } : undefined;
     if (this.isWaiting) return { ...this.saved, restart, files: { ...this.saved.files, ...files } };
-    // As failed members, they are in no file at the next start. Their services may still answer then.
+    // Save the unseen members that a pool keeps as "failed". The next start then does not write them into files as
+    // alive, but can test whether their services still answer.
     const unmet = this.unmet().flatMap((one) =>
       this.failOpenNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );

@@ -4,7 +4,7 @@ import { isServiceName } from "../../base/cluster/services.ts";
 import { type Option, type OptionType, option, text } from "../../base/options/options.ts";
 import { fitsGlob } from "../text/glob.ts";
 
-/** The properties of a member that a choice needs. */
+/** The properties of a member that a `MemberChoice` tests. */
 interface Candidate {
   readonly name: string;
   readonly status: string;

@@ -2,8 +2,9 @@ import { isNodeHealthy, isProgram } from "../../base/cluster/services.ts";
 import type { PluginMember } from "../plugin.ts";
 
 /**
- * Leaves out programs that would only repeat the address of their machine. If its agent is not among the members, one
- * program stands for it. A program that has a port of its own in `portTag` stays.
+ * Avoids listing a machine twice. Leaves out the members that are programs, which share the address of their machine's
+ * agent. If that agent is not among the members, one program stays for the machine. A program that has a port of its
+ * own in `portTag` always stays.
  */
 export function oncePerMachine(members: readonly PluginMember[], portTag = ""): readonly PluginMember[] {
   const withAgent = new Set(members.flatMap((one) => (isProgram(one) ? [] : one.address)));

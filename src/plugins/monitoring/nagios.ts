@@ -15,13 +15,12 @@ import { groupByTag, withTagsOf } from "./targets.ts";
 export interface NagiosService {
   readonly description: string;
   readonly checkCommand: string;
-  /** The name in `serf services`. Empty for none. */
+  /** A service as `serf services` names it. If set, each of its instances is checked. If empty, each host is. */
   readonly service?: string;
   readonly tag: string;
   readonly use: string;
 }
 
-/** The options of the file. */
 export interface NagiosRules {
   readonly groupTag: string;
   readonly groupPrefix: string;
@@ -72,7 +71,7 @@ function nameHosts(members: readonly PluginMember[]) {
   return { hosts, refused };
 }
 
-/** Returns a valid word. Nagios interprets "null" as no value. */
+/** Makes a text safe as a name or value in Nagios. "null" gets a suffix, because Nagios reads it as no value. */
 function nagiosWord(text: string): string {
   const word = plainWord(text);
   return word === "null" ? "null_" : word;
@@ -108,7 +107,10 @@ function serviceDirectives(host: string, { use, description, checkCommand }: Nag
   ];
 }
 
-/** The name does not depend on other instances, because Nagios keeps states and downtimes by name. */
+/**
+ * Defines the Nagios service for one instance. Its description must not change when other instances come and go,
+ * because Nagios keeps states and downtimes by description.
+ */
 function instanceDirectives(host: string, rule: NagiosService, instance: ListedInstance): readonly Directive[] {
   const { service, id, address, port } = instance;
   const description = id === service ? rule.description : `${rule.description}/${id}`;

@@ -7,7 +7,6 @@ import { instanceLabels, labelName, memberLabels } from "../../services/promethe
 import type { PluginMember } from "../plugin.ts";
 import { groupByTag, type PortRule, targetsOf, withTagsOf } from "./targets.ts";
 
-/** The options of the file. */
 export interface PrometheusRules extends PortRule {
   /** The service whose instances are the targets. Empty for none. */
   readonly service?: string;
@@ -50,7 +49,7 @@ function instanceGroups(member: PluginMember, service: string, labelTags: readon
     }));
 }
 
-/** The listed tags become permanent labels. None of them replaces `node`. */
+/** Returns a target's labels. The tags in `labelTags` become labels of every metric, but cannot replace `node`. */
 function labelsOf(member: PluginMember, labelTags: readonly string[], tags = member.tags): Record<string, string> {
   const listed = labelTags.filter((tag) => Object.hasOwn(tags, tag)).map((tag) => [labelName(tag), tags[tag]!]);
   return { ...Object.fromEntries(listed), ...memberLabels(member) };

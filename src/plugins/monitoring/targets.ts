@@ -8,7 +8,7 @@ import type { PluginMember } from "../plugin.ts";
 /** The ports for metrics. */
 export interface PortRule {
   readonly port: number;
-  /** The tag with other ports, separated by commas. Empty for none. */
+  /** The name of a tag whose comma-separated ports replace `port` for a member. Empty for none. */
   readonly portTag: string;
 }
 

@@ -34,7 +34,7 @@ export const plugin = definePlugin({
   },
 });
 
-/** Returns the problem of running with this process id, or undefined. */
+/** Returns a warning if the agent runs as process 1, as in a container without an init. Otherwise undefined. */
 export function describeInit(pid: number): string | undefined {
   return pid === 1
     ? "the agent is process 1, and Node does not reap what its programs leave behind: start it under tini or s6, as `docker run --init` does"
@@ -64,10 +64,10 @@ class ProgramGroup implements RunningPlugin {
   };
   private readonly context: PluginContext<ProcessOptions>;
   private readonly programs: readonly SupervisedProgram[];
-  /** The latest value for the tag. */
+  /** The latest value for the ready tag. It may not have been sent yet. */
   private tagValue: string | undefined;
   private tagUpdate: Promise<void> | undefined;
-  /** The latest value for the tag of crash loops. A killed agent may have saved one. */
+  /** The value of the tag that names the programs in a crash loop. At the start, a killed agent may have left one. */
   private crashing: string;
   private leaving = false;
   /** The latest write of the state file. */
@@ -129,7 +129,10 @@ class ProgramGroup implements RunningPlugin {
     this.setCrashingTag(programs.flatMap(({ isCrashing, name }) => (isCrashing ? name : [])).join(","));
   }
 
-  /** The dashboard learns of crash loops by this tag. If it does not fit, the programs must still run. */
+  /**
+   * Names the programs that are in a crash loop in a tag, for the dashboard. If the tags become too large, it only
+   * warns, because the programs must still run.
+   */
   private setCrashingTag(names: string): void {
     if (this.crashing === names) return;
     this.crashing = names;

@@ -1,6 +1,7 @@
 /**
- * Ends the processes that a killed agent has left. They would keep their ports, so the old version would pass the checks
- * of each later deploy. Only Linux tells a process from a later one with its id, so other systems record nothing.
+ * Ends the processes that a killed agent has left running. They would keep their ports, so the old version would pass
+ * the checks of each later deploy. This works only on Linux. On other systems, a recorded process cannot be
+ * distinguished from a later one that reuses its id, so nothing is recorded.
  */
 
 import * as v from "valibot";
@@ -36,12 +37,12 @@ export async function recordProcesses(
 /** Stops the recorded processes in reverse order, as their agent would have. Together, they get `stopMsMax`. */
 export async function endOrphans(context: Context, stopMsMax: number): Promise<void> {
   const saved = await readPluginState(context, stateFileName, stateSchema);
-  // Several running agents can share a directory of plugins.
+  // Do nothing after a reboot, or if the recorded agent still runs: several agents can share a plugin directory.
   if (saved?.boot !== bootIdentity() || isRunning(saved.agent)) return;
   const untilMs = performance.now() + stopMsMax;
   for (const orphan of saved.processes.toReversed()) {
     const { name, pid, session } = orphan;
-    // Only a known process in the session proves that its id has not been used again.
+    // Session ids are reused. So end a session only if a recorded process still runs in it.
     if (!isRunning(orphan) || findProcess(pid)?.session !== session) continue;
     context.logger.warn(`${name}: stopping process ${pid}, which a killed agent has left`);
     const options = context.options.programs.find((program) => program.name === name);

@@ -98,7 +98,7 @@ describe("supervised programs", () => {
     expect(program.starts).toBe(7);
   });
 
-  /** Ends each process after eight seconds. Returns whether the program was in a loop while the next one was ready. */
+  /** Ends the program with each exit code in turn. Returns `isCrashing` as it is eight seconds after each restart. */
   async function endAgain({ advance, program, started }: ReturnType<typeof supervise>, exitCodes: readonly number[]) {
     const seen: boolean[] = [];
     for (const exitCode of exitCodes) {

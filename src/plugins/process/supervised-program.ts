@@ -24,7 +24,7 @@ export interface ProgramDeps {
   readonly processes: Pick<PluginProcesses, "start" | "shell">;
   readonly scheduler: PluginScheduler;
   readonly logger: PluginLogger;
-  /** Called at each start, and when the program is ready, because it then has its workers. */
+  /** Called when the program may have new processes: at each start, and when it is ready and has its workers. */
   readonly hasNewProcesses: () => void;
   /** Called after each change of state. */
   readonly changed: () => void;
@@ -34,14 +34,14 @@ export interface ProgramDeps {
 
 /** Without a check, a program counts as ready after this time. */
 const readyAfterMs = 1000;
-/** After this time, the restart delay returns to its minimum, and former crashes are forgotten. */
+/** Once a program has run this long, its restart delay returns to the minimum, and its crashes are forgotten. */
 const steadyAfterMs = 60_000;
 const crashesOfLoopMin = 3;
 /** The maximum interval of checks until the program is ready. */
 const firstCheckEveryMs = 1000;
 /** The time to wait for the end after SIGKILL. Child processes may keep the output open. */
 const killedMsMax = 500;
-/** A crash within this time after the start counts as a failed start. A restart watches at most this long. */
+/** A crash within this time counts as a failed start. It also limits how long `restart` waits for a new crash. */
 const startMsMax = 10_000;
 
 export class SupervisedProgram {
@@ -56,9 +56,9 @@ export class SupervisedProgram {
   private process: StartedProcess | undefined;
   private readonly backoff: Backoff;
   private failures = 0;
-  /** The ends with an error since the program was last steady, or restarted on request. */
+  /** The number of crashes since the program last ran for `steadyAfterMs`, or was restarted on request. */
   private crashes = 0;
-  /** How long the last failed start has run. Undefined once a later start has lasted. */
+  /** How long the program ran before its last crash at startup. Undefined once it has run for `startMsMax`. */
   private crashedAfterMs: number | undefined;
   private cancelWait: (() => void) | undefined;
   /** Whether a stop was requested, so that the end of the program has no consequences. */
@@ -149,8 +149,8 @@ export class SupervisedProgram {
   }
 
   /**
-   * Rejects if the program cannot be started, or if it has crashed at its last start and does so again. Checks cannot
-   * show that, because another process may have its port.
+   * Restarts the program. Rejects if it cannot be started, or if it crashed at its last start and crashes again. Its
+   * health check could miss that crash, because another process may answer on its port.
    */
   async restart(): Promise<void> {
     await this.stop();
@@ -171,7 +171,7 @@ export class SupervisedProgram {
     await this.start().catch((error: unknown) => {
       this.crashes += 1;
       this.hasEnded(undefined, messageOf(error));
-      // The state stays the same from one failed start to the next.
+      // Report the crash loop here: `become` reports nothing if a start fails in the same way as the previous one.
       if (this.isCrashing) this.deps.changed();
     });
   }

@@ -38,7 +38,7 @@ export class ChildProcesses implements PluginProcesses {
     const { onLine = (line: string) => this.log(line), ...runOptions } = options;
     this.lastId += 1;
     const id = this.lastId;
-    // Register it before the request: a program may end before the confirmation of its start arrives.
+    // Register the child before the request: a program may end before the confirmation of its start arrives.
     const ended = new Promise<Ending>((resolve) => this.children.set(id, { onLine, end: resolve }));
     try {
       const { pid } = await this.link.request("start-process", { id, command, options: runOptions });

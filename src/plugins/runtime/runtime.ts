@@ -201,7 +201,7 @@ export class PluginRuntime {
   }
 }
 
-/** Calls the functions of another plugin. Each call passes through the agent to that plugin's thread. */
+/** Returns a proxy for the functions of another plugin. Each call passes through the agent to that plugin's thread. */
 function remoteApi<A extends PluginApi>(link: PluginLink, plugin: string): RemoteApi<A> {
   const target: Record<string, unknown> = {};
   return new Proxy(target, {

@@ -1,4 +1,4 @@
-/** The functions for plugins that need this one. The names are those of the options in camel case. */
+/** The API that the plugin `template` offers to other plugins. Fields are named like its options, in camel case. */
 
 import type { FileReport } from "../files/file-keeper.ts";
 import type { PluginMember } from "../plugin.ts";
@@ -8,7 +8,7 @@ export interface TemplateText {
   /** The absolute path of a template file, which is read before each use. */
   readonly source?: string;
   readonly text?: string;
-  /** Variables in addition to members, alive, self, tags and env. They take precedence over these. */
+  /** Further variables for the template. They override the built-in ones: members, alive, self, tags and env. */
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
@@ -31,16 +31,16 @@ export interface TemplateFile extends TemplateText {
 
 /**
  * The functions of `context.use<TemplateApi>("template")`. Call `add` once to keep a file up to date. Call `write`
- * after each change to control the consequences yourself. All functions reject invalid templates with the line number.
+ * to decide yourself when it is written. All functions reject invalid templates with the line number.
  */
 export type TemplateApi = {
   /** Returns the rendered text without writing a file. */
   render(template: TemplateText & TemplateMembers): string;
-  /** Renders, checks and writes the file and reloads its user, once. The report contains any failure. */
+  /** Renders, checks and writes the file once, and reloads the program that uses it. The report has any failure. */
   write(file: TemplateFile): Promise<FileReport>;
   /**
-   * Writes the file now and after each change of the members. `by` is the calling instance. A destination of another
-   * instance is refused with PLUGIN_IN_USE. One of the same instance is replaced.
+   * Writes the file now and after each change of the members. `by` is the caller's `context.instance`. Rejects with
+   * PLUGIN_IN_USE if another caller has added this destination. If the same caller has, the new template replaces it.
    */
   add(file: TemplateFile, by: string): Promise<FileReport>;
   /** Stops updating the file, without deleting it. */

@@ -39,8 +39,8 @@ export function compileTemplate(text: string): CompiledTemplate {
 
 function createEngine(): typeof Handlebars {
   const created = Handlebars.create();
-  // Handlebars calls this function for `{{value}}` but not for `{{{value}}}`. The change affects every Handlebars
-  // instance of this thread.
+  // Replace the HTML escaping by one that keeps a value on one line. Handlebars calls it for `{{value}}` but not for
+  // `{{{value}}}`. The change affects every Handlebars instance of this thread.
   Handlebars.Utils.escapeExpression = (value: unknown) =>
     value instanceof Verbatim ? value.toHTML() : oneLine(textOf(value));
   for (const [name, helper] of Object.entries(helpers)) {
@@ -49,7 +49,7 @@ function createEngine(): typeof Handlebars {
       return helper(given, hash);
     });
   }
-  // The original helpers ignore undefined values, which would hide a misspelled list.
+  // Handlebars' own `each` and `with` ignore undefined values, which would hide a misspelled name.
   for (const name of ["each", "with"]) {
     const original = created.helpers[name]!;
     created.registerHelper(name, function (this: unknown, value: unknown, options: Handlebars.HelperOptions) {
@@ -57,7 +57,7 @@ function createEngine(): typeof Handlebars {
       return original.call(this, value, options);
     });
   }
-  // It prints to standard output.
+  // Remove the helper `log`, because it prints to standard output.
   created.unregisterHelper("log");
   return created;
 }

@@ -63,7 +63,7 @@ export const helpers: Readonly<Record<string, Helper>> = {
       key,
       members: derive(list, members, failOpen.get(key) ?? []),
     }));
-    // A group of only silent members lists them, because programs refuse an empty pool.
+    // If all members of a group have failed but stay in pools, add the group with them. Programs refuse an empty pool.
     const listed = new Set(failOpen.size === 0 ? [] : entries.map(nameOf));
     for (const [key, silent] of failOpen) {
       const members = silent.filter((entry) => !listed.has(nameOf(entry)));
@@ -102,7 +102,10 @@ export const helpers: Readonly<Record<string, Helper>> = {
   not: ([value]) => !value,
 };
 
-/** An entry that is an instance of the service stands for itself. Any other stands for all that its member has. */
+/**
+ * Returns the available instances of a service in a template's list. An entry that is such an instance is kept. Any
+ * other entry is replaced by its member's instances of the service.
+ */
 function instancesIn(entries: readonly ServiceProvider[], service: string): ServiceProvider[] {
   const origins = entries.map((entry) => originOf.get(entry) ?? { member: entry, instance: undefined });
   const done = new Set(origins.flatMap(({ member, instance }) => (instance?.service === service ? member.name : [])));
@@ -122,7 +125,10 @@ function failOpenOf(list: unknown): readonly unknown[] {
   return failOpenOfList.get(list as object)?.entries ?? [];
 }
 
-/** Every list that is made from another must pass on its share of the silent members. */
+/**
+ * Returns `list`, which a helper has made from the list `from`. Attaches `entries` to it: the failed members that stay
+ * in pools and belong in the new list. Every helper that makes a list must call this, or those members are lost.
+ */
 function derive(from: unknown, list: readonly unknown[], entries: readonly unknown[]): readonly unknown[] {
   const failOpen = failOpenOfList.get(from as object);
   if (failOpen !== undefined) failOpenOfList.set(list, { ...failOpen, entries });
@@ -176,7 +182,7 @@ function valueAt(entry: unknown, path: string): unknown {
   if (path === "") return entry;
   return path.split(".").reduce<unknown>((value, name) => {
     if (typeof value !== "object" || value === null) return undefined;
-    // Read the field first: entries with known names throw an error for unknown ones.
+    // Read the field before testing for it, so that an entry wrapped by `withKnownNames` throws for a misspelled name.
     const found = (value as Readonly<Record<string, unknown>>)[name];
     return Object.hasOwn(value, name) ? found : undefined;
   }, entry);

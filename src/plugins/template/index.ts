@@ -106,7 +106,7 @@ class Templates {
   private readonly known: KnownMembers;
   private readonly keeper: FileKeeper;
   private readonly silent: SilentMembers;
-  /** The services that templates have chosen members by. */
+  /** The services that templates have selected with `where ... service=NAME`. */
   private readonly services = new Set<string>();
   private ports: readonly number[] | undefined;
   private readonly owners = new Map<string, string>();
@@ -135,7 +135,8 @@ class Templates {
         return this.compile(template).render(templateVariables(chosen, this.context.options.env, data, failOpen));
       };
       const servicesBefore = this.services.size;
-      // While all its members are silent, a group is missing, and no `where` in it names its service.
+      // Also find the services in the template's text. Rendering can miss one: if all members of a group have failed,
+      // its block is skipped, and the `where` inside never runs.
       for (const [, service] of template.matchAll(/\{\{[^{}]*\bservice=["']([\w-]+)/g)) use(service!.toLowerCase());
       const text = render();
       if (this.services.size === servicesBefore) return text;
@@ -181,14 +182,20 @@ class Templates {
     return this.render({ source: path });
   }
 
-  /** Files keep their servers while the agent is away. A balancer that only renders its text here announces itself. */
+  /**
+   * Announces this plugin as a balancer if its own templates select services, because the files keep their servers
+   * while the agent is down. A balancer plugin that only uses `render` announces itself.
+   */
   private announce(): void {
     const { context, ports, services } = this;
     const hasServers = context.options.templates.length > 0 && services.size > 0;
     context.pools!.announce(hasServers ? { frontend: "", services: [...services].sort(), ports } : undefined);
   }
 
-  /** While this plugin does not run, the agent tests these ports to see whether a program still uses the files. */
+  /**
+   * Announces the balancer with the ports on which the files' programs may listen. While this plugin does not run, the
+   * agent tests these ports to see whether a program still uses the files.
+   */
   async announceWithPorts(): Promise<void> {
     this.ports = (await this.keeper.readOwnPorts()).slice(0, ownPortsMax);
     this.announce();

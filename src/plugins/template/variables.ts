@@ -19,7 +19,7 @@ export class UnknownName extends Error {
   }
 }
 
-/** Names that JSON.stringify and Handlebars look up. They may be missing. */
+/** Names that JSON.stringify and Handlebars look up on any object. Reading them must not throw if they are missing. */
 const askedInPassing = ["toJSON", "toHTML", "then", "length"];
 
 /** Wraps an object, so that reading an unknown name throws an error instead of returning undefined. */
@@ -33,7 +33,7 @@ export function withKnownNames<T extends object>(values: T, what: string): T {
       expect(name);
       return Reflect.get(target, name, receiver);
     },
-    // Handlebars tests names this way before it prints them.
+    // Handlebars tests a name with the `in` operator before it prints the value.
     has: (target, name) => {
       expect(name);
       return Reflect.has(target, name);
@@ -41,22 +41,22 @@ export function withKnownNames<T extends object>(values: T, what: string): T {
   });
 }
 
-/** The wrapped members. Each is wrapped once, until it changes. */
+/** Caches each member as templates see it, wrapped by `withKnownNames`. A changed member is wrapped anew. */
 const membersSeen = new WeakMap<PluginMember, PluginMember>();
 
-/** The member behind an entry of a list, with all its instances. If the entry is an instance, that one too. */
+/** Maps an entry of a template's list to the full member that it was made from, and to its instance if it is one. */
 export const originOf = new WeakMap<object, { readonly member: ServiceProvider; readonly instance?: ListedInstance }>();
 
-/** For each list in a template: the entries of silent members that would be in it if they were alive. */
+/** For each list in a template: the failed members that stay in pools, as the entries they would be if alive. */
 export const failOpenOfList = new WeakMap<
   object,
   { readonly entries: readonly unknown[]; use(service: string): void }
 >();
 
 export interface FailOpenMembers {
-  /** The failed members that stay in pools, as they were alive. */
+  /** The failed members that stay in pools, in the state that they had while alive. */
   readonly members: readonly PluginMember[];
-  /** A template chooses by this service, so it is a pool. */
+  /** Called when a template selects members by a service. That service then counts as a pool. */
   use(service: string): void;
 }
 
@@ -71,7 +71,7 @@ function seen(member: PluginMember): PluginMember {
   return known;
 }
 
-/** Returns an instance with the name of its member. Its own tags lie on top of the member's. */
+/** Returns an instance as templates see it, with its member's name. The instance's tags override the member's. */
 export function seenInstance(member: ServiceProvider, instance: ListedInstance): ServiceProvider {
   const { service, address, port, health, id, weight } = instance;
   const { name, status } = member;

@@ -1,6 +1,7 @@
 /**
- * Returns whether the pattern matches the whole text. `*` matches any text, and `?` any single character. The time is
- * at most proportional to the product of both lengths, because other members choose the text.
+ * Returns whether the pattern matches the whole text. `*` matches any text, and `?` any single character. Other members
+ * choose the text, so matching must not take exponential time. It is at most proportional to the product of both
+ * lengths.
  */
 export function fitsGlob(pattern: string, text: string): boolean {
   let at = 0;

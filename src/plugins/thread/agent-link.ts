@@ -4,7 +4,7 @@ import type { TimerSource } from "../runtime/scheduler.ts";
 import { errorOf, type FromThread, type ThreadRequest, type ToThread } from "./messages.ts";
 import { ThrottledNotices } from "./throttled-notices.ts";
 
-/** Requests that may wait for an answer. Further ones are refused. */
+/** The most requests that may wait for the agent's answer at once. Further ones are refused. */
 const requestsMax = 256;
 
 interface PendingRequest {

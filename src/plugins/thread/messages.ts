@@ -30,7 +30,7 @@ export interface PluginDescription {
   readonly description: string;
   readonly buildsOn: readonly string[];
   readonly actions: Readonly<Record<string, PluginAction>>;
-  /** With the configured values. Secrets are masked. */
+  /** The plugin's options with their configured values. Secrets are masked. */
   readonly options: readonly OptionView[];
 }
 
@@ -45,7 +45,7 @@ export interface ProcessEnding {
 }
 
 export type ToThread =
-  /** Starts the plugin. Everything that it needs is running. */
+  /** Starts the plugin. The plugins that it builds on are running by now. */
   | { readonly kind: "start"; readonly selfName: string; readonly members: readonly PluginMember[] }
   | { readonly kind: "update"; readonly update: PluginUpdate }
   | { readonly kind: "query"; readonly id: number; readonly query: PluginQuery }

@@ -5,11 +5,11 @@ import { pathToFileURL } from "node:url";
 const moduleName = "serf-ts/plugins";
 
 /**
- * Makes `import "serf-ts/plugins"` work in a plugin that has no serf-ts in its node_modules. It then gets the module of
- * this installation. Otherwise the plugin's own serf-ts is used.
+ * Makes `import "serf-ts/plugins"` work in a plugin that has no serf-ts in its node_modules, by supplying the module of
+ * this installation. A plugin that has its own serf-ts uses that.
  */
 export function offerPluginModule(pluginFolder: string): void {
-  // `npm run build` puts both bundles into the same folder.
+  // `npm run build` puts the bundle of "serf-ts/plugins" into the same folder as the bundle with this code.
   const path = join(import.meta.dirname, "serf-plugins.cjs");
   const { Bun: bun } = globalThis as { readonly Bun?: BunRuntime };
   if (bun === undefined) offerInNode(path);
@@ -45,7 +45,7 @@ interface BunRuntime {
 }
 
 interface BunBuild {
-  /** Replaces every other module of that name. */
+  /** Defines a virtual module. It takes precedence over every installed module of that name. */
   module(name: string, load: () => { readonly exports: unknown; readonly loader: "object" }): void;
 }
 

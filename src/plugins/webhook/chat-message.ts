@@ -28,7 +28,8 @@ export const chats: Readonly<Record<ChatFormat, Chat>> = {
     message: (text) => ({ content: escapeMarkdown(text), allowed_mentions: { parse: [] } }),
   },
   teams: { lengthMax: 2000, pauseMs: 500, message: adaptiveCard },
-  // ntfy turns more than 4,096 bytes into an attachment. It permits bursts, and reads no markup unless a header asks.
+  // ntfy turns more than 4,096 bytes into an attachment, and permits bursts. The text needs no escaping, because ntfy
+  // interprets markup only if a header asks for it.
   ntfy: { lengthMax: 1000, pauseMs: 1000, message: (text) => text },
 };
 

@@ -77,7 +77,7 @@ describe("webhook delivery", () => {
     push("a");
     await advance(60_000);
     expect([seen.length, delivery.counts, delivery.problem]).toEqual([1, { sent: 0, dropped: 1 }, why]);
-    // Only show the host of the URL, because the rest may contain a password.
+    // The warning shows only the host of the URL, because the rest may contain a password.
     expect(warnings).toEqual([`hooks.example: a post is dropped: ${why}`]);
   });
 

@@ -37,7 +37,7 @@ type Verdict =
 
 /** Statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
 const passingStatuses: readonly number[] = [408, 425, 429];
-/** If more messages wait for a chat, they are merged. Otherwise a burst would delay later messages for minutes. */
+/** A longer backlog for a chat is merged into one post. Otherwise the chat's rate limit would delay it for minutes. */
 const unmergedMax = 3;
 
 export class Delivery {
@@ -127,13 +127,16 @@ export class Delivery {
       this.current = undefined;
       if (verdict.kind === "taken") this.counts.sent += 1;
       else this.drop(verdict.why);
-      // If the server does not answer now, it will hardly answer before the agent ends.
+      // The plugin is stopping, so drop the other posts too. The server will hardly recover before the agent ends.
       if (verdict.kind === "again") for (const _ of this.queue.splice(0)) this.drop(verdict.why);
     }
     this.deps.changed();
   }
 
-  /** The server's pause also holds while the plugin stops, and its scheduler no longer runs. */
+  /**
+   * Makes a post's last attempt while the plugin stops. First waits out the pause that the server wants, with a real
+   * timer, because the plugin's scheduler has stopped.
+   */
   private async attemptLast(post: Waiting): Promise<Verdict> {
     const leftMs = this.pause.sinceMs + this.pause.ms - this.deps.wallClockMs();
     if (leftMs <= 0 || (await sleepUnlessAborted(leftMs, this.ended.signal))) return this.attempt(post);

@@ -2,10 +2,10 @@
 
 const memberKinds: readonly string[] = ["member-join", "member-leave", "member-failed", "member-update", "member-reap"];
 
-/** They are posted only to URLs that name "outage". */
+/** These events are posted only to URLs whose option `events` includes "outage". "*" does not select them. */
 const outageKinds: readonly string[] = ["service-down", "service-up", "certificate-expiring"];
 
-/** The properties of an event that a choice tests. */
+/** The properties of an event that the option `events` can select by. */
 export interface Choosable {
   /** For instance "member-join", "user" or "query". */
   readonly kind: string;

@@ -13,7 +13,7 @@ import { watchOutages } from "./outage-watch.ts";
 import { postByHttp } from "./post.ts";
 import { Receiver } from "./receiver.ts";
 
-/** The time limit for remaining posts when the agent ends. One of them usually reports its own leave. */
+/** The time limit for remaining posts when the agent ends. One usually reports that this node has left. */
 const closeMsMax = 3000;
 
 export const plugin = definePlugin({
@@ -81,7 +81,7 @@ class WebhookTarget {
     if (wanted !== undefined) this.push(wanted, this.delivery);
   }
 
-  /** Makes one attempt, beside the posts that wait. Resolves to the delivery that has ended. */
+  /** Posts a test message once, bypassing the queue. Resolves to the finished delivery, which has any problem. */
   async test(): Promise<Delivery> {
     const delivery = new Delivery(this.options, { ...deliveryDeps(this.context), changed: () => undefined });
     this.push({ kind: "test", node: this.context.members.self().name }, delivery);
@@ -97,7 +97,7 @@ class WebhookTarget {
     );
   }
 
-  /** Removes members that do not match. Returns undefined if nothing is left. */
+  /** Applies this URL's event and tag filters. Returns the notice with only the matching members, or undefined. */
   private narrow(notice: Notice): Notice | undefined {
     const { choices, tags } = this;
     if ("problem" in choices || "problem" in tags || !choices.matches(notice)) return undefined;

@@ -25,7 +25,7 @@ const limits = {
   requestTimeout: requestMsMax,
   headersTimeout: requestMsMax,
   connectionsCheckingInterval: checkEveryMs,
-  // A proxy may forward an HTTP/1.0 request without this header, which is not needed here.
+  // A proxy may forward an HTTP/1.0 request without a Host header, and the receiver does not need one.
   requireHostHeader: false,
 };
 
@@ -38,7 +38,7 @@ export async function listenByHttp(
 ): Promise<HttpListener> {
   const tls = tlsCert === "" ? undefined : { cert: readFileSync(tlsCert), key: readFileSync(tlsKey) };
   const server = tls ? createTlsServer({ ...limits, ...tls, handshakeTimeout: requestMsMax }) : createServer(limits);
-  // `closeAllConnections` would miss those that are still in the TLS handshake.
+  // Track the sockets for `close`. Node's `closeAllConnections` would miss those still in the TLS handshake.
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
   server.on("request", (request, response) => {

@@ -1,4 +1,4 @@
-/** Looks at the cluster's instances regularly, and saves what was posted for the next process. */
+/** Checks the cluster's services for outages regularly. Saves which ones were posted, so a restart repeats none. */
 
 import { listServices } from "../../services/instances.ts";
 import { readPluginState, savePluginState } from "../files/plugin-state.ts";
@@ -7,7 +7,7 @@ import { memorySchema, type OutageNotice, Outages } from "./outages.ts";
 
 const stateFile = "outages.json";
 const intervalMs = 2_000;
-/** After a boot, the agent must join, and the instances must start. */
+/** No new outage is posted this long after the start. After a boot, the agent must join and instances must start. */
 const startMs = 60_000;
 
 export interface OutageWatch {
@@ -16,7 +16,7 @@ export interface OutageWatch {
   stop(ending: PluginEnding): Promise<void>;
 }
 
-/** Calls `changed` after each look that has something to post, or has changed `down`. */
+/** Starts checking for outages. Calls `changed` whenever there is something to post, or `down` has changed. */
 export async function watchOutages(
   context: PluginContext,
   changed: (notices: readonly OutageNotice[]) => void,

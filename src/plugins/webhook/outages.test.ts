@@ -24,13 +24,13 @@ const web = (fields?: Partial<AnnouncedInstance>) => member("web-1", shop(fields
 const sees = (urlResult?: UrlResult) => web({ url, urlResult });
 const empty = member("web-1");
 
-/** Looks every ten seconds, as the plugin does more often. */
+/** Simulates the plugin's regular review of outages, but only every ten seconds. */
 class Observer {
   outages = new Outages();
   private nowMs = 0;
   private startedMs = -60_000;
 
-  /** Returns the sentences that are posted while the members stay so. */
+  /** Lets `seconds` pass with these members, and returns the messages that are posted meanwhile. */
   watch(seconds: number, ...members: ServiceProvider[]): string[] {
     const posts: string[] = [];
     for (const endMs = this.nowMs + seconds * 1000; this.nowMs < endMs; this.skip(10)) {

@@ -6,7 +6,10 @@ import { isResting } from "../../services/instances.ts";
 import { judgeService, type ServiceState } from "../../services/view/service-state.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
 
-/** An outage and its end must each last this long. Members and lists need a moment to agree. */
+/**
+ * An outage or a recovery is posted only after it has lasted this long. The member list and the members' lists of
+ * instances can disagree for a moment.
+ */
 const confirmMs = 20_000;
 /** A service that has had no instance for this long counts as retired. */
 const goneMsMax = 7 * 86_400_000;
@@ -25,7 +28,7 @@ const outageSchema = v.object({
 
 const serviceSchema = v.object({
   name: v.string(),
-  /** Its last instances were in maintenance, so their end is no outage. */
+  /** The service's last instances were in maintenance, so it is not an outage if they disappear. */
   inMaintenance: v.boolean(),
   goneSinceMs: v.optional(v.number()),
   outage: v.optional(outageSchema),
@@ -33,7 +36,7 @@ const serviceSchema = v.object({
 
 export const memorySchema = v.object({
   services: v.array(serviceSchema),
-  /** The certificates that were posted. */
+  /** The expiring certificates for which a warning was posted. */
   certificates: v.array(v.object({ host: v.string(), untilMs: v.number() })),
 });
 
@@ -43,7 +46,7 @@ export type Memory = v.InferOutput<typeof memorySchema>;
 export interface Look {
   readonly instances: readonly ListedInstance[];
   readonly nowMs: number;
-  /** While it is true, no new outage is posted. */
+  /** True shortly after the plugin's start. No new outage is posted then. */
   readonly isStarting: boolean;
 }
 
@@ -51,7 +54,7 @@ export class Outages {
   private readonly services = new Map<string, KnownService>();
   private certificates: Memory["certificates"];
 
-  /** Nothing was observed during the restart, so a change that was not confirmed begins anew. */
+  /** Restores the saved state. An outage or recovery not yet posted is timed anew, as the restart was unobserved. */
   constructor(saved: Memory = { services: [], certificates: [] }) {
     for (const { outage, ...known } of saved.services)
       this.services.set(known.name, {
@@ -61,7 +64,7 @@ export class Outages {
     this.certificates = [...saved.certificates];
   }
 
-  /** What the next process needs. */
+  /** The state to save, and to pass to the constructor after a restart. */
   get memory(): Memory {
     return { services: [...this.services.values()], certificates: this.certificates };
   }
@@ -98,7 +101,7 @@ export class Outages {
     return state.kind === "down" ? followFailure(known, state.cause, look) : followEnd(known, state, nowMs);
   }
 
-  /** A certificate that has expired makes its URL fail, which is an outage. */
+  /** Warns once of each certificate that expires soon. An expired one is skipped: its URL fails, which is an outage. */
   private reviewCertificates(sites: readonly Site[], nowMs: number): OutageNotice[] {
     this.certificates = this.certificates.filter(({ untilMs }) => untilMs > nowMs);
     return sites.flatMap((site) => {

@@ -35,21 +35,21 @@ export const postByHttp: Post = async (post) => {
   return { status, ...(retryAfterMs !== undefined && { retryAfterMs }), ...(reason !== "" && { reason }) };
 };
 
-/** Reads seconds or a date. A date is compared with the server's own, so that the clocks need not agree. */
+/** Reads Retry-After: seconds or a date. A date is compared with the Date header, so the clocks need not agree. */
 export function readRetryAfter(headers: IncomingHttpHeaders, nowMs: number): number | undefined {
   const { "retry-after": text = "", date = "" } = headers;
   const waitMs = /^\d+(\.\d+)?$/.test(text) ? Number(text) * 1000 : readDate(text) - (readDate(date) || nowMs);
   return Number.isNaN(waitMs) ? undefined : Math.min(retryAfterMsMax, Math.max(0, waitMs));
 }
 
-/** All three forms of RFC 9110 are in GMT, but the oldest does not say so. */
+/** Parses an HTTP date. All three formats of RFC 9110 are in GMT, but the oldest lacks the suffix "GMT". */
 function readDate(text: string): number {
   return /\d\d:\d\d:\d\d/.test(text) ? Date.parse(`${text.replace(/ GMT$/, "")} GMT`) : Number.NaN;
 }
 
 /**
- * A page of HTML is not a reason. A server can repeat the URL or the headers, which can be secret, so their longer
- * parts are removed.
+ * Turns the body of an error response into one line for the log, or "" if it is HTML. A server can repeat the URL or
+ * the headers, which can be secret, so their longer parts are removed.
  */
 export function readReason(body: string, { url, headers }: Pick<PostRequest, "url" | "headers">): string {
   if (body.trimStart().startsWith("<")) return "";

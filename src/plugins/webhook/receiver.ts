@@ -43,7 +43,7 @@ export interface ReceiverDeps {
 }
 
 const nameLengthMax = 128;
-/** Longer than a proxy usually waits for an answer. */
+/** The longest timeout that a client can set for a query. A proxy usually gives up sooner. */
 const timeoutMsMax = 60_000;
 const busyCodes: readonly string[] = ["PLUGIN_BUSY", "TOO_MANY_QUERIES", "TOO_MANY_LARGE_MESSAGES"];
 const tooLargeCodes: readonly string[] = ["USER_EVENT_TOO_LARGE", "QUERY_TOO_LARGE"];
@@ -109,7 +109,7 @@ export class Receiver {
     }
   }
 
-  /** Compares digests in constant time. They have equal lengths and reveal nothing about the token. */
+  /** Whether the header has the right token. Compares hashes of equal length, so timing reveals nothing about it. */
   private knows(authorization: string): boolean {
     const [, token = ""] = /^Bearer ([\x21-\x7e]+)$/i.exec(authorization) ?? [];
     return timingSafeEqual(digest(token), this.tokenDigest) && token !== "";

@@ -23,7 +23,7 @@ export interface AgentMember extends KnownInstances {
    */
   readonly suspicion?: {
     readonly sinceMs: number;
-    /** The first accuser comes first. The others confirm the suspicion. */
+    /** The members that suspect this member. The first raised the suspicion, and the others confirmed it. */
     readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
   };
 }

@@ -1,6 +1,9 @@
 import * as v from "valibot";
 
-/** Valibot's records drop the keys "prototype" and "constructor", which are valid names of tags and members. */
+/**
+ * Wraps a record schema so that it keeps the keys "prototype" and "constructor". Valibot's records drop these keys, but
+ * they are valid names of tags and members.
+ */
 export function withAnyKey<S extends v.RecordSchema<v.StringSchema<undefined>, v.GenericSchema, undefined>>(record: S) {
   return v.lazy((input): v.GenericSchema<unknown, v.InferOutput<S>> => {
     const keys = typeof input === "object" && input !== null ? Object.keys(input) : [];

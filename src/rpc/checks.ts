@@ -2,7 +2,10 @@
 
 import * as v from "valibot";
 
-/** The end of the error for a member that is too old, or is not an agent. Released agents send this text. */
+/**
+ * The end of the error message when the asked member is too old to report its checks, or is not an agent. Clients
+ * compare this text and released agents send it, so it must not change.
+ */
 export const checksUnsupported = "does not report its checks to other members";
 
 /** One health check of a node. */
@@ -14,7 +17,7 @@ export interface CheckView {
   readonly id?: string;
   /** "starting" if it has no verdict yet. A check with a warning has passed. */
   readonly state: "starting" | "up" | "warning" | "down";
-  /** The last result, such as "HTTP 503". While the check is down, it is the last failure, and the passes since. */
+  /** The last result, such as "HTTP 503". While down: the last failure, and how often the check has passed since. */
   readonly result: string;
   /** The last 4 KiB of the output or HTTP body of a check that has not passed, if they say more than `result`. */
   readonly output?: string;

@@ -129,7 +129,7 @@ export const commands = {
   "run-payload": runPayload,
   stats: { response: body(v.record(v.string(), textMap)) },
   stop: { request: body(v.object({ Stop: unsigned })) },
-  /** With `Missed`, the client asks for the number of records that it loses. Only serf-ts reads this field. */
+  /** With `Missed`, the agent reports how many records it has dropped for a slow client. Only serf-ts reads it. */
   stream: { request: body(v.object({ Missed: flag, Type: text })), record: eventRecord },
   tags: { request: body(v.object({ DeleteTags: textList, Tags: textMap })) },
   /** Only serf-ts has this command. `Value` is the last value of a gauge, and the sum of all values otherwise. */

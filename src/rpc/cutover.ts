@@ -1,5 +1,6 @@
 /**
- * The vocabulary of the command `cutover`, by which the script of a deploy leads it from the old instances to the new.
+ * The types of the RPC command `cutover`. A deploy's script uses it to move requests from the old instances to the new.
+ * The diagram shows the phases, and the steps between them.
  *
  *     holding ── share ──► sharing ── drain ──► draining ── finish ──► done
  *        ▲                    │                    │
@@ -16,13 +17,13 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 export type CutoverPhase = (typeof cutoverPhases)[number];
 export const cutoverPhases = ["holding", "sharing", "draining", "done"] as const;
 
-/** "look" changes nothing. "begin" and "retreat" first read the containers anew. */
+/** A step that the script requests. "look" only returns the status. "begin" and "retreat" first rescan containers. */
 export type CutoverStep = (typeof cutoverSteps)[number];
 export const cutoverSteps = ["begin", "look", "share", "drain", "finish", "retreat"] as const;
 
 /** How the old instances are drained, as the caller of the deploy has asked. */
 export interface CutoverTimes {
-  /** False for `-drain 0`. */
+  /** Whether the balancers are asked to confirm the drain. False with `-drain 0`. */
   readonly asks: boolean;
   readonly minimumMs: number;
   readonly requestsMs: number;
@@ -35,22 +36,28 @@ export interface CutoverStatus {
   readonly node: string;
   readonly service: string;
   readonly healthMs: number;
-  /** The deploy has `-force`. Absent before 0.7.0. */
+  /** Whether the deploy was started with `-force`. Agents before 0.7.0 do not send it. */
   readonly isForced?: boolean;
-  /** No deploy of the service has succeeded on this member. Absent before 0.7.0. */
+  /** No deploy of the service has succeeded on this member. Agents before 0.7.0 do not send it. */
   readonly isFirst?: boolean;
   readonly old: readonly ListedInstance[];
   readonly fresh: readonly ListedInstance[];
-  /** The keys of those among both whose check fails. Their health may only show the drain. Absent before 0.7.0. */
+  /**
+   * The keys of the instances in `old` and `fresh` whose check fails. The `health` of a drained instance may show only
+   * the drain, and hide the failure. Agents before 0.7.0 do not send it.
+   */
   readonly down?: readonly string[];
-  /** Where the balancers of the last cutover took their clients. It counts for those that announce no tag. */
+  /** The addresses on which balancers listened in the last cutover. They reveal balancers that no tag announces. */
   readonly formerFronts: readonly { readonly member: string; readonly address: string; readonly port: number }[];
   /** Why the new instances cannot take over yet, or "". */
   readonly problem: string;
-  /** A new instance is gone or down. Otherwise `problem` only says that checks are under way, as after a restart of the agent. */
+  /**
+   * Whether the cutover has failed, as when a new instance is missing or down. If false, a `problem` only means that
+   * checks are still running, as after a restart of the agent.
+   */
   readonly hasFailed: boolean;
   /** The caller of the deploy wants the old instances to stay. `problem` says why. */
   readonly isRecalled?: boolean;
-  /** What is wrong with containers or programs, or "". Only after "begin" and "retreat". */
+  /** A problem with the containers or programs that provide the instances, or "". "begin" and "retreat" report it. */
   readonly sourceProblem: string;
 }

@@ -11,13 +11,13 @@ interface GivenTimes {
 }
 
 export interface DrainPlan {
-  /** Whether the balancers are asked at all. */
+  /** Whether the balancers are asked to confirm the drain. */
   readonly asks: boolean;
   /** The drain lasts at least this long. Except in a start-first deploy, 0 means that nothing is drained. */
   readonly minimumMs: number;
-  /** The minimum if a balancer cannot confirm. Absent if `minimumMs` covers that. */
+  /** The minimum duration if a balancer cannot confirm the drain. If absent, `minimumMs` applies then, too. */
   readonly unconfirmedMs?: number;
-  /** The time for requests under way, from when no balancer routes to the instance. */
+  /** How long requests in progress may take to finish, counted from when no balancer routes to the instance. */
   readonly requestsMs: number;
 }
 

@@ -14,24 +14,24 @@ export type SelfReport = Checked<typeof selfReport>;
 export type Fault = SelfReport["faults"][number];
 
 /**
- * What is at an address that closes connections without an answer.
- * - `node`: a node with the same keys and label. `name` is empty if it advertises another address.
- * - `hangs-up`: it closes before it has got a byte, so no label can be the reason.
+ * What listens at a member's address, if connections to it are closed without an answer.
+ * - `node`: another node, with the same keys and label. `name` is empty if that node advertises another address.
+ * - `hangs-up`: a listener that closes before it has received a byte, so a wrong cluster label cannot be the cause.
  */
 export type Occupant = { readonly kind: "node"; readonly name: string } | { readonly kind: "hangs-up" };
 
 /** The facts about one member. */
 export interface Examination {
   readonly name: string;
-  /** From the asked agent to the member. Absent for the agent itself, and for a member that has left. */
+  /** The network tests from the asked agent to the member. Absent for the agent itself and members that have left. */
   readonly path?: PathFacts;
-  /** If the connection was closed, and further tests have shown more. */
+  /** What listens at the member's address. Present if it closed the TCP connection, and further tests identified it. */
   readonly occupant?: Occupant;
   readonly report?: SelfReport;
-  /** For its `outsideSeeds`, except those that another member has examined. */
+  /** The member lists of this member's `outsideSeeds`, except for seeds that another member has examined. */
   readonly seeds?: readonly SeedList[];
   /** Why there is no report although TCP works. "older" includes HashiCorp Serf. Only "failed" is a fault. */
   readonly failure?: { readonly kind: "older" | "declined" | "failed"; readonly detail: string };
-  /** The members that only the asked agent lists as alive, and those that only this member does. */
+  /** The members that only one side lists as alive: only the asked agent (`lacking`), or only this member (`extra`). */
   readonly difference?: { readonly lacking: readonly string[]; readonly extra: readonly string[] };
 }

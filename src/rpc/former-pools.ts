@@ -1,4 +1,4 @@
-/** The pools that must take a deployed member again, in the bodies of the command `run`. */
+/** Encodes and decodes `Pools` of the command `run`: the pools that a member must be back in after its deploy. */
 
 import type { FormerPool } from "../base/cluster/former-pool.ts";
 import { formerPoolsMax, standbysMax } from "./bodies/runs.ts";

@@ -65,7 +65,7 @@ export class FrameReader {
   private start = 0;
   private end = 0;
   private scanned = 0;
-  /** The number of missing values of each open container, outermost first. */
+  /** For each unfinished map or array, the number of values that are still to come. The outermost is first. */
   private readonly missing: number[] = [];
   /**
    * The sum of `missing`. Each value takes at least one byte, so a frame that announces too many is rejected before
@@ -119,7 +119,7 @@ export class FrameReader {
       : undefined;
   }
 
-  /** Counts one value. It opens a container if `values` is more than 0. */
+  /** Counts one value in `missing`. If `values` is above 0, the value is a map or array with that many values. */
   private account(values: number): void {
     const { missing } = this;
     if (missing.length > 0) {

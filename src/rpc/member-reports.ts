@@ -1,10 +1,10 @@
-/** The reports that members send for `serf doctor`. Each schema checks a report and gives its type in `examination`. */
+/** The schemas of the reports that members send for `serf doctor`. `examination.ts` derives its types from them. */
 
 import * as v from "valibot";
 
 /** Each member tests its paths to this many others. With up to six members, all paths are tested. */
 export const peersMax = 4;
-/** The limit on the seed addresses that one member tests, and on those whose lists one examination reads. */
+/** One member tests at most this many seed addresses. One examination reads at most this many seeds' member lists. */
 export const seedsMax = 32;
 /** The limit on the names in one list of a report. */
 export const namesMax = 100;
@@ -31,7 +31,7 @@ export const pathFacts = v.object({
   detail: v.string(),
   /** Whether a ping over UDP was answered over UDP. */
   udp: v.boolean(),
-  /** If full packets were lost: their size, and the largest tested size that arrived, or 0. */
+  /** Present if full-size UDP packets were lost: their size, and the largest tested size that arrived, or 0. */
   sizeLimit: v.exactOptional(v.object({ lostBytes: v.number(), passedBytes: v.number() })),
   /** If the other member tested at the same time: whether its UDP pings arrived. */
   heard: v.exactOptional(v.boolean()),
@@ -39,12 +39,12 @@ export const pathFacts = v.object({
   loss: v.exactOptional(v.object({ sent: v.number(), lost: v.number() })),
 });
 
-/** The live members in the list of a seed whose address no live member advertises. */
+/** Compares a seed's live members with the reporting member's. Only for addresses that no live member advertises. */
 export const seedList = v.object({
   address: v.string(),
-  /** The number of those that the member with this seed also lists. Absent if the seed's list was not read. */
+  /** How many of the seed's live members the reporting member also lists. Absent if the seed's list was not read. */
   shared: v.exactOptional(v.number()),
-  /** The names of the others. */
+  /** The names of the seed's live members that the reporting member does not list at the same address. */
   others: listOf(v.string(), namesMax),
 });
 
@@ -55,17 +55,17 @@ const namedAddress = v.object({ name: v.string(), address: v.string() });
 export const surroundings = v.object({
   /** The addresses of seeds that answer, although no live member advertises them. */
   outsideSeeds: listOf(v.string(), seedsMax),
-  /** Whether one of its seeds is a live member. */
+  /** Whether one of the agent's seeds is a live member. */
   hasMemberSeed: v.boolean(),
   failed: listOf(namedAddress, namesMax),
-  /** The members from before its start of which it has not heard since. */
+  /** The members that the agent knew before its restart, and has not heard of since. */
   unmet: listOf(namedAddress, namesMax),
-  /** It was in a cluster before its start, has met no member since, and looks for none. */
+  /** The agent was in a cluster before its restart, has not joined one since, and is not trying to join. */
   isLeftAlone: v.boolean(),
-  /** Why its machine has no network, if it can see that. */
+  /** Why the agent's machine has no network, if the agent can detect that. */
   offline: v.exactOptional(v.string()),
   /**
-   * Another address of its machine: the advertised one is not on the route to the members, or is not stable.
+   * A better address for the agent to advertise. The current one is not on the route to the members, or is not stable.
    * `isConfigured`: the operator has chosen the advertised address.
    */
   betterAddress: v.exactOptional(
@@ -90,7 +90,7 @@ export const selfReport = v.object({
   /** The number of events and queries that wait to be sent. */
   queued: v.number(),
   faults: v.array(fault),
-  /** They stand apart, because an older doctor takes a fault of an unknown kind for a problem. */
+  /** Remarks that are not problems. An older `serf doctor` would report them as problems if they were in `faults`. */
   notes: v.exactOptional(v.array(fault)),
   /** The members that failed and soon came back in the last 10 minutes. */
   flaps: v.array(v.object({ name: v.string(), count: v.number() })),

@@ -1,8 +1,8 @@
 /** The actions of the RPC command `plugin`, typed for client and server. Input and output are sent as JSON. */
 
 /**
- * "waiting": for another plugin that it depends on, or for its load balancer to serve its pools. "failed": the agent
- * tries it again, unless its file is broken.
+ * The state of a plugin instance. A "waiting" plugin waits for a plugin that it depends on, or for its load balancer to
+ * serve its pools. The agent restarts a "failed" plugin, unless the plugin's file is broken.
  */
 export type PluginState = "disabled" | "loading" | "waiting" | "starting" | "running" | "stopping" | "failed";
 
@@ -13,7 +13,7 @@ export interface PluginInstanceView {
   readonly state: PluginState;
   /** The status that the plugin reports. */
   readonly status: string;
-  /** The failed members that it keeps in pools, because their services answer. Absent if there are none. */
+  /** The failed members that the plugin keeps in pools, because their services still answer. Absent if none. */
   readonly kept?: readonly string[];
   /** The problem that a running plugin reports, or the reason why it failed. Empty if there is none. */
   readonly problem: string;

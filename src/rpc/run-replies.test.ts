@@ -4,7 +4,7 @@ import { type RunStatus, resultRecord } from "./runs.ts";
 
 const noTicket = "the signed order is for another member, was used before, or the agent has restarted since";
 
-// The texts are those of released targets, so they are written out here.
+// Released versions send exactly these reasons, so the test spells them out and does not import `runReasons`.
 test.each<[RunStatus, string, string]>([
   ["skipped", "dry run: has the handler", "would-run"],
   ["skipped", "skipped: it has this version. To repeat, add -force", "has-version"],

@@ -1,6 +1,6 @@
 /**
- * Translates a caller's steps and a target's replies to and from the released records. These have one status for several
- * states, and only the English reason tells them apart. No other file of a caller compares reasons.
+ * Translates a caller's steps into requests, and a target's records into kinds of reply. In the released protocol,
+ * several states share one `Status` and differ only in the text of `Reason`. A caller compares reasons only here.
  */
 
 import { type RunPhase, type RunRecord, type RunRequest, runPhases, runReasons } from "./runs.ts";
@@ -19,7 +19,7 @@ export type CallerStep =
   | "release";
 
 export type ReplyKind =
-  /** To "try" and "reserve": the script would run, or a deploy skips this target. */
+  /** Replies to "try" and "reserve": the script would run, or the target has the version, so a deploy skips it. */
   | "would-run"
   | "has-version"
   | "renewed"
@@ -27,7 +27,7 @@ export type ReplyKind =
   | "released"
   /** The script does not start here, because the run was cancelled or stopped. */
   | "skipped"
-  /** The key is trusted, but the request cannot start a script here. */
+  /** The signing key is trusted, but the request has no unused ticket for this target: see `signed-requests.ts`. */
   | "no-ticket"
   /** Another run has taken the handler. */
   | "reservation-lost"
@@ -39,7 +39,7 @@ export type ReplyKind =
   /** The script has ended. */
   | "ended";
 
-/** A reason of the caller itself has these words if a pool is too small. Results carry only the text. */
+/** The caller puts these words in a reason if a pool would get too small. A result has no other sign of this cause. */
 export const belowMinimum = "-min-available is";
 
 export function stepFields(step: CallerStep): Pick<RunRequest, "Action" | "Hold"> {
@@ -85,17 +85,20 @@ export function whyRunStops(step: CallerStep, node: string, reply: RunRecord): s
   const { Cancelled, Reason } = reply;
   if (!Cancelled) return undefined;
   if (step === "renew" && kindOfReply(reply) === "reservation-lost") return `stopped, because ${node} is ${Reason}`;
-  // A script can end by itself at the moment that it is cancelled.
+  // A script can end by itself just as it is cancelled. Its `Reason` then does not mention the cancellation.
   return step === "run" && !Reason.startsWith(runReasons.cancelledBy) ? "cancelled" : Reason;
 }
 
-/** Returns undefined for a run that is over. Targets of 0.3.0 name the phase only in the reason. */
+/** Returns undefined for a run that is over. A target with serf-ts 0.3.0 gives the phase only in `Reason`. */
 export function phaseOf({ Reason, Run }: RunRecord): RunPhase | undefined {
   const named = Run?.Phase ?? (Reason === runReasons.running ? "running" : "");
   return runPhases.find((phase) => phase === named);
 }
 
-/** Targets of 0.4.0 refuse a trusted key if the request is only a try. Returns the reply of later ones. */
+/**
+ * A target with serf-ts 0.4.0 refuses a signed "try" for its lack of a ticket, even if it trusts the key. Converts that
+ * refusal into "would-run", which later versions reply.
+ */
 export function withTrustedKey(reply: RunRecord): RunRecord {
   return kindOfReply(reply) === "no-ticket" ? { ...reply, Status: "skipped", Reason: runReasons.wouldRun } : reply;
 }

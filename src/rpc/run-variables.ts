@@ -1,8 +1,8 @@
 /**
- * The variables that lead the command `serf` in the script of a run to the agent that started it.
+ * The environment variables with which `serf` commands in a run's script reach the agent that started the script.
  *
  * They are not SERF_RPC_ADDR and SERF_RPC_AUTH, because `serf agent` reads those as options. A script that restarts its
- * agent would keep the old address against the new configuration, perhaps one that is open to the network.
+ * agent would override the new configuration with the old address, which may be open to the network.
  */
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -22,19 +22,22 @@ export function runVariables(
   };
 }
 
-/** The address without -rpc-addr, or "". In a run, SERF_RPC_ADDR counts only if the script has changed it. */
+/**
+ * Returns the RPC address for a command without -rpc-addr, or "". In a run's script, that is the address of the run's
+ * agent, unless the script has changed SERF_RPC_ADDR.
+ */
 export function addressIn(environment: Environment): string {
   const { SERF_RPC_ADDR: given = "", SERF_RUN_RPC_ADDR: ofRun, SERF_RUN_INHERITED_ADDR: inherited } = environment;
   return (given === inherited ? ofRun : given) || "";
 }
 
-/** The key for a command without -rpc-auth. That of a run goes only to its agent. */
+/** Returns the auth key for a command without -rpc-auth. A run's key is sent only to the run's agent. */
 export function keyIn(environment: Environment, address: string): string {
   const { SERF_RPC_AUTH: given, SERF_RUN_RPC_ADDR: ofRun, SERF_RUN_RPC_AUTH: key } = environment;
   return given || (address === ofRun && key) || "";
 }
 
-/** An agent that a run has started does not pass them on to its own scripts. */
+/** An agent calls this at its start. If a run's script started it, its own scripts must not inherit these variables. */
 export function removeRunVariables(environment: Record<string, string | undefined>): void {
   for (const name of [...names, "SERF_RUN_TOKEN"]) delete environment[name];
 }

@@ -1,4 +1,4 @@
-/** The vocabulary of the command `run`. Agents pass its request and its records on to each other. */
+/** The types and constants of the RPC command `run`. Agents also forward its request and records to each other. */
 
 import { emptyBytes } from "../base/bytes.ts";
 import type { RecordOf, RequestOf } from "./commands.ts";
@@ -8,23 +8,26 @@ export type RunRecord = RecordOf<"run">;
 
 export type RunFacts = NonNullable<RunRecord["Run"]>;
 
-/** serf-ts 0.3.0 sends no version, and removes it from the records that it passes on. */
+/** The version of the run protocol. serf-ts 0.3.0 sends none, and removes it from the records that it forwards. */
 export const runVersion = 3;
-/** The first versions with reservations, and with deploys, `stop` and channels that serve several renewals. */
+/**
+ * The `runVersion` that each feature needs. `holds`: reservations. `deploys`: deploys, the action `stop`, and reusing
+ * one channel for several renewals.
+ */
 export const runVersions = { holds: 2, deploys: 3 } as const;
 export const deployDrainMsDefault = 10_000;
 export const drainTimeoutMsDefault = 30_000;
-/** A target keeps a handler for a rolling run this long after the caller's last request. */
+/** A target keeps a handler reserved for a rolling run for this long after the caller's last request. */
 export const runReservationMs = 25_000;
 /**
- * A drain lapses sooner than a reservation, because it can empty a pool. A caller with many targets needs longer to
- * renew all.
+ * How long a target stays drained unless the caller renews the drain. It expires sooner than a reservation, because a
+ * drain can empty a pool. The time grows with the number of targets, because the caller needs longer to renew them all.
  */
 export const runDrainLeaseMs = (targets: number): number => Math.min(runReservationMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;
 export const runPayloadTooLarge = "the payload is larger than 16 MiB. Send a URL that the script downloads";
-/** The longest time limit and pause: 24 hours. */
+/** The maximum for each time limit and pause of a run: 24 hours. */
 export const runWaitMsMax = 24 * 3600 * 1000;
 
 /**
@@ -48,14 +51,14 @@ export const runStatuses: readonly RunStatus[] = [
   "skipped",
 ];
 
-/** What a member does before it has a result. "waiting": for its turn. "restarting": it waits for its agent's restart. */
+/** What a target does until it has a result. It waits for its turn in "waiting", and for its agent in "restarting". */
 export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "checking";
 
 export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
 
 /**
- * The reasons that callers act on, or their beginnings. Released versions send and expect these texts. Only
- * `run-replies` reads them.
+ * The values, or prefixes, of `Reason` that callers act on. They must not change, because released versions send and
+ * expect them. Only `run-replies` compares replies with them.
  */
 export const runReasons = {
   cancelledBy: "cancelled by ",
@@ -90,7 +93,7 @@ export function runRequest(Action: RunRequest["Action"], ID: string, fields: Par
   };
 }
 
-/** Returns the reason for a refusal if the request needs more than the version of an agent on its way can do. */
+/** Returns why the request must be refused, if the local agent or the target, with this `runVersion`, is too old. */
 export function whyTooOld(request: RunRequest, version: number): string | undefined {
   if (request.Deploy !== undefined && version < runVersions.deploys) return "a deploy needs serf-ts 0.5.0 or later";
   const flags = {
@@ -104,7 +107,7 @@ export function whyTooOld(request: RunRequest, version: number): string | undefi
     : `${flag} needs serf-ts 0.4.0 or later, on the target and on the local agent`;
 }
 
-/** Names who has ordered a run. Only a signature proves that. */
+/** Names the caller of a run. Without a signature the name is unproven, so it gets the prefix "claimed:". */
 export function describeCaller({ From, Signer, User }: Pick<RunFacts, "From" | "Signer" | "User">): string {
   return Signer === "" ? `claimed:${User && `${User}@`}${From}` : `${Signer} (signed)`;
 }

@@ -3,7 +3,7 @@ import { concatBytes } from "../base/bytes.ts";
 import { runRequest } from "./runs.ts";
 import { hasTicket, signatureNamespace, signedText, ticketOf } from "./signed-requests.ts";
 
-// Callers and targets of different versions must build the same bytes.
+// Callers and targets of different versions must build the same text, or the signature does not match.
 test("the signed text of an order has its handler, payload, limits, user and tickets in a fixed form", () => {
   const limits = { DrainMs: 1, HealthTimeoutMs: 2, RestartTimeoutMs: 3, TimeoutMs: 4 };
   const fields = {

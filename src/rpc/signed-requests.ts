@@ -1,16 +1,16 @@
 /**
- * What an operator signs. Caller and target each build the text from the request, so nobody parses it.
+ * The text that an operator signs to order a run. Caller and target each build it from the request, and never parse it.
  *
  * Each target gives the caller a random nonce, and accepts it for one run. The request has a ticket for each target: the
- * hash of its name and nonce. So it cannot be used again or elsewhere, and no clock is needed.
+ * hash of the target's name and nonce. So a request cannot be replayed or used on other members, and needs no clock.
  */
 
 import { createHash } from "node:crypto";
 import type { RunRequest } from "./runs.ts";
 
-/** Keeps these signatures apart from those for git or files. */
+/** The namespace for `ssh-keygen`, so that a signature made for git or for a file is not valid for a run. */
 export const signatureNamespace = "serf-run";
-/** The tickets of this many targets fill half of a request. */
+/** The tickets of this many targets take 64 KiB, which is half of the size limit of a run's request. */
 export const signedTargetsMax = 4_096;
 const ticketBytes = 16;
 
@@ -32,7 +32,10 @@ export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean
   return false;
 }
 
-/** Has every field that decides what a target runs, and how. `HeldMs` grows after the signing, so it is not here. */
+/**
+ * Returns the text to sign, with every field that decides what a target runs, and how. It omits `HeldMs`, which grows
+ * after the signing.
+ */
 export function signedText(request: RunRequest): string {
   const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;
   const { Action, Deploy } = request;

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 
 export type KeygenResult = { readonly output: string } | { readonly problem: string };
 
-/** Never rejects. With `timeoutMs` 0, it waits for a passphrase or a touch as long as that takes. */
+/** Never rejects. With `timeoutMs` 0, it waits without limit for a passphrase or the touch of a hardware key. */
 export function sshKeygen(args: readonly string[], input: string, timeoutMs = 0): Promise<KeygenResult> {
   return new Promise((resolve) => {
     const child = execFile("ssh-keygen", ["-Y", ...args], { timeout: timeoutMs }, (error, output, said) => {

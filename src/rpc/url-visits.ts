@@ -1,4 +1,4 @@
-/** What a target of a deploy gets when it requests its URLs, in the records of the command `run`. */
+/** A deploy's target requests the URLs of its instances. This file encodes, decodes and judges the results. */
 
 import type { UrlResult } from "../base/cluster/service-instance.ts";
 import { readUrlResult } from "../base/cluster/site-url.ts";
@@ -7,11 +7,11 @@ import type { RunRecord } from "./runs.ts";
 
 export interface UrlVisit {
   readonly url: string;
-  /** Undefined if the program of the instance has not answered, or the instance has gone meanwhile. */
+  /** Undefined if the program of the instance has not answered, or the instance was removed meanwhile. */
   readonly result: Omit<UrlResult, "certificate"> | undefined;
 }
 
-/** If there are too many, it leaves out those that work. */
+/** Encodes at most `urlVisitsMax` visits. URLs that work are the first to be left out. */
 export function encodeVisits(visits: readonly UrlVisit[]): Pick<RunRecord, "Urls"> {
   const works = ({ result }: UrlVisit) => Number(result?.state === "works");
   const chosen = visits.toSorted((a, b) => works(a) - works(b)).slice(0, urlVisitsMax);
@@ -20,12 +20,15 @@ export function encodeVisits(visits: readonly UrlVisit[]): Pick<RunRecord, "Urls
   };
 }
 
-/** Returns undefined if the target has not taken the step. */
+/** Returns undefined if the record has no `Urls`, because the target has not performed "visit" or "revisit". */
 export function decodeVisits({ Urls }: RunRecord): UrlVisit[] | undefined {
   return Urls?.map(({ Answer: answer, State: state, Url: url }) => ({ url, result: readUrlResult({ answer, state }) }));
 }
 
-/** Returns why a deploy cannot go on, for visits of URLs that worked before it. Only a failure is final. */
+/**
+ * Judges the visits of URLs that worked before the deploy. Returns why the deploy cannot continue, or undefined. A URL
+ * that fails is final, but a missing result may still arrive.
+ */
 export function judgeFormerUrls(
   visits: readonly UrlVisit[],
   advice: string,

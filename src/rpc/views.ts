@@ -10,7 +10,7 @@ import type { CoordinateRecord, KeyReportRecord, MemberRecord, ResponseOf } from
 /** An agent's statistics: sections with named values, all as strings. */
 export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-/** "sample": a distribution, mostly of times in milliseconds. */
+/** The kind of a metric. A "sample" is a distribution of values, mostly times in milliseconds. */
 export type MetricKind = "gauge" | "counter" | "sample";
 
 /** One metric of an agent's telemetry since its start. */
@@ -24,7 +24,7 @@ export interface AgentMetric {
   readonly value: number;
 }
 
-/** Uses the key order of HashiCorp Serf. */
+/** Writes the fields in the same order as HashiCorp Serf. */
 export function encodeMember(member: AgentMember): MemberRecord {
   const { instances, outdated, suspicion, versions } = member;
   return {
@@ -83,7 +83,7 @@ export function decodeCoordinate({ Vec, Error: error, Adjustment, Height }: Coor
 }
 
 export function decodeKeyReport(record: KeyReportRecord, error: string): KeyReport {
-  // An agent of HashiCorp Serf passes the warnings of serf-ts nodes on as messages.
+  // A HashiCorp Serf agent sends no `Unsaved`. It forwards serf-ts nodes' warnings of unsaved keys in `Messages`.
   return separateUnsaved({
     ...(record.Unsaved && { unsaved: record.Unsaved }),
     nodeCount: record.NumNodes,

@@ -1,6 +1,6 @@
 /**
- * The type of a body's reader. The package's declarations include this file and the files of the topics, so these must
- * export no schema.
+ * The type of the functions that read RPC bodies. The package's type declarations include this file and the files that
+ * define bodies, such as `members.ts`. So these files must not export a Valibot schema.
  */
 
 /** Checks a decoded body and fills in absent fields, or describes the first problem. */

@@ -16,7 +16,7 @@ const memberRecord = v.object({
   DelegateCur: byte,
   DelegateMax: byte,
   DelegateMin: byte,
-  /** The member's `KnownInstances` as JSON. Only serf-ts sends them, on request, if the tags lack some facts. */
+  /** The member's `KnownInstances` as JSON. Only serf-ts sends it, on request, if the tags do not describe them all. */
   Instances: v.exactOptional(v.string()),
   Name: text,
   Port: integer(0, 65_535),
@@ -57,7 +57,10 @@ const digests = v.exactOptional(v.array(v.string()));
 
 export const memberList = body(v.object({ Members: memberRecords }));
 
-/** With `Known`, the response has the digests of all matching members, but only the members whose digests are new. */
+/**
+ * To poll for changes, a client sends the `Digests` of the last response as `Known`. The response then has a digest for
+ * each matching member, but `Members` has only the members whose digest is not in `Known`.
+ */
 export const membersFiltered = {
   request: body(
     v.object({ Instances: v.exactOptional(v.boolean()), Known: digests, Name: text, Status: text, Tags: textMap }),

@@ -11,7 +11,10 @@ type Tags = Readonly<Record<string, string>>;
 const nodeReason = "serf run -drain";
 const instanceReason = "serf deploy";
 
-/** Marks a node as drained. An operator's maintenance keeps its reason. The short mark has no reason, for full tags. */
+/**
+ * Marks a node as drained. An operator's maintenance keeps its reason. The "short" mark omits the drain's reason, for
+ * tags that are close to their size limit.
+ */
 export function markNode(tags: Tags, length: "full" | "short"): Tags {
   return { [maintenanceTag]: length === "full" ? nodeReason : "", ...tags };
 }

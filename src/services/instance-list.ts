@@ -1,4 +1,4 @@
-/** A member's list of instances as it travels and is saved: JSON. Its owner and its readers apply the same rules. */
+/** The JSON format in which a member's list of instances is sent and saved. Sender and receiver validate it alike. */
 
 import { createHash } from "node:crypto";
 import { canonicalIp } from "../base/address.ts";
@@ -10,9 +10,9 @@ import type { Checked } from "../base/options/options.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
 export const instancesMax = 1_000;
-/** A list also has the services whose tags an operator has set. */
+/** Above `instancesMax`, because a list also has the services that an operator has declared only by setting tags. */
 const entriesMax = instancesMax + 64;
-/** The longest valid list fits. */
+/** Large enough for the longest valid list. */
 export const listBytesMax = 4 * 1024 * 1024;
 const tagsBytesMax = 512;
 const programBytesMax = 288;
@@ -34,7 +34,7 @@ export function decodeList(bytes: Uint8Array): Checked<readonly AnnouncedInstanc
   }
 }
 
-/** Drops the fields of later versions, and counts their verdicts as "down". */
+/** Validates a parsed list. Drops unknown fields, as from a later serf-ts, and reads an unknown verdict as "down". */
 export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
   if (!Array.isArray(json) || json.length > entriesMax)
     return { problem: `it is not a list of at most ${entriesMax} instances` };
@@ -61,7 +61,7 @@ export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
   return { value: [...read.values()] };
 }
 
-/** Names, IDs and addresses that pass are single words in any configuration. */
+/** Returns why an instance is invalid. A valid name, ID or address is a single word in any configuration file. */
 export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstance, unknown>>): string | undefined {
   const { service, id, port, address, weight = 0, tags = {}, maintenance = "", program } = given;
   if (typeof service !== "string" || !isServiceName(service))
@@ -99,7 +99,7 @@ function isBetween(value: unknown, min: number, max: number): boolean {
 function isTags(tags: unknown): boolean {
   if (typeof tags !== "object" || tags === null || Array.isArray(tags)) return false;
   const areStrings = Object.values(tags).every((value) => typeof value === "string");
-  // A deploy can always add its version.
+  // A valid version does not count towards the size limit, so that a deploy can always add it.
   const { [versionTag]: version = "", ...others } = tags as Record<string, string>;
   const counted = areStrings && (isVersion(version) || version === unknownVersion) ? others : tags;
   return areStrings && utf8Encode(JSON.stringify(counted)).length <= tagsBytesMax;

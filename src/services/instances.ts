@@ -1,4 +1,4 @@
-/** The instances of a member, and whether they get requests. Every consumer asks here, so that all agree. */
+/** The instances of a member, and whether they get requests. All consumers use this module, so they agree. */
 
 import { formatEndpoint } from "../base/address.ts";
 import type {
@@ -36,17 +36,17 @@ export function isResting({ health, weight }: Pick<ListedInstance, "health" | "w
   return health === "maintenance" || weight === 0;
 }
 
-/** An instance without a port takes only calls. It is not a server for balancers, DNS or monitoring. */
+/** An instance without a port only answers calls from members. It is not a server for balancers, DNS or monitoring. */
 export function hasPort({ port }: Pick<ServiceInstance, "port">): boolean {
   return port !== 0;
 }
 
-/** Returns the address of an instance for people. */
+/** Formats the address and port of an instance for display. */
 export function showAddress(instance: ServiceInstance): string {
   return hasPort(instance) ? formatEndpoint(instance) : "no-port";
 }
 
-/** A member that has left announces none. */
+/** Returns a member's instances from its list, or else from its tags. A member that has left has no instances. */
 export function announcedBy({ status, instances, tags }: ServiceProvider): readonly AnnouncedInstance[] {
   return status === "left" ? [] : (instances ?? instancesInTags(tags));
 }
@@ -56,14 +56,17 @@ export function servicesOf(member: ServiceProvider): ListedInstance[] {
   return announcedBy(member).map((one) => describeInstance(member, one));
 }
 
-/** Returns a member's instances of one service. `weight` replaces the member's, for a pool that reads another tag. */
+/**
+ * Returns a member's instances of one service. `weight` overrides the member's tag `weight`, for a pool that reads its
+ * weights from another tag.
+ */
 export function instancesOf(member: ServiceProvider, service: string, weight?: number): ListedInstance[] {
   return announcedBy(member)
     .filter((one) => one.service === service)
     .map((one) => describeInstance(member, one, weight));
 }
 
-/** Returns the instances of one service, whose name can have any case, or of all. They are sorted. */
+/** Returns the instances of the service `name` (case-insensitive) or of all services, by service, node and ID. */
 export function listServices(members: readonly ServiceProvider[], name?: string): ListedInstance[] {
   const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
   return members
@@ -79,7 +82,7 @@ export function describeInstance(
   const { service, id, port, address = member.address, tags = noTags, kept, program, url, urlResult } = announced;
   const health = healthOf(member, announced);
   const available = isAvailable({ health });
-  // Operators drain a whole machine by its weight.
+  // A member's weight of 0 overrides the weights of its instances, so that operators can drain a whole machine.
   const weight = memberWeight && (announced.weight ?? memberWeight);
   const isInPool = available || kept !== undefined;
   return {

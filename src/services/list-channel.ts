@@ -1,4 +1,4 @@
-/** Carries a list of instances from its owner to a reader. */
+/** Serves this node's list of instances over a channel, and fetches the lists of other members. */
 
 import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
 import type { Timers } from "../base/host.ts";
@@ -33,7 +33,10 @@ export function fetchList(serf: Serf, timers: Timers, owner: ChannelPeer, done: 
   });
 }
 
-/** Another machine must not lead this one's clients to its own loopback, or to a cloud's metadata. */
+/**
+ * Decodes a list, and drops instances at loopback or link-local addresses unless the owner is on this machine.
+ * Otherwise a remote member could direct requests to this machine's loopback, or to a cloud's metadata service.
+ */
 function toList(bytes: Uint8Array, isNeighbour: boolean): Checked<FetchedList> {
   const read = decodeList(bytes);
   if ("problem" in read) return { problem: `the list is invalid: ${read.problem}` };

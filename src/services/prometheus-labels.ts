@@ -9,7 +9,7 @@ import type { ServiceProvider } from "./instances.ts";
  * permanent. Tags cannot set other labels, because their names get a prefix.
  */
 export function memberLabels({ name, status, tags }: ServiceProvider): Record<string, string> {
-  // As labels, these two would start new series at each change of an instance or a pool.
+  // Omits two tags that change with each instance or pool. As labels, they would start a new time series each time.
   const { [listTag]: _, [balancerTag]: __, ...lasting } = tags;
   return { ...tagLabels("__meta_serf_tag_", lasting), __meta_serf_node: name, __meta_serf_status: status, node: name };
 }

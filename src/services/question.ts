@@ -10,7 +10,7 @@ export interface Question {
   readonly name: string;
   /** The most members that are answered at once. */
   readonly channelsMax: number;
-  /** Set if one message with details follows the name. */
+  /** Set if the asking member also sends one message with details: the size limit of that message. */
   readonly detailsBytesMax?: number;
   readonly answerBytesMax: number;
   readonly answerMsMax: number;

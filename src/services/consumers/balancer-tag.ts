@@ -17,8 +17,8 @@ export interface AnnouncedBalancer {
 const lengthMax = 128;
 
 /**
- * Returns the tag's value. If it is too long, it loses its services and then its addresses, so deploys assume the
- * worst.
+ * Returns the tag's value. If it is too long, it omits the services, and then the addresses too. Deploys then assume
+ * that the balancers may have any service.
  */
 export function formatBalancerTag(balancers: readonly AnnouncedBalancer[]): string {
   const join = (entries: readonly string[]) => [...new Set(entries)].sort().join("+");

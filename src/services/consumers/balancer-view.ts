@@ -27,7 +27,7 @@ export function describeFile({ balancer, isReachable, member, pool, state }: Bal
   return `${balancer} on ${member}, file ${pool}: ${facts.join(", ")}`;
 }
 
-/** For an instance that no pool and no file has. `unconfirmed` names those that may still send requests to it. */
+/** Describes an instance that is in no pool or file. `unconfirmed` names consumers that may still send it requests. */
 export function describeNoRoute(unconfirmed: readonly string[]): string {
   if (unconfirmed.length === 0) return "no balancer routes to it";
   return `no known route, but ${listAbridged(unconfirmed, namedMax)} cannot confirm that`;

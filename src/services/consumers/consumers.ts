@@ -17,8 +17,8 @@ import {
 import { type Consumer, type MemberRoutes, programConsumer, type Route, type RouteQuestion } from "./routes.ts";
 
 /**
- * Without `members`, it asks all. Resolves to "unsupported" if the local agent is too old, which is final. Resolves to
- * undefined if the question has failed.
+ * Asks `members`, or by default all members, for their routes. Resolves to "unsupported" if the local agent is too old,
+ * which is final. Resolves to undefined if the question has failed.
  */
 export type AskForRoutes = (
   question: RouteQuestion,
@@ -34,7 +34,7 @@ export interface DrainStatus {
   /** The consumers with requests under way. */
   readonly busy: ConsumerNote[];
   requests: number;
-  /** The connections of clients at those old workers, as far as they can be counted. */
+  /** The client connections that the old workers of `doubtful` still have, as far as they can be counted. */
   oldConnections: number;
   /** The consumers of which nothing is known. */
   readonly unconfirmed: ConsumerNote[];
@@ -48,11 +48,11 @@ export class Consumers {
   private readonly askForRoutes: AskForRoutes;
   /** The members that each round asks. Undefined until a round has reached the local agent. */
   private members: Set<string> | undefined;
-  /** The members that were silent in the first round. Only one more round asks them, because each costs a time limit. */
+  /** The members that were silent in the first round. They get only one retry, because each try can take a timeout. */
   private silent: readonly string[] = [];
-  /** The other members that have not answered. */
+  /** The members that have not answered and are not in `members`. */
   private unasked: readonly UnknownConsumer[] = [];
-  /** By member and consumer, for those that have ever known their routes: whether it may have the services. */
+  /** Member -> consumer -> whether it may use the services in question. Only consumers that have reported routes. */
   private readonly sighted = new Map<string, Map<string, boolean>>();
   /** The members that announce a balancer, and whose agent has been away. */
   private readonly announced = new Set<string>();
@@ -63,7 +63,10 @@ export class Consumers {
     this.askForRoutes = askForRoutes;
   }
 
-  /** Asks once. A balancer that has answered before, and now does not, is stranded unless more is known of it. */
+  /**
+   * Asks the consumers once. A balancer that has answered before, and now does not, counts as "stranded" (it keeps its
+   * old servers), unless the result has its state in `balancer`.
+   */
   async look(question: RouteQuestion, instances: readonly ListedInstance[] = []): Promise<PoolsView> {
     const answers = await this.ask(question);
     const stranded: UnknownConsumer[] = answers ? [] : [{ ...localAgent, kind: "stranded", reason: "does not answer" }];
@@ -82,7 +85,7 @@ export class Consumers {
     return { ...view, unknown: [...this.unasked, ...stranded, ...view.unknown] };
   }
 
-  /** `counts` selects the routes that the drain concerns. An endpoint that `isDown` holds no drain up. */
+  /** Asks once about a drain. `counts` selects the routes that it concerns. Endpoints that are down do not block it. */
   async judgeDrain(
     question: RouteQuestion,
     counts: (route: Route) => boolean,
@@ -115,7 +118,8 @@ export class Consumers {
   }
 
   /**
-   * Whether a member has shown a balancer with the services. A balancer can outlive its agent, but a program cannot.
+   * Whether a member that was not drained has reported a balancer for the services. Programs do not count: a balancer
+   * can keep routing after its member has ended, but a program cannot.
    */
   private mayHaveBalancer(member: string): boolean {
     const consumers = [...(this.sighted.get(member) ?? [])];
@@ -160,12 +164,12 @@ export class Consumers {
   }
 }
 
-/** Whether a pool with this service can have instances of the `services`. A pool by tag has none, and can have any. */
+/** Whether a pool with this service can have instances of the `services`. A pool by tag (service "") always can. */
 export function concernsServices(service: string, services: readonly string[]): boolean {
   return services.length === 0 || service === "" || services.includes(service);
 }
 
-/** An unrelated balancer can become related, if a floating address returns to it. */
+/** Whether to ask a member in every round. An "unrelated" balancer can matter again if its floating IP returns. */
 function needsEachRound(answer: MemberRoutes): boolean {
   if ("readers" in answer) return answer.readers.length > 0;
   return answer.balancer === "unrelated" ? !isSilent(answer) : answer.balancer !== undefined;

@@ -21,7 +21,7 @@ const blind = (problem: string) => answering("shop", { state: "blind", problem }
 const absent = (services: string, balancer: string): Balancer => [services, { absence: "failed", balancer }];
 const noSocket = blind("the plugin cannot use /run/haproxy.sock");
 
-/** The balancers are on the members a, b and c. Returns all that is not a running pool. */
+/** Puts the balancers on the members a, b and c. Lists the stopped pools, and the standby and unknown balancers. */
 function judge(...balancers: Balancer[]): string {
   const tagOf = (services: string) => (services === "" ? ":80" : `:80/${services}`);
   const members = balancers.map(([services], at) => member("abc"[at]!, { "serf.balancer": tagOf(services) }));

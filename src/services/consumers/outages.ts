@@ -1,4 +1,4 @@
-/** The part of the view of pools that can show an outage. Files, DNS and programs never do. Pure. */
+/** Selects the pools and balancers that can show an outage. Files, DNS and programs cannot show one. Pure. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -10,15 +10,18 @@ import { endpointsMax, type MemberRoutes, type RouteQuestion } from "./routes.ts
 type Tagged = Pick<ServiceProvider, "name" | "tags">;
 type BalancerName = Pick<Pool, "member" | "consumer">;
 
-/** In a survey, the agent adds the tags of a member that only its data directory knows. */
+/** An answer to a question with `isSurvey`. `savedTags` is set for a member known only from the data directory. */
 export type SurveyAnswer = MemberRoutes & { readonly savedTags?: Tagged["tags"] | undefined };
 
 export interface Balancers {
-  /** Without the stopped pools whose service has a balancer on another member. */
+  /** The balancers' pools, except for stopped pools whose service has a balancer on another member. */
   readonly pools: readonly Pool[];
-  /** They are switched off, and each of their services has a balancer on another member. */
+  /** The balancers that are switched off, while each of their services has a balancer on another member. */
   readonly standby: readonly BalancerName[];
-  /** Their pools are unknown. One that has ended with its agent counts as retired, unless it was the last of a service. */
+  /**
+   * The balancers whose pools are unknown. A balancer that has stopped together with its agent counts as retired and is
+   * left out, unless it was the last balancer of a service.
+   */
   readonly unknown: readonly UnknownConsumer[];
   /** Those of `unknown` that are frozen, or whose plugin has failed. */
   readonly unresponsive: readonly UnknownConsumer[];
@@ -46,7 +49,7 @@ export function balancerPools({ pools }: PoolsView): Pool[] {
   return pools.filter((pool) => pool.kind === "balancer" && isInUse(pool));
 }
 
-/** Judges the balancers for each service. An absent member counts only if it has announced one, or is `expected` to. */
+/** Judges each service's balancers. An absent member counts only if its tags show a balancer, or it is `expected`. */
 export function judgeBalancers(
   answers: readonly SurveyAnswer[],
   members: readonly Tagged[],
@@ -101,7 +104,7 @@ function isSameBalancer(one: BalancerName, other: BalancerName): boolean {
   return one.member === other.member && one.consumer === other.consumer;
 }
 
-/** Empty if its balancers may have any service. */
+/** Returns the services in a member's balancer tag. Empty if its balancers may have any service. */
 export function announcedServices(member: string, members: readonly Tagged[]): string[] {
   const { tags = {} } = members.find(({ name }) => name === member) ?? {};
   return readBalancerTag(tags).flatMap(({ frontend, services }) => (frontend ? services : []));
@@ -115,15 +118,15 @@ function mayRun(note: UnknownConsumer): boolean {
   return (note.kind === "stranded" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
 }
 
-// Released agents tell the following cases apart only by the text of their problem.
+// The functions below match the text of the problem, because released agents send no other sign of these cases.
 
-/** The agent answers, but its balancer does not. That is normal while the plugin starts, stops or is disabled. */
+/** Whether the agent answers but its balancer does not. A plugin that starts, stops or is disabled does not count. */
 function isUnresponsive({ kind, consumer, reason }: UnknownConsumer): boolean {
   if (kind === "blind") return reason.includes(": the plugin has failed");
   return consumer !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
 }
 
-/** A stopped HAProxy looks like this while another machine has its floating address. */
+/** Whether the plugin cannot use its socket, as when HAProxy is stopped while another machine has its floating IP. */
 function hasNoSocket({ kind, reason }: UnknownConsumer): boolean {
   return kind === "blind" && reason.includes(": the plugin cannot use ");
 }

@@ -43,7 +43,7 @@ export interface Pool {
   /** A file only shows which servers its program has been given. That program may not be a balancer. */
   readonly kind: "balancer" | "program" | "file";
   readonly isStopped: boolean;
-  /** The balancer has listed it among its pools. Others are known only by their servers. */
+  /** The balancer has listed this pool in `Consumer.pools`. If false, the pool is known only from its routes. */
   readonly isConfigured: boolean;
   /** See `Consumer`. */
   readonly problem: string;
@@ -64,9 +64,10 @@ export interface ConsumerNote {
 }
 
 /**
- * - `stranded`: its balancer keeps its servers, and cannot follow the members.
- * - `off`: its agent is away, and its balancer is switched off or its machine is dead.
- * - `blind`: it follows the members, but cannot know where its requests go.
+ * A consumer whose routes are unknown. `kind` gives the reason:
+ * - `stranded`: the balancer keeps its old servers, and cannot apply changes of the members.
+ * - `off`: the agent is away, and the balancer is switched off or its machine is dead.
+ * - `blind`: the consumer applies changes of the members, but cannot know where its requests go.
  * - `unasked`: the member has not answered, and no balancer with the services is known there.
  */
 export interface UnknownConsumer extends ConsumerNote {
@@ -81,7 +82,7 @@ export interface UnknownConsumer extends ConsumerNote {
 
 export interface PoolsView {
   readonly pools: readonly Pool[];
-  /** These may have further pools. */
+  /** The consumers whose routes are not fully known. They may have further pools. */
   readonly unknown: readonly UnknownConsumer[];
   /** The consumers whose member has not heard of the change that the question is about. */
   readonly behind: readonly Omit<ConsumerNote, "reason">[];
@@ -125,7 +126,7 @@ export function isFailing({ use }: PoolServer): boolean {
   return use === "unreachable" || use === "missing";
 }
 
-/** Whether all requests to the pool fail. For a pool by tag, only a survey shows that. */
+/** Whether all requests to the pool fail. For a pool by tag, this needs an answer with `isSurvey`. */
 export function isEmpty({ isStopped, servers, unlisted }: Pool): boolean {
   return isStopped || (unlisted === 0 && !servers.some(getsRequests));
 }
@@ -135,7 +136,7 @@ export function describePool({ kind, member, name, consumer }: Pool): string {
   return `the ${kind === "file" ? "file" : "pool"} ${name} of ${consumer} on ${member}`;
 }
 
-/** A plugin with a single pool gives it its own name. People know that pool by its service. */
+/** Returns a pool's name for messages. A plugin's only pool is named after the plugin, so its service is shown. */
 export function labelOf({ name, consumer, service }: Pick<Pool, "name" | "consumer" | "service">): string {
   return name === consumer && service !== "" ? `for ${service}` : name;
 }
@@ -145,7 +146,7 @@ export function showPool(pool: Pool): string {
   return describePool({ ...pool, name: labelOf(pool) });
 }
 
-/** Returns why the pool does not take all of these servers, although it should. */
+/** Returns why one of these servers, which should take requests, is missing, unreachable or not yet checked. */
 export function whyNotTaken(
   { member, problem, consumer }: Pool,
   servers: readonly PoolServer[],

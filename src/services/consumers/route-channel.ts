@@ -1,4 +1,4 @@
-/** Carries the question about endpoints to members, and gives this node's answer. */
+/** Asks members whether their consumers route to certain endpoints, and answers that question for this node. */
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Encode } from "../../base/bytes.ts";
@@ -31,7 +31,7 @@ const routesQuestion: Question = {
   answerBytesMax,
   answerMsMax: 5_000,
 };
-/** A consumer of this node must answer sooner, so that the member can report it as silent. */
+/** Shorter than `answerMsMax`, so that this node still has time to report a slow consumer as silent. */
 export const consumerAnswerMsMax = 4_000;
 const membersAtOnce = 64;
 
@@ -95,7 +95,7 @@ async function askMember(
   return { member: name, ...(answer ?? { absence: "silent", problem: "its answer is invalid" }) };
 }
 
-/** Leaves out the endpoints that mean another server on this machine than on their owners'. */
+/** Leaves out endpoints, such as 127.0.0.1:80, that lead to a different server here than on their owners' machines. */
 function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQuestion, consumer: Consumer): Consumer {
   const owners = [...question.draining, question.owner ?? ""].flatMap((name) => serf.member(name)?.address ?? []);
   const isOther = (endpoint: string) =>
@@ -117,7 +117,8 @@ function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner, servi
 }
 
 /**
- * Whether this node's catalog shows the drain. An instance that is only down could come up before the drain arrives.
+ * Whether this node's catalog shows the drained instances in maintenance. Being down is not enough, because such an
+ * instance could come up before the drain's announcement arrives.
  */
 function hasSeenDrain(serf: Serf, catalog: Catalog, { draining, endpoints, services }: RouteQuestion): boolean {
   const asked = new Set(endpoints);

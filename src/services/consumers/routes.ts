@@ -1,6 +1,6 @@
 /**
- * What a member says about endpoints: the question, the answer, and their limits. A *consumer* sends requests to
- * instances: a load balancer, a template, the plugin `dns`, or a program with `node.service`. Both messages are JSON.
+ * The JSON question and answer, with their limits, by which a member reports its consumers' routes to endpoints. A
+ * *consumer* sends requests to instances: a balancer, a template, the plugin `dns`, or a program with `node.service`.
  */
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
@@ -12,7 +12,7 @@ export const answerBytesMax = 8 * 1024 * 1024;
 const consumersMax = 256;
 const routesMax = 65_536;
 export const textLengthMax = 500;
-/** The word of a balancer's action `reach` that asks for a survey. */
+/** The argument that makes a balancer's action `reach` list all its servers. See `RouteQuestion.isSurvey`. */
 export const surveyWord = "*";
 
 export interface RouteQuestion {
@@ -25,16 +25,22 @@ export interface RouteQuestion {
    * count too. If no member drains, the question is whether balancers can reach the endpoints.
    */
   readonly draining: readonly string[];
-  /** The member of the endpoints, if none drains. On another machine, an address such as 127.0.0.1 is another server. */
+  /**
+   * The member that has the endpoints, if `draining` is empty. It matters because an address such as 127.0.0.1 means a
+   * different server on each machine.
+   */
   readonly owner?: string;
-  /** Balancers also list their other servers, and test only those that they do not check themselves. 0.6.0 ignores it. */
+  /**
+   * Asks balancers to list all their servers, not only `endpoints`. They then test only the servers that they do not
+   * check themselves. serf-ts 0.6.0 ignores this field.
+   */
   readonly isSurvey?: boolean;
 }
 
 /**
  * - `routed`: new requests can go to the endpoint.
  * - `missing`: it belongs in the pool, but the running balancer lacks it or holds it back.
- * - `doubtful`: only an old worker still has it, and nobody can tell whether that sends it one more request.
+ * - `doubtful`: only an old worker process of the balancer still has it, and may send it one more request.
  * - `out`: it gets no new request.
  */
 export type RouteState = (typeof routeStates)[number];
@@ -47,13 +53,13 @@ export interface Route {
   readonly service: string;
   readonly endpoint: string;
   readonly state: RouteState;
-  /** Absent if it was not tested. */
+  /** Whether the consumer can reach the endpoint. Absent if that was not tested. */
   readonly isReachable?: boolean;
   /** The interval of the balancer's own check, if that needs more than a connection. */
   readonly checkMs?: number;
-  /** That check has not run yet, or has failed last. */
+  /** The balancer's own check of this server has not run yet, or its last run failed. */
   readonly isChecking?: boolean;
-  /** The operator's own text has this server, whatever the members are. */
+  /** The operator has written this server into the configuration, so it does not depend on the members. */
   readonly isFixed?: boolean;
   /** The server's weight in this pool, if the consumer knows it. */
   readonly weight?: number;
@@ -67,7 +73,7 @@ export interface Route {
   readonly host?: string;
 }
 
-/** What the routes of an answer do not show of a pool. */
+/** The facts about a pool that the routes in an answer do not show. */
 export interface PoolSummary {
   readonly name: string;
   /** Empty for a pool by tag. */
@@ -87,17 +93,17 @@ export interface PoolSummary {
 export type ConsumerState = (typeof consumerStates)[number];
 const consumerStates = ["known", "partial", "blind", "silent"] as const;
 
-/** The name of the consumer that a program with `node.service` is. */
+/** The `Consumer.name` of a program that uses `node.service`. */
 export const programConsumer = "program";
 
-/** The problem of the plugin `dns`, by which other members know that consumer. Released agents send this text. */
+/** The `problem` that the plugin `dns` reports. Members recognize the plugin by it. Released agents send this text. */
 export const dnsProblem = "clients keep its answers for their TTL";
 
 export interface Consumer {
   /** The instance of a plugin, or `programConsumer`. */
   readonly name: string;
   readonly state: ConsumerState;
-  /** Why it does not know all routes, or why it cannot follow the members. Otherwise empty. */
+  /** Why the consumer does not know all routes, or cannot apply changes of the members. Otherwise empty. */
   readonly problem: string;
   readonly routes: readonly Route[];
   /** The pools of a balancer, also empty ones. Absent during a drain, and before 0.7.0. */
@@ -108,27 +114,27 @@ export interface Consumer {
   readonly isStopped?: boolean;
   /** Whether a plugin is `haproxy` or `nginx`. Absent before 0.7.0. */
   readonly isBalancer?: boolean;
-  /** The frontend in the balancer's tag, if its machine lacks that address now. Absent before 0.8.0. */
+  /** The address and port that the balancer announces, if its machine lacks that address now. Absent before 0.8.0. */
   readonly standbyAt?: string;
 }
 
 /** The result of a plugin's actions `routes` and `reach`. */
 export interface PluginRoutes extends Omit<Consumer, "name"> {
-  /** The endpoints in a balancer's file, if that differs from what the running balancer has. A reload would bring it back. */
+  /** The endpoints in the balancer's file, if the running balancer has others. A reload would put them back in use. */
   readonly staleFile?: readonly Route[];
 }
 
 export interface RouteAnswer {
   /**
-   * The member has not heard of the drain yet, so its consumers may still begin to route. With `owner`: of the
-   * instances.
+   * The member has not heard of the drain yet, so its consumers may still begin to route. For a question with `owner`:
+   * the member has not heard yet that the owner's instances are up.
    */
   readonly isBehind: boolean;
   /** The member's consumers. Released agents send the field under this name. */
   readonly readers: readonly Consumer[];
 }
 
-/** Why a member has not answered. "older" also stands for HashiCorp Serf, and "silent" for one that is alive. */
+/** Why a member has not answered. "older" also stands for HashiCorp Serf, and "silent" for a live member. */
 export type Absence = "older" | "silent" | "failed" | "left";
 
 export interface AbsentMember {
@@ -136,7 +142,7 @@ export interface AbsentMember {
   readonly problem: string;
   /** Set if its tags announce a balancer. "unrelated": it lacks the services, or another member has taken its address. */
   readonly balancer?: "runs" | "off" | "unrelated";
-  /** The agent that knows the member only from its data directory. A prune on another member does not reach it. */
+  /** The agent that knows the member only from its data directory. A prune elsewhere does not delete that record. */
   readonly savedBy?: string;
 }
 

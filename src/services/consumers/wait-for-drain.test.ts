@@ -31,7 +31,10 @@ const absent = (
 
 type Answers = Record<number, MemberRoutes | "unsupported" | undefined>;
 
-/** The balancer gives each answer from its second on. Returns the ending with its second, and who was asked. */
+/**
+ * Simulates a drain. Each key of `answers` is the second from which the balancer gives that answer. Returns the
+ * outcome, the second at which the drain ended, and the members that were asked.
+ */
 async function drain(answers: Answers, plan: Partial<DrainTimes> = {}) {
   let nowMs = 0;
   const asked = new Set<string>();

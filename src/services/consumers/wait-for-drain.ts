@@ -5,9 +5,12 @@ import type { ConsumerNote } from "./pools.ts";
 
 /** The time that a balancer gets to stop routing. */
 export const routingMsMax = 30_000;
-/** A consumer that begins to hold the drain up late still gets this time, so that one lost answer stops no deploy. */
+/** A consumer that starts to block the drain late still gets this long, so that one lost answer fails no deploy. */
 const lateRoutingMsMax = 6_000;
-/** The wait for an old worker if the plan has no time for requests. Another site's WebSocket can keep it for hours. */
+/**
+ * The longest wait for a balancer's old worker process if `requestsMs` is undefined. A WebSocket of another site can
+ * keep that worker alive for hours.
+ */
 const doubtMsMax = 10_000;
 const askEveryMs = 50;
 
@@ -16,7 +19,7 @@ export interface DrainTimes {
   readonly minimumMs: number;
   /** A longer minimum, which applies if a consumer cannot confirm. */
   readonly unconfirmedMs?: number | undefined;
-  /** The time for requests under way, from when the routing has stopped. Undefined if they do not count. */
+  /** How long running requests may take to finish after routing has stopped. Undefined: they are not awaited. */
   readonly requestsMs: number | undefined;
 }
 
@@ -26,12 +29,12 @@ export interface DrainWaitDeps {
   nowMs(): number;
   /** Resolves to false if the wait is given up. */
   sleep(ms: number): Promise<boolean>;
-  /** Called after each round that holds the drain up. `isOverdue`: only these consumers keep it from ending. */
+  /** Called after each round in which consumers block the drain. `isOverdue`: its minimum time has passed. */
   waitsFor(consumers: readonly ConsumerNote[], isOverdue: boolean): void;
 }
 
 export type DrainOutcome =
-  /** No consumer that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
+  /** No consumer reports that it still routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
   | {
       readonly kind: "over";
       readonly cutRequests: number;
@@ -78,7 +81,7 @@ export async function waitForDrain(
   }
 }
 
-/** Returns the consumers that route no more, but may still use the endpoints within their time. */
+/** Returns the consumers to wait for after routing has stopped: those with requests or old workers, up to a limit. */
 function stillAwaited(
   { busy, doubtful }: DrainStatus,
   { requestsMs }: DrainTimes,

@@ -1,4 +1,4 @@
-/** The tags that other members see: those that were set, with instances and maintenance on top. */
+/** The tags that other members see: those that were set, plus the tags for instances and maintenance. */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import {
@@ -19,18 +19,21 @@ import { type AnnouncedBalancer, formatBalancerTag } from "../consumers/balancer
 import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
 
-/** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
+/**
+ * Added during maintenance, which the balancer plugins before serf-ts 0.3.0 do not know. They skip a member with
+ * `check=down`, and 0.1.0 skips only one with `weight=0`.
+ */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
-/** A node with a list keeps room for these, so that a restart pushes no service out of its tags. */
+/** A node with a list reserves space for these tags, so that announcing a restart pushes no service out of its tags. */
 const listRoom: Tags = { [listTag]: "x".repeat(12), [restartTag]: "" };
 /** Tags have the same encoding in all protocol versions that have services. */
 const protocolVersionMin = 3;
 
 export interface Announcement {
   readonly tags: Tags;
-  /** Undefined if the tags say everything. */
+  /** Undefined if the tags alone describe all instances. */
   readonly list: readonly AnnouncedInstance[] | undefined;
-  /** The encoded list, also if the tags say everything: a reader that has seen an earlier hash may still ask. */
+  /** The encoded list. Set even without `list`, because a member that has seen an earlier hash may still fetch it. */
   readonly bytes: Uint8Array;
 }
 
@@ -47,7 +50,7 @@ export function announce(set: Tags, declared: readonly AnnouncedInstance[], addr
   return { tags: withServices({ ...set, [listTag]: hashList(bytes) }, shown), list: all, bytes };
 }
 
-/** Adds the tag of the node's balancers, if that leaves room for all other tags that the agent may have to set. */
+/** Adds the tag of the node's balancers, if that leaves space for all other tags that the agent may have to set. */
 export function withBalancers(tags: Tags, balancers: readonly AnnouncedBalancer[], protocolVersion: number): Tags {
   if (balancers.length === 0 || protocolVersion < protocolVersionMin) return tags;
   const extended = { ...tags, [balancerTag]: formatBalancerTag(balancers) };
@@ -87,7 +90,10 @@ export function checkRoom(
   );
 }
 
-/** Readers before 0.5.0 know one instance of a service, at the member's address. They get one that takes requests. */
+/**
+ * Chooses one instance of each service for the tags, preferably one that takes requests. Members before serf-ts 0.5.0
+ * know only one instance of a service, at its member's address.
+ */
 function chooseForTags(instances: readonly AnnouncedInstance[], ownAddress: string): Iterable<AnnouncedInstance> {
   const chosen = new Map<string, AnnouncedInstance>();
   const rankOf = ({ verdict }: AnnouncedInstance) => (isAvailable({ health: verdict }) ? 2 : +(verdict === "starting"));

@@ -10,7 +10,7 @@ const afterPassMs = 250;
 const afterFailureMs = 500;
 /** A command with its own interval can be costly, so a run that waits for it repeats a failed one less often. */
 const afterFailedCommandMs = 5_000;
-/** About five minutes for an instance that never comes up. */
+/** Ends the quick checks of an instance that never comes up, after about five minutes. */
 const quickChecksMax = 600;
 
 export class CheckPace {
@@ -27,7 +27,7 @@ export class CheckPace {
     return this.haste !== undefined;
   }
 
-  /** Begins quick checks until `rise` have passed in a row. A command with its own interval gets one for each call. */
+  /** Checks quickly until `rise` checks pass in a row. A command with its own interval gets one quick check a call. */
   hurry(): void {
     const { keepsInterval, rise } = this.check.options;
     this.haste = { passes: rise, checksLeft: keepsInterval ? 1 : quickChecksMax };

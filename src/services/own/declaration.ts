@@ -13,11 +13,11 @@ import { findInstanceProblem, instancesMax } from "../instance-list.ts";
 import { instanceKey, weightMax } from "../instances.ts";
 import { isPlaceholder } from "./deployed.ts";
 
-/** The check of an instance, with what follows from the options that the operator has set. */
+/** The options of an instance's check, plus two values that depend on which options the operator has set. */
 export interface InstanceCheck extends CheckOptions {
   /** The passes in a row that a new instance needs, unless a check fails first. */
   readonly firstRise: number;
-  /** It is a command with an `interval`. Only a run that waits for its result runs it sooner. */
+  /** True for a command with an explicit `interval`. The command runs early only when a run waits for its result. */
   readonly keepsInterval: boolean;
 }
 
@@ -30,7 +30,7 @@ export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept">
   readonly check?: InstanceCheck | undefined;
   /** The verdict of the plugin or the attached program that has declared it. The check must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
-  /** A plugin has declared it, as from the label of an image. So its `url` must not lead to this machine's own addresses. */
+  /** Set if `url` comes from a plugin, such as from an image's label. It then must not lead to a local address. */
   readonly isUrlGuarded?: boolean | undefined;
 }
 
@@ -50,7 +50,7 @@ export function readServices(texts: readonly string[]): readonly Declaration[] {
   const services = texts.map((given, index) => {
     const read = readService(given);
     if ("value" in read) return read.value;
-    // An object is not repeated, because the headers of its check can be secret.
+    // The error names a JSON declaration only by its position, because the headers of its check can be secret.
     const which = given.includes("{") ? `number ${index + 1}` : JSON.stringify(given);
     throw new SerfError("INVALID_OPTION", `Invalid service ${which}: ${read.problem}`);
   });
@@ -119,7 +119,7 @@ export function readFields(given: object, { needsPort }: { readonly needsPort: b
     : { value: { ...instance, check: options.value } };
 }
 
-/** Returns the instance as others see it. Without `verdict`, it is as before its first check. */
+/** Returns the instance as other members see it. `verdict` defaults to the state before the first check. */
 export function toAnnounced(declaration: Declaration, verdict?: ServiceVerdict): AnnouncedInstance {
   const { check, health, isUrlGuarded: _, ...rest } = declaration;
   return { ...rest, verdict: verdict ?? (check || health ? "starting" : "unchecked") };

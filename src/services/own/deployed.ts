@@ -10,27 +10,36 @@ export interface Deployed {
   readonly service: string;
   /** The last version that is known to have run here, or "". */
   readonly version: string;
-  /** A script has begun since, and has not succeeded. */
+  /** A script has begun since `version` was recorded, and has not succeeded. So the running version is unknown. */
   readonly isInDoubt: boolean;
-  /** The versions that the instances declared during the deploy. An instance that declares another has changed since. */
+  /**
+   * The versions in the instances' own tags at the time of the deploy, which `version` overrides. An instance that
+   * declares any other version has changed since, and keeps its own.
+   */
   readonly overrides: readonly string[];
   /** The handler of the deploy. A plain run of it can change the version too. */
   readonly handler: string;
-  /** The port of an instance during the deploy, or 0. The instance "missing" shows it. */
+  /** The port of an instance during the deploy, or 0. The placeholder "missing" is announced with this port. */
   readonly port: number;
-  /** The configuration declared the service. If it no longer does, the operator has retired the service. */
+  /** The service was in the configuration at the deploy. If it disappears from there, the operator has retired it. */
   readonly isConfigured: boolean;
-  /** Set while a start-first deploy is in doubt. */
+  /** Set while a start-first deploy has begun and has not succeeded. */
   readonly beside?: Beside | undefined;
   /** The balancers that used the service at its last cutover. */
   readonly fronts?: readonly Frontend[] | undefined;
-  /** The pools that are not known to have taken the member again. The next deploy must satisfy them too. */
+  /**
+   * The pools that sent requests to this member before a deploy, and are not known to do so again. The next deploy
+   * needs them to resume too.
+   */
   readonly formerPools?: readonly FormerPool[] | undefined;
-  /** The URLs that worked before the deploy of `version`, and are not known to work again. Its repeat must satisfy them too. */
+  /**
+   * The URLs that worked before the deploy of `version`, and are not known to work again. A repeat of that deploy needs
+   * them to work too.
+   */
   readonly formerUrls?: { readonly version: string; readonly urls: readonly string[] } | undefined;
 }
 
-/** A port at which a balancer takes its clients. It shows that the balancer runs, even if its agent does not. */
+/** A port at which a balancer accepts clients. If the port is open, the balancer runs, even if its agent does not. */
 export interface Frontend {
   readonly member: string;
   readonly port: number;
@@ -41,14 +50,14 @@ export interface Beside {
   readonly version: string;
   /** The instances from before the first attempt with this version. */
   readonly oldIds: readonly string[];
-  /** Those of them whose version was known. They keep it. */
+  /** The instances whose version was known when the script began. They keep that version. */
   readonly keptIds: readonly string[];
 }
 
 const missingId = "missing";
 export const crashedId = "crashed";
 
-/** Whether an instance only shows that its member has lost the service. */
+/** Whether an instance is not a real server, but only a marker that its member has lost the service. */
 export function isPlaceholder({ id }: Pick<AnnouncedInstance, "id">): boolean {
   return id === missingId || id === crashedId;
 }
@@ -59,7 +68,7 @@ export function crashedInstance({ service, port }: Pick<AnnouncedInstance, "serv
 
 /**
  * Gives the instances their deployed versions, and marks those of `drained` services. A deployed service without
- * instances keeps one that is down, so that pools count its member, and the next deploy finds it.
+ * instances gets a placeholder that is down, so that pools count its member, and the next deploy finds it.
  */
 export function withDeploys(
   instances: readonly AnnouncedInstance[],
@@ -86,10 +95,11 @@ function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance 
 }
 
 /**
- * Marks the instances that a cutover picks, but only while another instance of their service serves. So no crash of a
- * script or of an instance leaves a pool empty that could have a server.
+ * Drains the instances that a cutover picks, but only while another instance of their service serves. So the crash of
+ * a script or of an instance cannot empty a pool that could have a server.
  *
- * Every client can begin the maintenance of an old instance. That must not release new ones that the script still tests.
+ * With `holdsNew`, an old instance in maintenance still counts as serving. Any client can begin that maintenance, and
+ * it must not send requests to new instances that the script is still testing.
  */
 export function withCutover(
   instances: readonly AnnouncedInstance[],

@@ -14,17 +14,17 @@ export type DrainScope =
   | { readonly kind: "node" }
   /** A deploy: other members see the instances of the service in maintenance, also those that come later. */
   | { readonly kind: "service"; readonly service: string }
-  /** A start-first deploy: see `withCutover`. `picks` can change its answer while the drain lasts. */
+  /** A start-first deploy: see `withCutover`. `picks` selects the drained instances, which can change over time. */
   | {
       readonly kind: "cutover";
       readonly picks: (service: string, id: string) => boolean;
-      /** Whether it picks the new instances. */
+      /** Whether `picks` now selects the new instances, which keeps them out of the pools. */
       readonly holdsNew: () => boolean;
       follow(renames: Renames): void;
       followRestart(restart: Restart): void;
       followCrash(crashed: InstanceChoice, remaining: readonly InstanceChoice[]): void;
     }
-  /** A program: it has removed its instances for good, and waits for other members to follow. */
+  /** A program: it has removed its instances for good, and waits for other members to stop using them. */
   | { readonly kind: "removed" };
 
 /**
@@ -40,7 +40,7 @@ type Owner = string | symbol;
 interface Drain {
   readonly scope: DrainScope;
   state: DrainState;
-  /** When the members had been told, and when the lease lapses, by the monotonic clock. */
+  /** When the announcement had spread to the members, and when the lease lapses, by the monotonic clock. */
   announcedMs: number;
   lapsesMs: number;
   leaseTimer?: Timer;
@@ -49,7 +49,7 @@ interface Drain {
 }
 
 export interface DrainDeps extends Pick<Host, "clock" | "timers"> {
-  /** Throws TAGS_TOO_LARGE if the tags have no room for a further drain. */
+  /** Throws TAGS_TOO_LARGE if a further drain would make the tags too large. */
   expectRoom(scope: DrainScope): void;
   /** Sends the tags, and calls `done` when they have spread, or with the reason why they may not have. */
   announce(done: (error?: Error) => void): void;
@@ -85,8 +85,9 @@ export class Drains {
   }
 
   /**
-   * Resolves when the members have been told, or at once if the owner has a drain already. If it rejects because they
-   * may not know, the drain stays until `undo` or the end of its lease. It then counts as having lasted for `creditMs`.
+   * Begins a drain. Resolves when its announcement has spread, and the drain then counts as having lasted `creditMs`.
+   * Resolves at once if the owner has a drain already. If it rejects because the announcement may not have spread, the
+   * drain stays until `undo` or the end of its lease.
    */
   async begin(owner: Owner, scope: DrainScope, leaseMs: number, creditMs = 0): Promise<void> {
     if (this.has(owner)) return;
@@ -115,7 +116,7 @@ export class Drains {
     if (drain.state === "leased") this.lease(owner, drain);
   }
 
-  /** The script of the run starts now. */
+  /** Cancels the lease, so that the drain lasts until `end`. Call it when the script of the run starts. */
   keep(owner: Owner): void {
     const drain = this.drains.get(owner);
     if (drain === undefined) return;
@@ -148,7 +149,7 @@ export class Drains {
     });
   }
 
-  /** No drain lapses any more, so a node that stops does not return to its pools. */
+  /** Cancels all leases and resolves `untilEnded`. The drains stay, so a stopping node does not return to its pools. */
   stop(): void {
     for (const [owner, drain] of this.drains) {
       this.keep(owner);

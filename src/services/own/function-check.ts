@@ -1,4 +1,4 @@
-/** A check that is a function of the program. */
+/** Runs a health check that the embedding program supplies as a JavaScript function. */
 
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
@@ -19,7 +19,7 @@ export function probeFunction(check: () => unknown, timers: Timers): Promise<Fin
     void Promise.resolve()
       .then(check)
       .then((result) => {
-        // `instanceof` would load Node's HTTP client.
+        // Recognizes a fetch Response by its string tag, because `instanceof Response` would load Node's HTTP client.
         const { ok, status, [Symbol.toStringTag]: type } = Object(result);
         if (type === "Response" && !ok) fail(`HTTP ${status}`);
         else if (result === false) fail("the check returned false");

@@ -1,4 +1,4 @@
-/** The checks of all instances of this node, and the one rule for when they begin anew. */
+/** The checks of all instances of this node, and the rule for when an instance must pass its check again. */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
@@ -28,7 +28,7 @@ export class InstanceChecks {
     return { ...announced, maintenance: one.maintenance };
   }
 
-  /** Starts the checks of new instances, and stops those of instances that are gone. */
+  /** Starts the checks of new instances, and stops those of removed instances. */
   set(declared: readonly Declaration[], renames: Renames = new Map()): void {
     const former = new Map([...this.watches].filter(([key]) => !renames.has(key)));
     for (const [key, id] of renames) {
@@ -54,7 +54,7 @@ export class InstanceChecks {
       if (service === undefined || declaration.service === service) this.checkOneAnew(occasion, key);
   }
 
-  /** The same for one instance. */
+  /** Like `checkAnew`, for one instance. */
   checkOneAnew(occasion: Occasion, key: string): void {
     const watch = this.watches.get(key);
     if (watch !== undefined) this.watches.set(key, this.anew(watch, watch.declaration, occasion));

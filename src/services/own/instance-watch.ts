@@ -14,7 +14,7 @@ const handOverMsMax = 60_000;
 export interface WatchDeps extends Scheduler {
   /** Runs the check of the instance once. */
   probe(declaration: Declaration, signal: AbortSignal): Promise<Finding>;
-  /** The instance must be announced again. `check` is given if the state of its check has changed. */
+  /** Called when the instance must be announced again. `check` is given if the state of its check has changed. */
   changed(declaration: Declaration, check?: HealthCheck): void;
 }
 
@@ -66,7 +66,7 @@ export class InstanceWatch {
     return toAnnounced(declaration, verdict);
   }
 
-  /** Returns the watch for a changed declaration. An instance that serves has no gap. */
+  /** Returns the watch for a changed declaration. An instance that serves keeps serving during the change. */
   changeTo(next: Declaration): InstanceWatch {
     const { address, port, check } = this.declaration;
     const hasMoved = next.address !== address || next.port !== port;
@@ -76,21 +76,22 @@ export class InstanceWatch {
     }
     const watch = new InstanceWatch(next, this.deps);
     if (!hasMoved) watch.firstVerdict = this.verdict;
-    // Only its program checks an attached instance, so nobody would notice the end of a stand-in.
+    // The former address serves until the new one does, except for an attached program's instance. Only the program
+    // checks that instance, so a failure at the former address would go unnoticed.
     const standIn = watch.serves || this.declaration.program !== undefined ? undefined : this.findStandIn();
     if (standIn !== this) this.stop();
     if (standIn !== undefined) watch.takeOverFrom(standIn);
     return watch;
   }
 
-  /** Looks at the instance after a script whose run does not wait for it. The verdict stays until a check changes it. */
+  /** Checks again after a script whose run does not wait for the result. The verdict stays until a check changes it. */
   recheck(): void {
     if (this.declaration.check?.keepsInterval) return;
     this.check?.recount();
     this.hurry();
   }
 
-  /** A run calls this again and again while it waits for `rise` passes. It hurries every kind of check. */
+  /** Speeds up the checks, even with `keepsInterval`. A run calls this repeatedly while it waits for `rise` passes. */
   hurry(): void {
     if (this.checking === undefined || this.checking.check.hasRisen) return;
     const { loop, pace } = this.checking;

@@ -1,4 +1,7 @@
-/** The one writer of a node's instances. It has their sources, checks and drains, and announces them in tags and a list. */
+/**
+ * All changes to this node's instances go through this module. It holds their sources, checks and drains, and announces
+ * the instances in tags and a list.
+ */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { restartTag } from "../../base/cluster/services.ts";
@@ -23,10 +26,10 @@ import type { WatchDeps } from "./instance-watch.ts";
 import { OwnUrls, type OwnUrlsDeps } from "./own-urls.ts";
 import { declaredIn, type Renames, type Restart, type Sources, withCrashed, withRestart } from "./sources.ts";
 
-/** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */
+/** New verdicts are batched for this long after a list is announced, because each new list costs its users a fetch. */
 const gatherMs = 50;
 
-/** What operators, plugins and programs have set. Verdicts and drains come on top. */
+/** What operators, plugins and programs have set. It does not include the verdicts of checks, or drains. */
 export interface OwnState {
   readonly tags: Tags;
   readonly sources: Sources;
@@ -37,7 +40,7 @@ export interface OwnInstancesDeps
     Pick<WatchDeps, "probe">,
     Pick<OwnUrlsDeps, "requestUrl"> {
   readonly protocolVersion: number;
-  /** Keeps a change over a restart. With `mustSave`, it throws if it cannot. A program has no such files. */
+  /** Saves a change to disk, to survive a restart. With `mustSave`, a failure throws. Absent in a program. */
   save?(before: OwnState, next: OwnState, mustSave: boolean): void;
 }
 
@@ -51,13 +54,13 @@ export class OwnInstances {
   private current: OwnState;
   private declared: readonly Declaration[];
   private isRestarting = false;
-  /** The runs that replace instances now, each with its service, or with none for all. */
+  /** Maps each run that is replacing instances to its service. Undefined stands for all services. */
   private readonly replacing = new Map<string, string | undefined>();
   /** Set by `start`. */
   private serf: Serf | undefined;
   /** Checks run only between `start` and `stop`. */
   private isRunning = false;
-  /** What the node's tags stand for. */
+  /** The tags and the list of instances that the node has announced last. */
   private announcement: Announcement | undefined;
   private gathering: Timer | undefined;
 
@@ -96,7 +99,7 @@ export class OwnInstances {
     return this.current;
   }
 
-  /** Undefined if the tags say everything. */
+  /** The announced list of instances. Undefined if the tags alone describe all instances. */
   get list(): readonly AnnouncedInstance[] | undefined {
     return this.announcement?.list;
   }
@@ -106,18 +109,18 @@ export class OwnInstances {
     return this.instances.filter((one) => one.service === service);
   }
 
-  /** Like `of`, without the instances "missing" and "crashed". */
+  /** Like `of`, without the placeholders "missing" and "crashed" that stand for a lost service. */
   declaredOf(service: string): readonly AnnouncedInstance[] {
     return this.declared.some((one) => one.service === service) ? this.of(service) : [];
   }
 
-  /** Returns the instances that must pass after a deploy of `service`, or without one after a run. */
+  /** Returns the instances that must pass their checks after a deploy of `service`, or after a plain run if omitted. */
   judged(service?: string): readonly Declaration[] {
     const keys = service === undefined ? undefined : new Set(judgedOf(this.of(service)).map(instanceKey));
     return this.declared.filter((one) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
   }
 
-  /** Returns the checks that this node runs for those instances. */
+  /** Returns the checks that this node runs for the instances that `judged` returns. */
   judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
     return this.judged(service).flatMap((one) => {
       const check = this.checks.checkOf(one);
@@ -186,7 +189,7 @@ export class OwnInstances {
     this.urls.set(this.declared);
   }
 
-  /** Call it before the instance is declared. A deploy then counts it as old if it counts the former one so. */
+  /** Call it before the restarted instance is declared. A deploy then counts it as old if its predecessor was old. */
   recordRestart(restart: Restart): void {
     this.change({ sources: withRestart(this.current.sources, restart) });
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.followRestart(restart);
@@ -208,13 +211,16 @@ export class OwnInstances {
     if (this.serf?.state === "alive") this.publish(this.serf);
   }
 
-  /** A failed check is no warning while a run replaces the instance. Returns the function that ends this. */
+  /** Logs failed checks as INFO, not WARN, while a run replaces the instances. Returns a function that ends this. */
   expectFailures(run: string, service: string | undefined): () => void {
     this.replacing.set(run, service);
     return () => void this.replacing.delete(run);
   }
 
-  /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
+  /**
+   * Sets the tag that announces a restart of this agent. The tag is not saved, so the next process begins without it.
+   * Rejects with TAGS_TOO_LARGE or TIMEOUT.
+   */
   async announceRestart(): Promise<void> {
     checkTags({ ...this.serf!.localMember.tags, [restartTag]: "" }, this.deps.protocolVersion);
     this.isRestarting = true;
@@ -252,7 +258,7 @@ export class OwnInstances {
       sources.deployed,
       servicesIn(drains),
     );
-    // A longer tag must not begin a list, because that would hide services from readers that know no lists.
+    // A change of tags alone must not push services out of the tags into a list: older members cannot read lists.
     const mayHaveList = sources !== this.current.sources || needsList(this.current.tags, instances);
     checkRoom(tags, instances, this.deps.protocolVersion, mayHaveList && needsList(tags, instances));
   }

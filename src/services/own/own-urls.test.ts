@@ -23,7 +23,7 @@ function setUp(answer: UrlResult, declared: readonly object[] = [shop]) {
     changed: () => bench.changes++,
   });
   urls.set(declared);
-  /** Resolves to the state after these seconds. */
+  /** Advances virtual time by `seconds`, and resolves to the state of the URL. */
   const after = async (seconds: number) => {
     await setImmediate();
     for (let passed = 0; passed < seconds; passed++) {

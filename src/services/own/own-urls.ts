@@ -7,7 +7,7 @@ import type { Declaration } from "./declaration.ts";
 import { awaitTurn } from "./turns.ts";
 import { failureMsMin, requestMsMax, retryMs, UrlWatch } from "./url-watch.ts";
 
-/** After a boot, the balancer and the instances need some time. */
+/** No URL failure counts for this long after the start, because the balancer and the instances may still be booting. */
 const startMs = 60_000;
 
 export type Visited = Pick<Declaration, "isUrlGuarded" | "program" | "url" | "urlResult">;
@@ -15,28 +15,28 @@ export type Visited = Pick<Declaration, "isUrlGuarded" | "program" | "url" | "ur
 export type RequestUrl = (one: Visited, signal: AbortSignal) => Promise<UrlResult>;
 
 export interface OwnUrlsDeps extends Pick<Host, "clock" | "timers"> {
-  /** Absent for a node without sockets. Its results stay unknown. */
+  /** Absent for a node without sockets. The results of its URLs then stay unknown. */
   readonly requestUrl?: RequestUrl | undefined;
   log(level: "INFO" | "WARN", line: string): void;
-  /** The instances must be announced again. */
+  /** Called when the result of a URL has changed, so that the instances are announced again. */
   changed(): void;
 }
 
 export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, signal) => {
-  // A node without URLs does not load HTTP and TLS.
+  // Imported on demand, so that a node without URLs does not load HTTP and TLS.
   const { visitUrl } = await import("../../checks/visit.ts");
   await awaitTurn();
   return visitUrl(url!, { isGuarded: isUrlGuarded, signal, timeoutMs: requestMsMax });
 };
 
 export class OwnUrls {
-  /** A program requests its own URLs, so that it cannot make its agent connect anywhere. */
+  /** Asks an attached program to request its URL. If the agent did that, a program could make it connect anywhere. */
   askProgram: ((one: Visited) => Promise<UrlResult | undefined>) | undefined;
   private readonly deps: OwnUrlsDeps;
   private readonly countsFromMs: number;
   private watches = new Map<string, UrlWatch>();
   private resting: ReadonlySet<string> = new Set();
-  /** Their failure is from the time when their instances were out of the pools. */
+  /** The URLs that failed while their instances were out of the pools. The failure is hidden until a new test ends. */
   private readonly doubted = new Set<string>();
 
   constructor(deps: OwnUrlsDeps) {
@@ -44,7 +44,7 @@ export class OwnUrls {
     this.countsFromMs = deps.clock.monotonicMs() + startMs;
   }
 
-  /** Starts to watch new URLs, and stops for those that are gone. */
+  /** Starts to watch new URLs, and stops watching those that are not in `declared`. */
   set(declared: readonly Visited[]): void {
     const former = this.watches;
     this.watches = new Map();
@@ -60,7 +60,7 @@ export class OwnUrls {
     return result?.state === "fails" && this.doubted.has(one.url!) ? undefined : result;
   }
 
-  /** Looks anew at a failed URL whose instances return from maintenance or a drain. Call it before each announcement. */
+  /** Retests a failed URL when its instances return from maintenance or a drain. Call it before each announcement. */
   followPools(declared: readonly Visited[], active: readonly Pick<Visited, "url">[]): void {
     const before = this.resting;
     const urls = new Set(active.map(({ url }) => url));
@@ -75,7 +75,7 @@ export class OwnUrls {
     }
   }
 
-  /** Resolves to the answer to one new request, or to undefined if the instance is gone or its program is silent. */
+  /** Resolves to the answer to one new request, or to undefined if the URL was removed or its program is silent. */
   async request(one: Visited): Promise<UrlResult | undefined> {
     if (one.program !== undefined) return this.askProgram?.(one);
     const watch = this.watches.get(keyOf(one));
@@ -83,7 +83,7 @@ export class OwnUrls {
     return watch === this.watches.get(keyOf(one)) ? answer : undefined;
   }
 
-  /** As `request`, but repeats it until it passes, or its failure counts. */
+  /** Like `request`, but retries a failing URL for up to `failureMsMin`. */
   async visit(one: Visited): Promise<UrlResult | undefined> {
     const { clock, timers } = this.deps;
     const endMs = clock.monotonicMs() + failureMsMin;

@@ -18,14 +18,14 @@ interface Run {
   readonly name: string;
   /** Empty if the run is not signed. */
   readonly signer: string;
-  /** `former` is the last version that is known to have run before. */
+  /** Set if the run is a deploy. `former` is the last version that is known to have run before it. */
   readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
   /** The node did not have the service before this deploy. */
   readonly isFirst?: boolean | undefined;
   readonly cutover?: Pick<Deployed, "fronts"> | undefined;
 }
 
-/** What worked before a deploy, and must work again after it. */
+/** The pools and URLs that worked before a deploy, and must work again after it. */
 export type Former = Pick<Deployed, "formerPools" | "formerUrls">;
 
 export class OwnVersions {
@@ -37,7 +37,7 @@ export class OwnVersions {
     this.hasSigners = hasSigners;
   }
 
-  /** Returns the reason to refuse a deploy, if there is one. A node without an instance can get its first. */
+  /** Returns the reason to refuse a deploy, if there is one. Having no instance of the service yet is not a reason. */
   findLack(service: string, needsChecks: boolean): string | undefined {
     const own = this.instances.of(service);
     if (own.length === 0 && serviceNamesIn(this.instances.state.tags).includes(service))
@@ -69,9 +69,9 @@ export class OwnVersions {
   }
 
   /**
-   * Makes the versions unknown that a run can change: before its script starts, and if its success is taken back. If
-   * that cannot be saved for a version that is known, it throws as `confirm` does. With `sparesOld`, the instances that
-   * exist now keep their version. `formerPools` and `formerUrls` replace those of the last deploy.
+   * Marks the versions that a run can change as unknown. Call it before the script starts, and when a run that had
+   * succeeded fails after all. If saving fails for a version that was known, it throws as `confirm` does. With
+   * `sparesOld`, existing instances keep their version. `formerPools` and `formerUrls` replace the last deploy's.
    */
   doubt(run: Run, { sparesOld = false, ...former }: { sparesOld?: boolean } & Former = {}): void {
     if (this.isProtectedFrom(run)) return;
@@ -89,7 +89,7 @@ export class OwnVersions {
           ...former,
         });
       } catch (error) {
-        // A failed deploy that has filled the disk must not keep out the one that goes back.
+        // Ignores the error if the version is unknown already: a deploy that filled the disk must not block a rollback.
         if (!this.lastDeploy(service)?.isInDoubt) throw error;
       }
     }
@@ -131,7 +131,7 @@ export class OwnVersions {
     return former?.version === version ? former.urls : [];
   }
 
-  /** Call this when the pools have taken the member again, or its URLs work again. */
+  /** Clears `formerPools` when those pools send requests to the member again, or `formerUrls` when the URLs work. */
   forget(service: string, what: keyof Former): void {
     if (this.lastDeploy(service)?.[what] === undefined) return;
     const { sources } = this.instances.state;
@@ -139,7 +139,7 @@ export class OwnVersions {
     this.instances.change({ sources: { ...sources, deployed } });
   }
 
-  /** Ends the doubt after a failed deploy that has changed no instance. Throws as `confirm` does. */
+  /** Restores the known version after a failed deploy that has changed no instance. Throws as `confirm` does. */
   restore(run: Run): void {
     const last = run.deploy && this.lastDeploy(run.deploy.service);
     if (last === undefined || this.isProtectedFrom(run)) return;
@@ -163,7 +163,10 @@ export class OwnVersions {
     return this.instances.declaredOf(service).map(({ id }) => id);
   }
 
-  /** If a handler with signers has set a version, a deploy without a signature runs its script, but leaves the version. */
+  /**
+   * Whether a deploy must leave the version as it is: the deploy is unsigned, and another handler, which has signers,
+   * has set the version. The deploy's script still runs.
+   */
   private isProtectedFrom({ deploy, name, signer }: Run): boolean {
     const last = deploy && this.lastDeploy(deploy.service);
     return last !== undefined && signer === "" && last.handler !== name && this.hasSigners(last.handler);

@@ -11,7 +11,7 @@ export async function probeInstance(
   signal: AbortSignal,
   nodeAddress: () => string,
 ): Promise<Finding> {
-  // A node without checks does not load HTTP and TLS.
+  // Imported on demand, so that a node without checks does not load HTTP and TLS.
   const { probeOf } = await import("../../checks/probe-choice.ts");
   await awaitTurn();
   if (signal.aborted) return { level: "failed", text: "stopped" };
@@ -24,7 +24,7 @@ export async function probeInstance(
   const address = one.address ?? nodeAddress();
   const around = { processes: { shell }, signal, wallClockMs: Date.now };
   const finding = await probeOf(checkAt(one.check!, address, one.port), around)();
-  // A failure at an address that the node has left meanwhile says nothing about the service.
+  // If the node's address has changed during the check, a failure says nothing about the service. So check again.
   const hasMoved = address !== (one.address ?? nodeAddress());
   return finding.level === "failed" && hasMoved ? probeInstance(one, signal, nodeAddress) : finding;
 }

@@ -1,7 +1,7 @@
 import { SerfError } from "../../base/errors.ts";
 
 /**
- * Returns a declaration that a program has given as the string that `readService` takes. Throws INVALID_OPTION if JSON
+ * Converts a program's declaration of an instance to a string for `readService`. Throws INVALID_OPTION if JSON
  * would drop its check or a part of that, because the instance would then count as healthy without a test.
  */
 export function serviceToText(given: unknown): string {

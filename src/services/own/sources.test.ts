@@ -27,7 +27,7 @@ const fields = (key: string, port: number) => ({
   health: undefined,
 });
 const texts = (keys: readonly string[], port: number) => keys.map((key) => JSON.stringify(fields(key, port)));
-// The port tells the source of an instance.
+// Each source uses its own port, so that a test can see where an instance came from.
 const configure = (sources: Sources, ...keys: string[]) => withConfigured(sources, readServices(texts(keys, 1)));
 const register = (sources: Sources, ...keys: string[]) => withRegistered(sources, texts(keys, 2));
 const deregister = (sources: Sources, key: string) => withoutRegistered(sources, choice(key));

@@ -25,7 +25,7 @@ export interface Sources {
   readonly plugins: ReadonlyMap<string, readonly Declaration[]>;
   /** The instances of the program that embeds the node, or of the programs that are attached to an agent. */
   readonly provided: readonly Declaration[];
-  /** Maintenance outlasts its instance, because a container that restarts is gone for a moment. */
+  /** An entry stays when its instance is removed, because a container that restarts disappears for a moment. */
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
   readonly deployed: readonly Deployed[];
   /** The services whose last program has ended without a drain or a leave. */
@@ -56,7 +56,7 @@ export const noSources: Sources = {
   crashed: [],
 };
 
-/** If sources have the same instance, the configuration wins. Throws INVALID_OPTION if there are too many. */
+/** Merges the instances of all sources. In a conflict, the configuration wins. Throws INVALID_OPTION for too many. */
 export function declaredIn(sources: Sources): readonly Declaration[] {
   const { configured, plugins, provided, maintenance } = sources;
   const registered = [...sources.registered.values()].map(({ declaration }) => declaration);
@@ -90,7 +90,8 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   const owner = otherOwners(sources).get(key);
   const isKnown = registered.delete(key);
   const isLast = !declaredIn({ ...sources, registered }).some(({ service }) => service === choice.service);
-  // A deploy's script may deregister the last instance too, so only a second call forgets a service in doubt.
+  // Removing the last instance also deletes the service's deploy record. While a deploy has not succeeded, that takes
+  // a second call, because the first one may come from the deploy's own script.
   const isRetired = ({ service, isInDoubt }: Deployed) =>
     service === choice.service && isLast && !(isInDoubt && isKnown);
   const deployed = sources.deployed.filter((one) => !isRetired(one));
@@ -114,7 +115,10 @@ export function withDeployed(sources: Sources, last: Deployed): Sources {
   return { ...sources, deployed: [...others, last].slice(-instancesMax) };
 }
 
-/** Adds the services of the `ended` instances, and forgets those that have an instance, or show its lack by a deploy. */
+/**
+ * Adds the services of the `ended` instances to `crashed`. Removes each service that has an instance, or that was
+ * deployed: a deployed service gets the placeholder "missing" instead.
+ */
 export function withCrashed(sources: Sources, ended: Sources["crashed"]): Sources {
   if (sources.crashed.length + ended.length === 0) return sources;
   const byService = new Map([...sources.crashed, ...ended].map(({ service, port }) => [service, { service, port }]));
@@ -148,7 +152,7 @@ export function withMaintenance(sources: Sources, choice: InstanceChoice, reason
   return { ...sources, maintenance: [...others, { service, id, reason }].slice(-2 * instancesMax) };
 }
 
-/** Replaces the instances of a plugin. Each gets a problem, which is empty if it is accepted. */
+/** Replaces the instances of a plugin. `problems` has an entry for each given instance, "" if it is accepted. */
 export function withPlugin(sources: Sources, plugin: string, given: readonly PluginInstance[]) {
   const former = new Set(sources.plugins.get(plugin)?.map(instanceKey));
   const renames = new Map<string, string>();

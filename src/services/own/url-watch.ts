@@ -5,7 +5,7 @@ import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import type { Host, Timer } from "../../base/host.ts";
 
 export const requestMsMax = 5_000;
-/** A reload of a balancer or a change in DNS takes less. */
+/** A URL must fail for this long before the failure counts. A balancer's reload or a change in DNS takes less. */
 export const failureMsMin = 10_000;
 export const retryMs = 2_000;
 const intervalMs = 30_000;
@@ -26,7 +26,7 @@ export class UrlWatch {
   /** When the first of the failed requests in a row began. */
   private failingMs: number | undefined;
   private running: Promise<UrlResult> | undefined;
-  /** The request that follows the running one. All who ask meanwhile share it. */
+  /** The request that follows the running one. All calls of `request` in the meantime share it. */
   private queued: Promise<UrlResult> | undefined;
   private timer: Timer | undefined;
 
@@ -70,7 +70,7 @@ export class UrlWatch {
     return answer;
   }
 
-  /** A site that is down shows no certificate, but the last one still expires. */
+  /** Stores a result. A site that is down presents no certificate, so the last one is kept: it can still expire. */
   private record(answer: UrlResult): void {
     const { certificate } = this.result ?? {};
     const result = { ...answer, ...(certificate && !answer.certificate && { certificate }) };
@@ -80,7 +80,7 @@ export class UrlWatch {
   }
 }
 
-/** The end of a short outage shows soon, and a long one costs no more requests than usual. */
+/** The delay grows with the outage, up to the usual interval. So the end of a short outage is noticed soon. */
 function delayAfterFailure(failedForMs: number): number {
   return Math.min(Math.max(retryMs, (failedForMs - failureMsMin) / 2), intervalMs);
 }

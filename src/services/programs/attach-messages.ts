@@ -1,4 +1,4 @@
-/** What a program and the agent of its machine tell each other, for as long as one channel lasts. Both send JSON. */
+/** The JSON messages that a program and the agent of its machine exchange over their channel. */
 
 import { canonicalIp } from "../../base/address.ts";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
@@ -16,24 +16,24 @@ const originLengthMax = 64;
 /** A program that leaves aborts its channel with this reason. */
 export const leaveReason = "it stops";
 
-/** The last result of a check that the program runs. Both processes have the same clock. */
+/** The last result of a check that the program runs. The agent shares its clock, so the times are comparable. */
 export interface ReportedCheck {
   readonly result: string;
   /** The last change of the verdict, in milliseconds since 1970, or 0. */
   readonly sinceMs: number;
-  /** When the last check began. Undefined if it has failed. */
+  /** When the last check began. Undefined if that check failed. */
   readonly passedMs: number | undefined;
 }
 
-/** The answer to the request of an instance's `url` that the agent has asked for with `round`. */
+/** The result of requesting an instance's `url` at the agent's demand. `round` repeats `Greeting.visitRound`. */
 export interface ReportedVisit {
   readonly round: number;
   readonly result: UrlResult;
 }
 
 /**
- * It has no field for a check to run, and the program requests its `url` itself. So a program can make the agent neither
- * run a command nor connect anywhere.
+ * An instance as a program reports it. It has no field for a check to run, and the program requests the `url` itself.
+ * So a program can make the agent neither run a command nor connect anywhere.
  */
 export interface ReportedInstance extends AnnouncedInstance {
   readonly lastCheck?: ReportedCheck | undefined;
@@ -42,17 +42,17 @@ export interface ReportedInstance extends AnnouncedInstance {
   readonly origin?: string | undefined;
 }
 
-/** The agent sends this at first, and whenever it differs. */
+/** The agent's message to a program. It is sent when the program attaches, and again whenever a field changes. */
 export interface Greeting {
   readonly name: string;
   /** The address that the agent advertises, and the one on which it listens. */
   readonly address: string;
   readonly listensOn: string;
-  /** Why it has not taken instances of the last report. */
+  /** Why the agent has refused instances of the program's last report. */
   readonly problems: readonly string[];
-  /** It counts up when a run waits for new results of the checks. */
+  /** The agent increments this to make the program run its checks now, because a run waits for new results. */
   readonly checkRound: number;
-  /** It changes when the agent waits for a new request of this program's URLs. Absent until then. */
+  /** The agent changes this to make the program request its URLs now. Absent until the first time. */
   readonly visitRound?: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The agent's side of programs that have set `agent`. Their instances are the agent's own for as long as their channels
- * last, so maintenance, drains and versions need no special case. The programs run the checks.
+ * The agent's side of programs that attach to it with the option `agent`. While a program's channel is open, the agent
+ * treats its instances as its own, so maintenance, drains and versions need no special case. Programs run the checks.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -32,9 +32,12 @@ import { Restarts } from "./restarts.ts";
 import { Visits } from "./visits.ts";
 
 const programsMax = 256;
-/** Silence is counted in turns of a timer, so that a pause of the agent does not look like one of its programs. */
+/**
+ * A program counts as frozen after more timer ticks than this without a report. The agent counts ticks and not time,
+ * so that its own pause does not make its programs look frozen.
+ */
 const silentTurnsMax = 4;
-/** Callers must see that a program has failed before it is removed from their member lists. */
+/** How long an ended program stays in the member lists, so that members that call it see its failure first. */
 const forgetMs = 5_000;
 const namedProblemsMax = 3;
 
@@ -45,7 +48,7 @@ export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "t
   >;
   isOwnAddress(address: string): boolean;
   listensOn(): string;
-  /** Keeps the instances for the agent's next process. Called when they differ in more than their verdicts. */
+  /** Saves the instances for the agent's next process. Called when more than their verdicts has changed. */
   save(instances: readonly AnnouncedInstance[]): void;
 }
 
@@ -53,7 +56,7 @@ interface Program {
   readonly name: string;
   /** Undefined for a program of the agent's former process, until it attaches again. */
   readonly channel: Channel | undefined;
-  /** The instances that the agent has taken. */
+  /** The reported instances that the agent has accepted. */
   instances: readonly ReportedInstance[];
   problems: readonly string[];
   silentTurns: number;
@@ -74,7 +77,10 @@ export class AttachedPrograms {
   private turn: Timer | undefined;
   private checkRound = 0;
 
-  /** The `former` instances are "starting" until their programs return. So pools keep them through a restart. */
+  /**
+   * `former` has the instances that the agent's previous process saved. They are "starting" until their programs attach
+   * again, so that pools keep them through a restart.
+   */
   constructor(former: readonly AnnouncedInstance[], deps: AttachedProgramsDeps) {
     this.deps = deps;
     this.limitedLog = RateLimitedLog.perMinute(deps, programsMax);
@@ -131,7 +137,7 @@ export class AttachedPrograms {
     return this.visits.await({ program: name, url, round: program.visitRound });
   }
 
-  /** Returns what keeps instances of this service, or of programs in general, from serving. */
+  /** Returns the first few problems: failed checks of this service, then refused instances of any program. */
   findProblems(service: string): string[] {
     const failures = this.deps.instances.state.sources.provided.flatMap((one) => {
       const check = one.service === service && one.health === "down" ? this.checkOf(one) : undefined;
@@ -216,7 +222,7 @@ export class AttachedPrograms {
   private take(program: Program, reported: readonly ReportedInstance[]): void {
     const { name } = program;
     const { sources } = this.deps.instances.state;
-    // A program of the former process may never return, so it gives way.
+    // A program that has not attached since the agent's restart may never return, so others can take its instance IDs.
     const provided = sources.provided.filter((one) => one.program !== name && this.programs.get(one.program!)?.channel);
     const taken = new Set(declaredIn({ ...sources, provided }).map(instanceKey));
     const problems = reported.map((one) => {
@@ -281,7 +287,7 @@ export class AttachedPrograms {
     }
   }
 
-  /** The next process of a program has another name, so nobody should wait for this one. */
+  /** Prunes an ended program from the member lists after a delay. It cannot return: its next process has a new name. */
   private forgetLater(name: string): void {
     if (this.serf === undefined || this.forgetting.has(name)) return;
     const forget = (): void => {

@@ -1,4 +1,4 @@
-/** The program's side of `agent`: finds the agent of its machine, joins through it, and keeps one channel to it. */
+/** A program's side of the option `agent`: finds the local agent, joins through it, and keeps one channel to it. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -22,7 +22,7 @@ import {
 const quickAttempts = 100;
 const quickRetryMs = 100;
 const retryMs = 1_000;
-/** A program can start before its agent. This many attempts take 10 seconds. */
+/** A program can start before its agent, so `warn` reports a missing agent only after this many attempts (10 s). */
 const patientAttempts = 10;
 
 /** Where a program finds its agent. */
@@ -41,9 +41,9 @@ export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
   readonly serf: Serf;
   readonly place: AgentPlace;
   instances(): readonly ReportedInstance[];
-  /** The agent has greeted for the first time, has another address, or waits for new results. */
+  /** Runs the checks. Called on the agent's first greeting, when its address changes, and when it asks for results. */
   checkNow(): void;
-  /** The agent waits for a new request of the URLs. */
+  /** Requests the URLs of the instances now, because the agent waits for new results. */
   visitNow(round: number): void;
 }
 
@@ -54,11 +54,11 @@ export class Attachment {
   readonly tried: Promise<void>;
   private readonly deps: AttachmentDeps;
   private channel: Channel | undefined;
-  /** The next report while there is a channel, and otherwise the next attempt. */
+  /** The timer for the next report while there is a channel, and otherwise for the next attempt to attach. */
   private timer: Timer | undefined;
   private lastEndpoint: Endpoint | undefined;
   private listensOn: string | undefined;
-  /** Greetings take effect in their order. */
+  /** A promise chain that applies the agent's greetings one at a time, in order. */
   private following = Promise.resolve();
   private failures = 0;
   private lastProblem = "";
@@ -78,12 +78,12 @@ export class Attachment {
   /** Sends the instances now, if there is a channel. */
   report(): void {
     if (this.channel === undefined) return;
-    // A frozen agent gets the latest report when it wakes, and not all of them.
+    // Skips the report while an earlier one is unsent, so that reports do not pile up for a frozen agent.
     if (this.channel.pendingBytes === 0) this.channel.send(encodeAttachMessage(this.deps.instances()));
     this.setTimer(reportEveryMs, () => this.report());
   }
 
-  /** The agent then removes the instances. Unless the program leaves, that counts as a crash. */
+  /** Closes the channel, so the agent removes the instances. A shutdown without a leave counts as a crash there. */
   stop(): void {
     this.isStopped = true;
     this.timer?.cancel();
@@ -134,7 +134,7 @@ export class Attachment {
     this.channel = channel;
   }
 
-  /** The node listens where its agent does, so it opens the cluster to no further network. */
+  /** Applies a greeting. The node listens on its agent's address, so it exposes the cluster to no other network. */
   private async follow(greeting: Greeting): Promise<void> {
     const { checkNow, logger, place, serf, visitNow } = this.deps;
     const { agent: before } = this;
@@ -175,7 +175,7 @@ export class Attachment {
     this.failures += 1;
     serf.joining.expectSeed(problem);
     this.endFirstAttempt();
-    // The restart of an agent is no news.
+    // After an earlier attachment, the agent is probably only restarting. So the first retries are quick and silent.
     const isQuick = this.lastEndpoint !== undefined && this.failures <= quickAttempts;
     if (!isQuick && problem !== this.lastProblem) {
       this.lastProblem = problem;

@@ -1,6 +1,7 @@
 /**
- * Finds the workers that are only restarts of others, so that a deploy does not take them for its new version. The same
- * origin is not enough, because a primary can load new code beside its old workers. The former worker must have ended too.
+ * Detects that a worker process is only a restart of an earlier one, so that a deploy does not mistake it for the new
+ * version. Both must have the same `origin`, and the earlier worker must have ended. The origin alone is not enough,
+ * because a primary process can start workers with new code beside its old workers.
  */
 
 import type { Clock } from "../../base/host.ts";
@@ -13,14 +14,14 @@ const restartMsMax = 60_000;
 
 interface Ended extends ReportedInstance {
   readonly endedMs: number;
-  /** A deploy has probably stopped it for good. */
+  /** If the instance ended during maintenance, a deploy has probably stopped it for good. */
   readonly wasInMaintenance: boolean;
 }
 
 export class Restarts {
   private readonly instances: Pick<OwnInstances, "recordRestart" | "of">;
   private readonly clock: Clock;
-  /** The instances that nothing has replaced yet. */
+  /** The instances that have ended, and that no restarted worker has replaced yet. */
   private ended: Ended[] = [];
 
   constructor(instances: Restarts["instances"], clock: Clock) {
@@ -28,7 +29,7 @@ export class Restarts {
     this.clock = clock;
   }
 
-  /** Takes a change of one program's instances, before they are declared. */
+  /** Records which instances of one program have ended or restarted. Call it before the new ones are declared. */
   follow(before: readonly ReportedInstance[], now: readonly ReportedInstance[]): void {
     const keys = new Set(now.filter(({ origin }) => origin).map(instanceKey));
     for (const one of before.filter((it) => it.origin && !keys.has(instanceKey(it)))) {

@@ -1,11 +1,11 @@
-/** The requests of URLs that an agent has asked its programs for, and waits for. */
+/** An agent can ask an attached program to request its own URLs. This module waits for the results. */
 
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import type { Host } from "../../base/host.ts";
 import { requestMsMax } from "../own/url-watch.ts";
 import { type ReportedInstance, reportEveryMs } from "./attach-messages.ts";
 
-/** A request can have to wait for a running one. */
+/** Twice the time of a request and its report, because the program may have to finish a running request first. */
 const answerMsMax = 2 * (requestMsMax + reportEveryMs);
 
 interface Awaited {
@@ -24,7 +24,7 @@ export class Visits {
     this.host = host;
   }
 
-  /** Programs outlast their agent, so its next process must not count from the same number. */
+  /** Rounds follow the wall clock, so that a restarted agent repeats no number that its programs have already seen. */
   nextRound(): number {
     this.lastRound = Math.max(this.lastRound + 1, Math.floor(this.host.clock.wallMs()));
     return this.lastRound;
@@ -44,7 +44,7 @@ export class Visits {
     });
   }
 
-  /** Takes each report of a program. One that has detached reports no instances. */
+  /** Ends the waits that a program's report answers. For a program that has detached, pass no instances. */
   receive(program: string, instances: readonly ReportedInstance[]): void {
     for (const one of this.awaited) {
       if (one.program !== program) continue;

@@ -1,4 +1,4 @@
-/** A node's one view of the instances in its cluster. It fetches lists only while somebody reads them. */
+/** A node's one view of the instances in its cluster. It fetches members' lists only while they are in use. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance, KnownInstances } from "../../base/cluster/service-instance.ts";
@@ -13,7 +13,7 @@ import { MemberLists } from "./member-lists.ts";
 import { Restarts } from "./restarts.ts";
 import { UnreachableMachines } from "./unreachable-machines.ts";
 
-/** The longest that a reader waits for lists. It then gets those that are known. */
+/** The longest that `whenComplete` waits for lists. Its caller then continues with the lists that have arrived. */
 const completeMsMax = 3_000;
 
 export type CatalogMember = SerfMember & KnownInstances;
@@ -29,7 +29,7 @@ export class Catalog {
   private readonly lists: MemberLists;
   private readonly restarts: Restarts<CatalogMember>;
   private readonly machines: UnreachableMachines;
-  /** The members as pools see them. Without readers, only those that differ from the member list. */
+  /** The members as pools see them. While no `follow` is active, only those that differ from the member list. */
   private readonly pooled = new Map<string, CatalogMember>();
   private readonly listeners = new Set<(name: string) => void>();
   private readers = 0;
@@ -122,7 +122,7 @@ export class Catalog {
     return instances.some(({ kept }) => kept) ? { ...listed, instances } : listed;
   }
 
-  /** Releases those who wait. */
+  /** Stops all timers, and ends the waits of `whenComplete`. */
   stop(): void {
     const { awaited } = this.lists;
     this.lists.stop();
@@ -146,8 +146,8 @@ export class Catalog {
   }
 
   /**
-   * Whether only the agent has ended, without an announcement, while its programs run on. If it is back before it was
-   * marked as failed, the sign is that it waits for their verdicts again.
+   * Whether an agent has crashed while its programs keep running. If it restarts before it is marked as failed, the
+   * crash shows in a program's instance that was available and is "starting" again.
    */
   private hasCrashed({ instances = [], status }: CatalogMember, before: CatalogMember): boolean {
     if (before.status !== "alive" || !this.hasLivingProgram(before)) return false;
@@ -157,7 +157,7 @@ export class Catalog {
     return status === "failed" || (status === "alive" && instances.some(isAwaited));
   }
 
-  /** An agent that restarts cannot report the end of a program. */
+  /** Removes an ended program's instances from the pools if its agent is restarting, and so cannot report the end. */
   private reviewAgentOf(program: string): void {
     for (const before of this.restarts.all) {
       if (!before.instances?.some((one) => one.program === program)) continue;
@@ -194,7 +194,10 @@ export class Catalog {
     this.notify(name);
   }
 
-  /** While a list is on its way, pools must not guess: tags lack weights, and a list from before a failure is stale. */
+  /**
+   * Returns the member for pools. While its list is being fetched, it keeps its previous instances, because tags lack
+   * weights. A member that had failed stays failed meanwhile, because its list from before the failure is stale.
+   */
   private show(member: CatalogMember, before: CatalogMember | undefined): CatalogMember {
     const isAwaited = member.outdated === "" && this.lists.isAwaited(member.name) && this.readers > 0;
     if (!isAwaited) return this.restarts.follow(member);

@@ -1,20 +1,20 @@
 /**
- * The rule for failed members in a pool. A leave, a failed check and a refused connection are statements about a
- * member. Silence may be about the observer, and probably is if it takes most of a pool.
+ * Decides which failed members stay in a pool. A leave, a failed check or a refused connection proves that a member is
+ * out of service. Silence may be a problem of the observing node, and probably is if most of a pool falls silent.
  */
 
 /** A failed member that was in the pool. */
 export interface Absentee {
-  /** Its host has said that no agent runs there. */
+  /** The member is given up, such as when its host refuses connections to the agent's port. */
   readonly isGone: boolean;
   /** Its service accepts connections from this node. */
   readonly answers: boolean;
 }
 
 export interface KeepVerdict<A> {
-  /** Their services must be tested. */
+  /** The failed members whose services must be tested. */
   readonly doubted: readonly A[];
-  /** They stay in the pool. */
+  /** The failed members that stay in the pool. */
   readonly failOpen: readonly A[];
 }
 

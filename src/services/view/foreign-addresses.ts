@@ -7,7 +7,7 @@ import type { ServiceProvider } from "../instances.ts";
 
 const refreshMs = 1_000;
 
-/** See `ContainerNetworks`. */
+/** The networks of this machine's containers. See `ContainerNetworks`. */
 export interface OwnNetworks {
   refresh(): boolean;
   hides(address: string, owner: string): boolean;
@@ -16,13 +16,13 @@ export interface OwnNetworks {
 interface Deps extends Pick<Host, "timers" | "logger"> {
   readonly networks: OwnNetworks | undefined;
   ownAddress(): string;
-  /** The instances of this member must be judged again. */
+  /** Called when this machine's networks have changed, so that the instances of this member are judged again. */
   changed(name: string): void;
 }
 
 export class ForeignAddresses {
   private readonly deps: Deps;
-  /** The members with instances at other addresses than theirs, and whether the log has named one of these. */
+  /** The members with an instance at an address other than their own. True if a warning about it has been logged. */
   private readonly watched = new Map<string, boolean>();
   private timer: Timer | undefined;
 
@@ -68,7 +68,7 @@ export class ForeignAddresses {
     this.timer = undefined;
   }
 
-  /** Docker creates a network at any time. */
+  /** Polls this machine's networks, because Docker can create one at any time. */
   private refresh(): void {
     const { changed, networks, timers } = this.deps;
     if (networks === undefined) return;

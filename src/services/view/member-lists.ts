@@ -1,4 +1,4 @@
-/** The lists of other members. A new hash in a member's tags makes its list due, and nothing else does. */
+/** Fetches and caches other members' lists of instances. Only a new hash in a member's tags makes a fetch due. */
 
 import type { KnownInstances } from "../../base/cluster/service-instance.ts";
 import { listTag } from "../../base/cluster/services.ts";
@@ -56,7 +56,7 @@ export class MemberLists {
     return entry !== undefined && (this.due.has(entry) || this.fetching.has(entry));
   }
 
-  /** Takes each change of a member. */
+  /** Call it at each change of a member. It schedules a fetch if the member's list is outdated. */
   record(name: string, member: SerfMember | undefined): void {
     let entry = this.entries.get(name);
     if (member === undefined || member.status === "left" || !Object.hasOwn(member.tags, listTag)) {
@@ -71,7 +71,7 @@ export class MemberLists {
     if (entry !== undefined) this.schedule(entry);
   }
 
-  /** Members that do not answer get only half of the places, so that they cannot hold up the others. */
+  /** Starts due fetches. Members whose last fetch failed get only half of the slots, so they cannot delay others. */
   fetchDue(): void {
     for (const entry of this.due) {
       if (this.fetching.size >= fetchesMax || !this.deps.isWanted()) return;
@@ -98,7 +98,10 @@ export class MemberLists {
     this.fetchDue();
   }
 
-  /** A list can be newer than the tag. It is fetched again unless the tag follows, because the owner may go back. */
+  /**
+   * Handles the result of a fetch. The list can be newer than the hash in the member's tag. Unless the tag catches up,
+   * the list is fetched again, because the owner may have returned to the earlier list.
+   */
   private receive(entry: Entry, asked: SerfMember, result: Checked<FetchedList>): void {
     const { timers, logger, changed } = this.deps;
     const { name } = asked;

@@ -22,7 +22,7 @@ const restarting = { "serf.restarting": "" };
 const blue: AnnouncedInstance = { service: "shop", id: "blue", address: "10.0.0.5", port: 80, verdict: "up" };
 const starting: AnnouncedInstance = { ...blue, verdict: "starting" };
 
-/** The member "a" has announced a restart with these instances. `see` takes a change, and returns their health in pools. */
+/** The member "a" announces a restart. `see` applies a change to it, and returns its instances' health in pools. */
 function announceRestart(instances = [blue]) {
   const network = new SimulatedNetwork({ seed: 1 });
   const { timers } = network.createHost({ address: "10.0.0.1" });

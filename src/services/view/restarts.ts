@@ -1,4 +1,4 @@
-/** Shows a member whose agent restarts as it was before. Its services run meanwhile, although it fails for a moment. */
+/** While an agent restarts, pools see its member as it was before. The member fails briefly, but its services run. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../../base/cluster/services.ts";
@@ -45,7 +45,7 @@ export class Restarts<M extends ServiceProvider> {
     return shown;
   }
 
-  /** Takes each change of a member. The restart ends when the new process has said everything itself. */
+  /** Returns a changed member as pools see it. A restart ends when the new process has announced its own verdicts. */
   show(member: M): M {
     const before = this.restarts.get(member.name)?.before;
     if (before === undefined) return member;
@@ -64,7 +64,7 @@ export class Restarts<M extends ServiceProvider> {
     this.restarts.set(before.name, { before, cancel });
   }
 
-  /** Replaces what is shown during a restart that is under way. Its time runs on. */
+  /** Replaces what is shown during a restart that is under way. Its time limit is not reset. */
   amend(before: M): void {
     this.restarts.set(before.name, { ...this.restarts.get(before.name)!, before });
   }

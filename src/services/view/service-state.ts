@@ -20,10 +20,9 @@ const standings: Partial<Record<InstanceStanding, string>> = {
   leaving: "agent leaves",
 };
 
-/** Takes the instances and the sites of one service. */
 export function judgeService(instances: readonly ListedInstance[], sites: readonly Site[]): ServiceState {
   if (instances.length === 0) return { kind: "down", cause: "it has no instance" };
-  // On a failed member, only the reason shows the maintenance.
+  // On a failed member, `health` is "failed" even during maintenance, so only `reason` shows the maintenance.
   if (instances.every((one) => isResting(one) || one.reason !== "")) {
     const isDrained = instances.some(({ reason }) => isNodeDrain(reason) || isServiceDrain(reason));
     return { kind: isDrained ? "drained" : "maintenance" };
@@ -33,7 +32,7 @@ export function judgeService(instances: readonly ListedInstance[], sites: readon
   const active = sites.filter((site) => !site.isResting);
   const down = active.find(({ state }) => state === "down");
   if (down) return { kind: "down", cause: `${down.url} fails (${describeSightings(down, "fails")})` };
-  // An outdated list can lack the URL.
+  // The state is also unknown if all serving instances come from outdated lists, which may lack a URL.
   const isUnknown =
     active.some(({ state }) => state === "unknown") || instances.every((one) => !one.serving || one.outdated);
   return { kind: isUnknown ? "unknown" : "up" };

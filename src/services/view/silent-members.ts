@@ -25,7 +25,7 @@ export type PoolsOf = (member: Member) => readonly (readonly [pool: string, serv
 export const availableServices: PoolsOf = (member) =>
   servicesOf(member).flatMap((one) => (isAvailable(one) ? [[one.service, one] as const] : []));
 
-/** A plugin's context fits. */
+/** The parts of a plugin's context that `SilentMembers` needs. */
 interface Surroundings {
   readonly options: { readonly keepSilent: boolean };
   readonly scheduler: Scheduler;
@@ -45,20 +45,20 @@ interface KnownMembers {
 }
 
 const againMs = 3_000;
-/** A refusal needs one round trip. */
+/** The time to connect to a failed member's agent. It is short, because a refusal takes only one round trip. */
 const agentTimeoutMs = 500;
-/** Long enough for one lost packet. */
+/** The time to connect to a service. It allows for the retransmission of one lost packet. */
 const serviceTimeoutMs = 2_000;
 const testsAtOnce = 64;
-/** The longest that a first file or answer waits for tests. Later results are changes. */
+/** The longest that a plugin delays its first file or answer for connection tests. Later results update the pools. */
 const settleMsMax = 3_000;
 /** A member is given up this long after its failure or its last answer. Another machine may get its address. */
 const forgetMs = 10 * 60_000;
 
 interface Failure {
-  /** As it was alive. */
+  /** The failed member, with its status set back to "alive". */
   readonly member: Member;
-  /** Only the saved members have it. If its agent accepts connections, it belongs to another cluster now. */
+  /** The member is known only from before this node's restart. If its agent is reachable, it is in another cluster. */
   readonly isUnmet: boolean;
   readonly memberships: Map<string, PoolMembership>;
   isGone: boolean;
@@ -98,7 +98,7 @@ export class SilentMembers {
     return [...(this.failOpen.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
   }
 
-  /** The same for all pools, if they are named after services. Sorted by name, as the member list is. */
+  /** Like `failOpenIn` for all pools, which must be named after services. Sorted by name, as the member list is. */
   failOpenForServices(): readonly Member[] {
     const failures = new Set([...this.failOpen.values()].flatMap((failOpen) => [...failOpen]));
     return [...failures]
@@ -137,7 +137,7 @@ export class SilentMembers {
     const justFailed = this.followFailures(members);
     this.alive = new Set(alive.map(({ name }) => name));
     const absentees = this.findAbsentees(justFailed);
-    // Silence is about machines, so a member counts once, however many instances it has.
+    // Counts the live members of each pool. Silence affects a whole machine, so several instances count only once.
     const serving = new Map<string, number>();
     for (const member of absentees.size === 0 ? [] : alive)
       for (const pool of new Map(this.poolsOf(member)).keys()) serving.set(pool, (serving.get(pool) ?? 0) + 1);
@@ -148,7 +148,7 @@ export class SilentMembers {
       return { pool, ...judgePool(serving.get(pool) ?? 0, facts) };
     });
     this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted.flatMap(({ memberships }) => memberships)));
-    // A result is only good while it is renewed.
+    // Resets the results of endpoints that are not being tested, because those results would go stale.
     for (const membership of [...this.failures.values()].flatMap(({ memberships }) => [...memberships.values()]))
       if (!this.doubted.has(membership)) Object.assign(membership, { answers: false, misses: undefined });
     this.failOpen = new Map(
@@ -173,7 +173,7 @@ export class SilentMembers {
     return absentees;
   }
 
-  /** Returns the failures of members that were alive at the last look. */
+  /** Updates `failures`. Returns the new failures of members that were alive at the last `review`. */
   private followFailures(members: readonly Member[]): ReadonlySet<Failure> {
     const unmet = new Set(this.known.unmet().filter(({ status }) => status === "alive" || status === "failed"));
     const failed = new Map(
@@ -205,7 +205,7 @@ export class SilentMembers {
   }
 
   private report(): void {
-    // A member that is kept only until its first test is no news.
+    // Does not report a member that is kept only because its first test has not ended yet.
     const tested = [...this.doubted].filter(({ answers, misses }) => answers && misses !== undefined);
     const names = [...new Set(tested.map(({ failure }) => failure.member.name))].sort();
     const before = this.known.failOpenNames;
@@ -243,7 +243,7 @@ export class SilentMembers {
         this.testing.delete(membership);
         open -= 1;
         hasNews ||= hasChanged;
-        // A review reads all pool memberships, so many of them share one.
+        // A review reads all pool memberships. So if there are many to test, it runs only once, after the whole batch.
         if (hasNews && (open === 0 || this.doubted.size <= testsAtOnce)) this.reviewAfterTest();
       });
       this.testing.set(membership, done);
@@ -252,7 +252,7 @@ export class SilentMembers {
     await Promise.all(tests);
   }
 
-  /** Resolves to whether the result is news. */
+  /** Tests one endpoint of a failed member. Resolves to whether the result is the first one, or has changed. */
   private async testMembership(membership: PoolMembership): Promise<boolean> {
     const { failure, answers, misses } = membership;
     if (await this.isAgentGone(failure)) failure.isGone = true;
@@ -260,7 +260,7 @@ export class SilentMembers {
     const result = await this.context.pools!.connect(membership.address, membership.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
     membership.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
-    // One miss after an answer can be a slow moment of this node.
+    // Tolerates one timeout after a success, because this node itself may have been slow.
     membership.answers = result === "accepted" || (answers && membership.misses === 1);
     return misses === undefined || membership.answers !== answers;
   }
@@ -269,7 +269,7 @@ export class SilentMembers {
     const pools = this.context.pools!;
     const result = await pools.connect(address, port, agentTimeoutMs);
     if (result !== "refused") return isUnmet && result === "accepted";
-    // A firewall of this machine that rejects the port also rejects it for this agent.
+    // The refusal may come from this machine's firewall. In that case, a connection to this agent is refused too.
     const self = this.known.self();
     return (await pools.connect(self.address, self.port, agentTimeoutMs)) !== "refused";
   }

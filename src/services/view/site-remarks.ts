@@ -1,15 +1,15 @@
-/** The words for the verdicts of `judgeSites`, so that commands, the doctor and the dashboard agree. Pure. */
+/** The messages for the verdicts of `judgeSites`, so that commands, the doctor and the dashboard agree. Pure. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
 import { describeSightings, judgeSites, type Site, type SiteState } from "./sites.ts";
 
-/** "resting": it fails while its instances are out of their pools. So only "down" is an outage. */
+/** "resting": the site fails while its instances are out of their pools. So only "down" is an outage. */
 export type SiteStanding = SiteState | "resting";
 
 export interface SiteRemark {
   readonly kind: SiteStanding | "expiring";
-  /** It has the URL and the answer. */
+  /** The message, with the URL and what the members have seen. */
   readonly text: string;
 }
 
@@ -18,7 +18,7 @@ export interface ReportedSite extends Site {
   readonly messages: readonly string[];
 }
 
-/** The warning of a redirect has its own. */
+/** The next step for each kind of remark. "redirects" has no entry, because its warning already includes advice. */
 export const siteAdvice = {
   down: "Request the URL with curl on that member. Check DNS, the firewall, the certificate, the load balancer and the service.",
   resting: "If it still fails when they are back, run serf doctor.",
@@ -31,7 +31,7 @@ export function standingOf({ isResting, state }: Site): SiteStanding {
   return state === "down" && isResting ? "resting" : state;
 }
 
-/** Returns one remark on its standing, and then one on its certificate if that is expiring. */
+/** Returns one remark on the site's state, and a second one if its certificate expires soon. */
 export function remarksOn(site: Site): SiteRemark[] {
   const { certificate, url } = site;
   const standing = { kind: standingOf(site), text: describeStanding(site) };

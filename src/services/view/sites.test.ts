@@ -4,7 +4,7 @@ import { describeSightings, judgeSites } from "./sites.ts";
 const dayMs = 86_400_000;
 const answers = { works: "HTTP 200", redirects: "HTTP 301", fails: "HTTP 502" };
 
-/** Each word is a member: its result, and after a colon its health. */
+/** Each word describes one member as "RESULT" or "RESULT:HEALTH", where RESULT is the state of its URL. */
 function instancesOf(words: string) {
   return words.split(" ").map((word, at) => {
     const [state, health = "up"] = word.split(":") as [keyof typeof answers, string?];

@@ -1,4 +1,4 @@
-/** Judges each URL by what the live members see. The doctor, the dashboard, alerts and deploys all ask here. Pure. */
+/** Judges each URL by what the live members see. The doctor, the dashboard, alerts and deploys all use this. Pure. */
 
 import type { ListedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
@@ -7,7 +7,7 @@ import { isResting } from "../instances.ts";
 const warningMsMax = 14 * 86_400_000;
 const namedMembersMax = 3;
 
-/** "down": no live member sees it work, and one sees it fail. "partly": the members disagree. */
+/** "down": the URL works for no live member, and fails for at least one. "partly": the members disagree. */
 export type SiteState = "works" | "partly" | "down" | "redirects" | "unknown";
 
 export interface Sighting extends UrlResult {
@@ -23,7 +23,7 @@ export interface Site {
   readonly isResting: boolean;
   /** The results that count: one for each member, sorted by name. */
   readonly sightings: readonly Sighting[];
-  /** The one that ends first. `isExpiring`: within 14 days, or a quarter of its lifetime if that is shorter. */
+  /** The certificate that expires first. `isExpiring`: within 14 days, or a quarter of its lifetime if that is less. */
   readonly certificate: { readonly untilMs: number; readonly isExpiring: boolean } | undefined;
 }
 
@@ -56,7 +56,7 @@ function judgeSite(instances: readonly ListedInstance[], nowMs: number): Site {
   const byNode = new Map<string, Sighting>();
   for (const one of instances) {
     const { node, urlResult } = one;
-    // Its failure can be from the time when all instances were out of their pools.
+    // Ignores a failure from an instance that is out of its pools: it may date from when all instances were out.
     const mayBeStale = urlResult?.state === "fails" && isResting(one) && !areAllResting;
     if (urlResult === undefined || mayBeStale || byNode.get(node)?.state === "works") continue;
     byNode.set(node, { node, ...urlResult });
@@ -73,7 +73,10 @@ function stateOf(sightings: readonly Sighting[]): SiteState {
   return has("redirects") ? "redirects" : "unknown";
 }
 
-/** A member that sees the site fail remembers its last certificate, which others may have seen renewed. */
+/**
+ * Returns the most urgent certificate. A member for which the site fails reports the last certificate that it saw. That
+ * may have been renewed since, so it counts only if the site fails for all members.
+ */
 function judgeCertificates(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
   const current = sightings.filter(({ state }) => state !== "fails");
   const certificates = (current.length > 0 ? current : sightings).flatMap(({ certificate }) => certificate ?? []);

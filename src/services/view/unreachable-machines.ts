@@ -1,13 +1,14 @@
 /**
- * Tells a machine without power from one whose agent has ended. Gossip needs minutes to mark dozens of programs as
- * failed. The verdict only affects this node's pools, calls and streams, so a wrong one fails no member.
+ * When an agent fails, tests whether its whole machine is unreachable, and then treats the programs there as failed.
+ * Gossip would need minutes to mark dozens of programs as failed. The verdict only affects this node's pools, calls and
+ * streams, so a wrong verdict marks no member as failed in the cluster.
  */
 
 import { isProgram } from "../../base/cluster/services.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 
-/** Long enough for one lost packet. */
+/** Long enough for the retransmission of one lost packet. */
 const connectTimeoutMs = 1_500;
 const testIntervalMs = 3_000;
 
@@ -37,7 +38,7 @@ export class UnreachableMachines {
     return isLost ? { ...member, status: "failed" } : member;
   }
 
-  /** Takes each change of a member. */
+  /** Call it at each change of a member. It starts or stops the tests of the member's machine. */
   follow(name: string, member: SerfMember | undefined): void {
     const former = this.byMember.get(name);
     former?.failedAgents.delete(name);
@@ -77,7 +78,10 @@ export class UnreachableMachines {
     if (failedAgents.size + livingPrograms.size === 0) this.byAddress.delete(address);
   }
 
-  /** Connects to a program and not to the agent, because a firewall may hide closed ports. A refusal is an answer. */
+  /**
+   * Tests whether the machine is reachable. Connects to a program and not to the failed agent, because a firewall may
+   * hide closed ports. A refused connection counts as reachable.
+   */
   private test(machine: Machine): void {
     const [program] = machine.livingPrograms.values();
     const conclude = (isUnreachable: boolean): void => {

@@ -34,7 +34,7 @@ _serf() {
   for word in "\${words[@]:1}"; do [[ $word == -* ]] || { command=$word; break; }; done
   if [[ $current == -*=* ]]; then
     flag=\${current%%=*} prefix=\${current%%=*}= current=\${current#*=}
-    # Where the shell takes an equals sign for the end of a word, it replaces only what follows.
+    # If bash ends words at "=", it replaces only the text after that sign. The candidates then need no prefix.
     [[ $COMP_WORDBREAKS == *=* ]] && prefix=
   elif [[ $previous == -* && $previous != *=* ]]; then
     flag=$previous
@@ -56,7 +56,7 @@ ${Object.entries(agentLists).map(listCase).join("\n")}
   files) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- "$current")); return ;;
   folders) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -d -- "$current")); return ;;
   esac
-  # Members choose their names. compgen would run commands in them, and so would the shell without the quoting.
+  # A member can have a command in its name. compgen would run it, and so would the shell unless the name is quoted.
   COMPREPLY=()
   while IFS= read -r word; do
     [[ -n $word && $word == "$current"* ]] && printf -v word %q "$word" && COMPREPLY+=("$prefix$word")

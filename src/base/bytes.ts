@@ -40,7 +40,6 @@ export function utf8EncodeInto(text: string, target: Uint8Array, offset: number)
   return encoder.encodeInto(text, target.subarray(offset)).written;
 }
 
-/** Returns the length of a string in UTF-8 bytes. */
 export function utf8Length(text: string): number {
   let bytes = text.length;
   for (let i = 0; i < text.length; i++) {

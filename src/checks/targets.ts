@@ -1,4 +1,3 @@
-/** The address that a check connects to. */
 export interface CheckedAddress {
   readonly host: string;
   readonly port: number;

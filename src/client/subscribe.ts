@@ -7,7 +7,6 @@ export interface SubscriptionReading<C extends StreamingCommand, T>
   extends Pick<SubscriptionSource<T>, "waitingMax" | "signal" | "missed"> {
   /** Returns undefined for a record to skip. */
   convert(record: RecordOf<C>): T | undefined;
-  /** Returns true for the last record. */
   isLast?(record: RecordOf<C>): boolean;
   /** Creates the record that marks a reconnect. */
   reconnected?(): T;

@@ -2,7 +2,6 @@
 export interface Batch {
   /** How many entries the reader lost before these, because it was too slow. */
   readonly missed: number;
-  /** The number of the first entry. */
   readonly first: number;
   readonly entries: readonly string[];
 }

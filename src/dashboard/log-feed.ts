@@ -6,7 +6,6 @@ import type { Cluster } from "./cluster.ts";
 import { Journal } from "./journal.ts";
 import { toJson } from "./json.ts";
 
-/** A line of an agent's log. */
 export interface LogLine {
   readonly level: LogLevel;
   readonly line: string;

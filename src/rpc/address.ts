@@ -1,6 +1,5 @@
 import { SerfError } from "../base/errors.ts";
 
-/** The agent's default RPC address. */
 export const rpcAddressDefault = "127.0.0.1:7373";
 
 /** The address of an RPC server: a TCP endpoint, or a Unix socket, which only this machine can reach. */

@@ -16,7 +16,6 @@ export interface SerfDeps {
   memberlist(): Memberlist;
   /** Whether the node is part of its cluster yet: see `Joining`. */
   joining(): { readonly hasJoined: boolean; readonly isLooking: boolean };
-  /** Reports an event to the listener. */
   report(event: SerfEvent): void;
 }
 

@@ -51,7 +51,6 @@ export function announcedBy({ status, instances, tags }: ServiceProvider): reado
   return status === "left" ? [] : (instances ?? instancesInTags(tags));
 }
 
-/** Returns the instances of all services of a member. */
 export function servicesOf(member: ServiceProvider): ListedInstance[] {
   return announcedBy(member).map((one) => describeInstance(member, one));
 }

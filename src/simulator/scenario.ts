@@ -190,7 +190,6 @@ const checkWhole = checkerOf(scenario);
 
 /** One step of a scenario. */
 export type Step = Parameters<typeof checkStep>[0];
-/** A checked scenario with all defaults. */
 export type CheckedScenario = ReturnType<typeof checkWhole>;
 export type CheckedStep = ReturnType<typeof checkStep>;
 

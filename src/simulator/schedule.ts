@@ -41,7 +41,6 @@ export class Schedule {
     return this.now;
   }
 
-  /** The number of events that have fired. */
   get firedCount(): number {
     return this.fired;
   }

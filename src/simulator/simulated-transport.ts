@@ -113,7 +113,6 @@ export class SimulatedTransport implements Transport {
     this.network.bind(to, this);
   }
 
-  /** Delivers a packet that has arrived. */
   deliver(from: Endpoint, packet: Uint8Array): void {
     if (!this.process.begins("packet")) {
       this.process.hold("packet", () => this.deliver(from, packet), packet.length);

@@ -69,7 +69,6 @@ function setUp(given: Partial<DiscoveryDeps> = {}) {
   return { discovery, link, joins, living, outcomes, pass, lines, metrics };
 }
 
-/** Returns the answer of an agent with this address. */
 function answerOf(address: string, port = 7946, clusterName = "office"): Uint8Array {
   const records = new ServiceRecords({ clusterName, nodeName: `at-${address}`, endpoint: { address, port } });
   return records.answer(decodeMessage(encodeQuestion(serviceNameOf(clusterName))) as never, false)!;

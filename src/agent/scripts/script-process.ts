@@ -89,7 +89,6 @@ const unreadBytesMax = 2 * 1024 * 1024;
 const leftOpenMax = 64;
 const leftOpen = new Set<ShellProcess>();
 
-/** Starts the script in a shell. */
 export function startScript(
   script: string,
   event: ScriptTrigger,

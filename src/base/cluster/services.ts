@@ -62,7 +62,6 @@ export function isVersion(text: string): boolean {
   return /^[A-Za-z0-9][\w.+~:@-]{0,127}$/.test(text);
 }
 
-/** Returns the tag that announces a service. */
 export function serviceTag(name: string, port: number, verdict: ServiceVerdict): readonly [key: string, value: string] {
   return [`${serviceTagPrefix}${name}`, verdict === "unchecked" ? String(port) : `${port}:${verdict}`];
 }
@@ -132,7 +131,6 @@ export function hasFailedCheck(member: Tagged): boolean {
   return member.tags[healthTag] === "down" && maintenanceOf(member) === undefined && !isCutOff(member);
 }
 
-/** Returns the names of the services that the tags announce. */
 export function serviceNamesIn(tags: Tags): string[] {
   const keys = Object.keys(tags).filter((key) => key.startsWith(serviceTagPrefix));
   return keys.map((key) => key.slice(serviceTagPrefix.length)).filter(isServiceName);

@@ -83,7 +83,6 @@ export class History {
     return this.amendments;
   }
 
-  /** Returns the number of the event. */
   add(topic: Topic, event: ClusterEvent): number {
     const log = this.logs.get(topic)!;
     const { json, number } = this.keep(log, this.lastNumber + 1, event);

@@ -66,7 +66,6 @@ export interface LogEntry {
   readonly event: ClusterEvent;
 }
 
-/** True for an event about members. */
 export function isMemberEvent(event: ClusterEvent): event is MemberEvent {
   return "members" in event;
 }

@@ -6,7 +6,6 @@ import type { MemberState } from "./member.ts";
 export type RunRow = InferOutput<typeof runRow>;
 /** A run as the API sends it. */
 export type Run = InferOutput<typeof run>;
-/** A run in the list of all runs. */
 export type RunEntry = InferOutput<typeof runEntry>;
 
 export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name">): string {

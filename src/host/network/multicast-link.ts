@@ -7,7 +7,6 @@ import { listenError } from "./bind-sockets.ts";
 
 export type IpFamily = "ipv4" | "ipv6";
 
-/** The sender of a packet on the link. */
 export interface LinkSender {
   readonly address: string;
   readonly port: number;

@@ -2,7 +2,6 @@
 
 import { durationMs, type OptionType, option, text } from "../../base/options/options.ts";
 
-/** The options of one file. */
 export const fileOptions = {
   check: option(
     text(),

@@ -29,7 +29,6 @@ export function askSocket(path: string, command: string, timeoutMs = answerMsMax
   });
 }
 
-/** The state of a server in a worker. */
 export interface ServerState {
   readonly backend: string;
   readonly backendId: number;
@@ -161,7 +160,6 @@ export function readConnectionCount(text: string): number {
   return Number(/^CurrConns: (\d+)$/m.exec(text)?.[1] ?? 0);
 }
 
-/** The state of the master process. */
 export interface MasterState {
   readonly pid: number;
   readonly reloads: number;

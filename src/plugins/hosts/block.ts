@@ -30,7 +30,6 @@ export function withBlock(file: string, instance: string, lines: readonly string
   return `${file}${file === "" || file.endsWith("\n") ? "" : "\n"}${block}`;
 }
 
-/** Returns the file without the block. */
 export function outsideBlock(file: string, instance: string): string {
   return withBlock(file, instance, undefined);
 }

@@ -94,7 +94,6 @@ function problemOf(name: string, { domain, anyDomain }: NameRules): string | und
   return domain === "" ? "has dots, and no domain is set" : `is not in the domain ${domain}`;
 }
 
-/** Returns all names in a hosts file. */
 function namesIn(file: string): ReadonlySet<string> {
   const names = file.split("\n").flatMap((line) => {
     const [, ...words] = line.replace(/#.*/, "").trim().split(/\s+/);

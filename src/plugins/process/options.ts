@@ -6,7 +6,6 @@ const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUS
 /** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */
 const forwardable: readonly string[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
 
-/** The options of one program. */
 export const programOptions = {
   name: { type: text(64), default: "", doc: "Name of the program in logs and actions." },
   command: {

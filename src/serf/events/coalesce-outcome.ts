@@ -8,7 +8,6 @@ interface MemberChange {
   readonly member: SerfMember;
 }
 
-/** A member as it is now. */
 export interface MemberNow {
   readonly member: SerfMember;
   /** True if the member has failed or left, and was then removed from the member list. */

@@ -32,7 +32,6 @@ export interface QueryParams {
   readonly timeoutMs?: number;
 }
 
-/** A query that was sent. */
 export interface SentQuery {
   readonly timeoutMs: number;
   /** Ends the query: `ended` is called at once with "stopped". Does nothing after the end. */

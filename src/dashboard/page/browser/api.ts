@@ -65,7 +65,6 @@ export interface MemberDetails {
   readonly roundTripTimes: readonly RoundTripTime[];
 }
 
-/** One line of the answer to a query. */
 export type QueryLine =
   | { readonly kind: "ack"; readonly from: string }
   | { readonly kind: "response"; readonly from: string; readonly payload: string }

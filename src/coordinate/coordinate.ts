@@ -3,14 +3,14 @@ import type { VivaldiOptions } from "./options.ts";
 
 /**
  * The position of a node in a space where distances are round-trip times. `height` is the time from the node to the
- * core of the network. It is part of every path of the node, in any direction.
+ * core of the network. That time is part of every distance from the node, in any direction.
  */
 export interface Coordinate {
   /** One component for each dimension, in seconds. */
   readonly vec: readonly number[];
   /** The estimated relative error of this coordinate, at least 0. */
   readonly error: number;
-  /** Seconds added to every distance, positive or negative. They correct what a Euclidean space cannot represent. */
+  /** A positive or negative correction of every distance, in seconds, for what a Euclidean space cannot model. */
   readonly adjustment: number;
   /** The time from the node to the core of the network, in seconds. It is added to every distance from the node. */
   readonly height: number;
@@ -45,7 +45,7 @@ export function distanceSeconds(one: Coordinate, other: Coordinate): number {
   return adjusted > 0 ? adjusted : raw;
 }
 
-/** Returns the distance without adjustments. New adjustments are computed from it, so it must not contain old ones. */
+/** Returns the distance without the nodes' `adjustment`. New adjustments are computed from this raw distance. */
 export function rawDistanceSeconds(one: Coordinate, other: Coordinate): number {
   assert(one.vec.length === other.vec.length, "coordinates of different dimensions were compared");
   return magnitude(difference(one.vec, other.vec)) + one.height + other.height;

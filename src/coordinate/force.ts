@@ -6,7 +6,7 @@ const togetherSeconds = 1e-6;
 
 /**
  * Moves `coordinate` by `seconds` away from `other`, or towards it if `seconds` is negative. The height changes in
- * proportion, because it is part of the distance.
+ * proportion, because the height is part of the distance.
  */
 export function applyForce(
   coordinate: Coordinate,

@@ -9,10 +9,7 @@
  *   ToN 2010.
  */
 export interface VivaldiOptions {
-  /**
-   * The number of dimensions besides the height, at least 1. More dimensions describe a network better, up to a point
-   * [Wild].
-   */
+  /** The number of dimensions, not counting the height; at least 1. More are more accurate, up to a point [Wild]. */
   readonly dimensions: number;
   /** The initial and maximum relative error of a node. 1 means 100 %. */
   readonly errorMax: number;
@@ -20,10 +17,7 @@ export interface VivaldiOptions {
   readonly errorStep: number;
   /** The largest share of the distance by which one observation moves the node, from 0 to 1. It is c_c in [Vivaldi]. */
   readonly coordinateStep: number;
-  /**
-   * The number of recent observations that are averaged to compute `Coordinate.adjustment` [Euclid]. 0 turns the
-   * adjustment off.
-   */
+  /** How many recent observations are averaged for `Coordinate.adjustment` [Euclid]. 0 turns the adjustment off. */
   readonly adjustmentWindow: number;
   /** The minimum `Coordinate.height`. It must be above 0: heights change in proportion, so 0 could never grow. */
   readonly heightMinSeconds: number;

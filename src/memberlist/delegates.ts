@@ -14,7 +14,7 @@ export interface UserDataDelegate {
   nodeMeta(bytesMax: number): Uint8Array;
   /** A user message arrived by packet or stream. This method may keep the bytes, and may queue broadcasts. */
   receiveUserMessage(message: Uint8Array): void;
-  /** Returns broadcasts for a packet. Their lengths plus `overheadBytes` for each are at most `bytesMax`. */
+  /** Returns broadcasts for a packet. They total at most `bytesMax`, counting `overheadBytes` extra for each. */
   takeBroadcasts(overheadBytes: number, bytesMax: number): readonly Uint8Array[];
   /** Sets a listener for the broadcasts that `takeBroadcasts` will return: see `BroadcastQueue.whenQueued`. */
   whenQueued?(listener: QueuedListener): void;
@@ -38,27 +38,27 @@ export interface MemberDelegate {
   /** The member died or left: see `member.state`. */
   memberLeft(member: Member): void;
   /**
-   * The member's meta changed. As in HashiCorp's memberlist, a new address is a join, and new versions alone are no
-   * change.
+   * The member's meta changed. As in HashiCorp's memberlist, a new address is reported as a join, and a change of only
+   * the protocol versions is not reported.
    */
   memberUpdated(member: Member): void;
 }
 
 /** Called when two nodes claim one name. */
 export interface ConflictDelegate {
-  /** The node `other` claims the name of `existing`, which keeps it. */
+  /** The node `other` claims the name of the member `existing`. `existing` keeps the name. */
   nameConflict(existing: Member, other: Member): void;
 }
 
 /** Can refuse a join. */
 export interface MergeDelegate {
-  /** Called before the nodes of a join are merged. To refuse all of them, it returns the reason. */
+  /** Called before the nodes of a join are merged. Return a reason to refuse all of these nodes. */
   refuseMerge(peers: readonly Member[]): string | undefined;
 }
 
 /** Can refuse a member. */
 export interface AliveDelegate {
-  /** Called for each alive message. To ignore it, it returns the reason for the log. */
+  /** Called for each alive message. To have the message ignored, return a reason, which is logged. */
   refuseAlive(peer: Member): string | undefined;
 }
 

@@ -23,7 +23,7 @@ import { seedPortOf } from "./sync/join-lookup.ts";
 /** `limitedLog` tracks at most this many subjects (about 100 KB), because other nodes can cause any number of them. */
 const limitedLogSubjectsMax = 1_024;
 
-/** What every module of a memberlist is given: the host, the options, and the modules that do not depend on others. */
+/** The dependencies that all modules of a memberlist share: the host, the options, and the low-level modules. */
 export interface Deps extends Omit<Host, "storage"> {
   readonly options: MemberlistOptions;
   readonly delegates: Delegates;
@@ -46,8 +46,8 @@ export interface Deps extends Omit<Host, "storage"> {
   /** The port that is used if a join address has none. */
   readonly defaultPort: number;
   /**
-   * Returns the port to use for a member, from the port that a message gives for it. If that is 0, or this node uses
-   * protocol 1, which has no ports, the result is this node's bound port.
+   * Returns the port to use for a member, normally the port `given` in a message. Returns this node's bound port if
+   * `given` is 0, or if this node uses protocol 1, which has no ports.
    */
   knownPort(given: number): number;
   /** The address at which other nodes reach this one. */

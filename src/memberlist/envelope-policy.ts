@@ -10,7 +10,7 @@ import type { MemberlistOptions } from "./options.ts";
 const noKeys: readonly Uint8Array[] = [];
 
 /**
- * Provides the label, keys and compression settings for packets and streams. Callers get them anew for each packet or
+ * Provides the cluster's label, keys and compression settings. Callers get these settings anew for each packet or
  * stream, because keys change while the node runs.
  */
 export class EnvelopePolicy {

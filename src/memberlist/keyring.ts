@@ -12,8 +12,7 @@ export function validateKey(key: Uint8Array): void {
 
 /**
  * The keys of a cluster. The primary key encrypts. All keys are tried on received messages, the primary one first. So a
- * cluster changes its key without a break: install the new one everywhere, then use it everywhere, then remove the old
- * one.
+ * cluster can change its key without downtime: install the new key everywhere, use it everywhere, remove the old key.
  *
  * The error texts are those of HashiCorp's memberlist, because an operator sees the errors of serf-ts and HashiCorp
  * Serf members side by side.
@@ -22,13 +21,13 @@ export class Keyring {
   /** The keys, primary first. A change replaces the whole array, because a stream may still be using the old one. */
   private current: readonly Uint8Array[] = [];
 
-  /** `keys` has at least one; the first is the primary. Duplicates are dropped. Throws INVALID_KEY. */
+  /** `keys` must not be empty. The first is the primary key. Duplicates are dropped. Throws INVALID_KEY. */
   constructor(keys: readonly Uint8Array[]) {
     if (keys.length === 0) throw new SerfError("INVALID_KEY", "empty primary key not allowed");
     for (const key of keys) this.add(key);
   }
 
-  /** All keys, primary first. The array and its keys never change. */
+  /** All keys, primary first. Later changes of the keyring do not affect the returned array. */
   keys(): readonly Uint8Array[] {
     return this.current;
   }

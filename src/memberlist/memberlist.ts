@@ -39,7 +39,7 @@ import { StreamServer } from "./sync/stream-server.ts";
 /** The interval of the metric `memberlist.queue.broadcasts`, as in HashiCorp's memberlist. */
 const queueCheckIntervalMs = 30_000;
 
-/** The inner state of a memberlist, for tests and simulations. They only read it. */
+/** The inner state of a memberlist, as a read-only view for tests and simulations. */
 export interface MemberlistInside {
   readonly table: Omit<MemberTable, "insert" | "removeWhere" | "setDescriptor" | "setIncarnation" | "setState">;
   readonly broadcasts: Pick<BroadcastQueue, "length" | "droppedCount">;
@@ -56,7 +56,7 @@ export interface MemberlistInside {
  *
  * - `Membership` keeps the member list, and `NameClaims` settles who may use a name.
  * - `Prober` and `CrashDetector` find failed members, and `PingResponder` answers other nodes' probes.
- * - `Dissemination` spreads updates about members, and `PacketReceiver` takes those of other nodes.
+ * - `Dissemination` spreads updates about members, and `PacketReceiver` receives the updates of other nodes.
  * - `Joiner`, `PushPull` and `JoinSync` exchange the whole state with another node, and `StreamServer` answers such
  *   exchanges.
  */
@@ -64,7 +64,7 @@ export class Memberlist implements TransportReceiver {
   readonly options: MemberlistOptions;
   /** Undefined if the node runs without encryption. */
   readonly keyring: Keyring | undefined;
-  /** Resolves conflicts between nodes with the same name. Serf also uses it to change this node's address. */
+  /** Resolves conflicts between nodes with the same name. Serf also uses this object to change this node's address. */
   readonly names: NameClaims;
   /** Ordered, two-way message streams to single members. They are encrypted if the node has a key. */
   readonly channels: Channels;
@@ -150,7 +150,7 @@ export class Memberlist implements TransportReceiver {
   }
 
   /**
-   * Contacts each address of the list, `[name/]host[:port]`, one after the other. One that answers is enough to join
+   * Contacts each address of the list, `[name/]host[:port]`, in turn. A single answering node is enough to join
    * the cluster. `done` is called once, and synchronously only for an empty list.
    */
   join(addresses: readonly string[], done: (result: JoinResult) => void, mergeAnswer?: AnswerMerge): void {
@@ -159,9 +159,9 @@ export class Memberlist implements TransportReceiver {
   }
 
   /**
-   * Announces that this node leaves. `done` is called when that was sent often enough, at once if there is no other
-   * member, or with TIMEOUT after `timeoutMs` (0: no limit). The node keeps gossiping until `shutdown`, so that the
-   * update spreads.
+   * Announces that this node leaves. `done` is called when the announcement was sent often enough, or at once if there
+   * is no other member. After `timeoutMs` (0: no limit), `done` gets TIMEOUT instead. The node keeps gossiping until
+   * `shutdown`, so that the announcement spreads.
    */
   leave(timeoutMs: number, done: AnnouncementDone): void {
     this.expectRunning();
@@ -193,10 +193,7 @@ export class Memberlist implements TransportReceiver {
     this.deps.broadcasts.clear();
   }
 
-  /**
-   * Stops sending and receiving. To the others this node looks failed, unless it left before. Calling it again does
-   * nothing.
-   */
+  /** Stops all traffic. Unless this node has left, other members will mark it as failed. Further calls do nothing. */
   shutdown(): void {
     if (this.state === "shutdown") return;
     this.state = "shutdown";
@@ -238,7 +235,7 @@ export class Memberlist implements TransportReceiver {
     return this.membership.find(name);
   }
 
-  /** The suspected members, with the nodes that suspect them. Unless they refute, they are declared failed. */
+  /** The suspected members, with the nodes that suspect them. A suspect that does not refute is declared failed. */
   suspects(): readonly SuspectedMember[] {
     return this.membership.suspicions.list();
   }
@@ -263,7 +260,7 @@ export class Memberlist implements TransportReceiver {
     return this.deps.awareness.score;
   }
 
-  /** Whether this node's next broadcast is sent straight to the members, besides being queued for gossip. */
+  /** Whether this node's next broadcast is sent straight to the members, as well as queued for gossip. */
   get sendsDirectly(): boolean {
     return this.dissemination.sendsDirectly;
   }
@@ -282,8 +279,8 @@ export class Memberlist implements TransportReceiver {
   }
 
   /**
-   * Sends a message of the layer above over a stream. `done` is called once: without an error when the peer has taken
-   * the message, or with SEND_FAILED. Only `shutdown` calls it synchronously.
+   * Sends a message of the layer above over a stream. `done` is called once: without an error when the peer has read
+   * the message, or with SEND_FAILED. Only `shutdown` calls `done` synchronously.
    */
   sendReliable(to: Member | Endpoint, message: Uint8Array, done: SendDone): void {
     this.expectRunning();
@@ -291,8 +288,8 @@ export class Memberlist implements TransportReceiver {
   }
 
   /**
-   * Starts a push/pull with a random member, with a preferred one if possible. `done` is called once, later, and not
-   * after `shutdown`. Returns false if there is no other member.
+   * Starts a push/pull with a random member, if possible one that passes `isPreferred`. `done` is called once, later,
+   * and not after `shutdown`. Returns false if there is no other member.
    */
   exchangeState(isPreferred: (name: string) => boolean, done: (succeeded: boolean) => void): boolean {
     return this.state === "running" && this.pushPull.exchangeNow(done, isPreferred);

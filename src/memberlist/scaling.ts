@@ -8,7 +8,7 @@
 const pushPullScaleThreshold = 32;
 
 /**
- * The minimum time of a suspicion, in which the member can hear of it and refute it. `log10 n` is cut to three
+ * The minimum time that a suspected member gets to refute the suspicion. The logarithm of `nodeCount` is cut to three
  * decimals, as in HashiCorp's memberlist.
  */
 export function suspicionTimeoutMs(suspicionMult: number, nodeCount: number, probeIntervalMs: number): number {
@@ -27,7 +27,7 @@ export function confirmationsWanted(suspicionMult: number, nodeCount: number): n
 
 /**
  * The total time of a suspicion after a number of confirmations (Lifeguard, section IV.B). The first confirmation
- * shortens it most. `wanted` is at least 1.
+ * shortens the time most. `wanted` is at least 1.
  */
 export function confirmedTimeoutMs(confirmations: number, wanted: number, minMs: number, maxMs: number): number {
   const progress = Math.log(confirmations + 1) / Math.log(wanted + 1);

@@ -2,7 +2,7 @@ import { emptyBytes, viewBytes } from "../base/bytes.ts";
 
 /**
  * Received bytes of a stream that are not consumed yet, in one contiguous buffer. Consumed bytes are never overwritten,
- * so views of them stay valid. The buffer grows with the bytes that arrive, never with a length that a peer announces.
+ * so views of them stay valid. The buffer grows only as bytes arrive, not to a length that a peer announces.
  */
 export class ByteQueue {
   bytes: Uint8Array = emptyBytes;

@@ -61,8 +61,8 @@ export interface HandlerError {
 }
 
 /**
- * Encodes the body of a "failed" record in the layout of a request. The error's code, as JSON, takes the place of the
- * name, and is omitted if it is too long. The error's message is the payload.
+ * Encodes the body of a "failed" record like a `CallRequest`. Its `name` is the error's code as JSON, or empty if the
+ * code is too long. Its `payload` is the error's message.
  */
 export function encodeHandlerError({ code, message }: HandlerError): Uint8Array {
   const json = JSON.stringify(code) ?? "";

@@ -31,8 +31,8 @@ export type FrameKind = (typeof frameKinds)[number];
 export interface Frame {
   readonly kind: FrameKind;
   /**
-   * For flow control: how many received bytes the sender of this frame has consumed since its last frame. The other end
-   * may send that many more.
+   * For flow control: how many received bytes the sender of this frame has consumed after sending its previous frame.
+   * The other end may send that many more.
    */
   readonly credit: number;
   readonly body: Uint8Array;
@@ -41,7 +41,7 @@ export interface Frame {
 export const frameBodyBytesMax = 64 * 1024;
 /** The length of the random salt that each end of a channel contributes to the channel's keys. */
 export const saltBytes = 16;
-/** A node accepts a ping's request for a channel with an ack. Its payload is this byte, followed by the node's salt. */
+/** To accept a ping's request for a channel, a node sends an ack whose payload is this byte and the node's salt. */
 export const channelAckMark = 2;
 
 const headBytes = 8;
@@ -65,7 +65,7 @@ export class FrameCodec {
     this.incoming = cipherOf(role === "opener" ? "acceptor" : "opener");
   }
 
-  /** Encodes a frame as chunks to send in order. None shares memory with `body`. Encrypts only if `key` is given. */
+  /** Encodes a frame as chunks to send in order. No chunk shares memory with `body`. Encrypts if `key` is given. */
   seal({ kind, credit, body }: Frame, key: Uint8Array | undefined): readonly Uint8Array[] {
     const head = transientBytes(headBytes);
     writeUint32(head, 0, body.length);

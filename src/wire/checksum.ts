@@ -1,4 +1,4 @@
-/** Adds and checks a CRC-32 (IEEE) in front of a packet. Only receivers with protocol 5 or higher support it. */
+/** Adds and checks a CRC-32 (IEEE) in front of a packet. A receiver needs protocol 5 or higher to read it. */
 
 import { crc32 } from "node:zlib";
 import { readUint32, viewBytes, writeUint32 } from "../base/bytes.ts";
@@ -16,7 +16,7 @@ export function addChecksum(packet: Uint8Array): Uint8Array {
   return checked;
 }
 
-/** Checks and removes the checksum. Returns a packet without a checksum unchanged. */
+/** Checks and removes the checksum. If the packet has no checksum, returns the packet unchanged. */
 export function removeChecksum(packet: Uint8Array): Uint8Array | Rejected {
   if (packet[0] !== messageTypes.crc) return packet;
   if (packet.length < checksumOverheadBytes) return rejected("truncated", `a checksum in ${packet.length} bytes`);

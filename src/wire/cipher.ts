@@ -1,6 +1,6 @@
 /**
  * AES-GCM with keys of 16, 24 or 32 bytes. A sealed message has a version, a nonce, the ciphertext and a tag. Version 0
- * pads the plain text to the cipher's block size (PKCS #7), although GCM does not need it. Version 1 does not.
+ * pads the plain text to the cipher's block size (PKCS #7), although GCM needs no padding. Version 1 does not pad.
  */
 
 import {
@@ -30,7 +30,7 @@ export function isKeyLength(bytes: number): boolean {
   return bytes === 16 || bytes === 24 || bytes === 32;
 }
 
-/** The most bytes that encryption adds to a message. Senders subtract it from the packet size. */
+/** The most bytes that encryption adds to a message. Senders subtract them from the packet size. */
 export function encryptionOverheadBytes(version: EncryptionVersion): number {
   return plainStart + tagBytes + (version === 0 ? blockBytes : 0);
 }
@@ -114,7 +114,7 @@ export class SequenceCipher {
   private readonly derived = new WeakMap<Uint8Array, KeyObject>();
   private readonly nonce = new Uint8Array(nonceBytes);
 
-  /** `context` must be unique. Two sequences with the same one would use the same key with the same nonces. */
+  /** `context` must be unique. Two sequences with the same context would use the same key with the same nonces. */
   constructor(context: Uint8Array) {
     this.context = context;
   }
@@ -127,7 +127,7 @@ export class SequenceCipher {
     return [sealed, cipher.getAuthTag()];
   }
 
-  /** Decrypts `sealed`, which must be the ciphertext followed by the whole tag. The result shares no memory with it. */
+  /** Decrypts `sealed`, which must be the ciphertext followed by the whole tag. The result has its own memory. */
   open(number: number, associated: Uint8Array, sealed: Uint8Array, keys: readonly Uint8Array[]): Uint8Array | Rejected {
     for (const key of keys) {
       const decipher = createDecipheriv("aes-256-gcm", this.derive(key), this.nonceOf(number));

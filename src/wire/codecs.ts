@@ -107,10 +107,7 @@ export function encodeMessage(message: PacketMessage | ErrorMessage): Uint8Array
 
 const userType = Uint8Array.of(messageTypes.user);
 
-/**
- * Decodes one message with its type byte. Byte fields of the result are views of `bytes`, so copy them for long-term
- * storage.
- */
+/** Decodes one message with its type byte. Byte fields of the result are views of `bytes`: copy them to keep them. */
 export function decodeMessage(bytes: Uint8Array): PacketMessage | Rejected {
   if (bytes.length === 0) return rejected("truncated", "a message without a type byte");
   switch (bytes[0]) {
@@ -135,7 +132,7 @@ export function decodeMessage(bytes: Uint8Array): PacketMessage | Rejected {
   }
 }
 
-/** Rejects a message without the required address. */
+/** Returns the message, or a rejection if its address field `property` is empty. */
 function withAddress<M extends object, K extends keyof M>(message: M | Rejected, property: K): M | Rejected {
   if (isRejected(message)) return message;
   return message[property] === "" ? rejected("malformed", `a message without ${String(property)}`) : message;

@@ -1,7 +1,4 @@
-/**
- * A compressed message contains an algorithm and the compressed bytes of another message. LZW is the only defined
- * algorithm.
- */
+/** The compressed bytes of another message, and the number of the algorithm. Only LZW is defined. */
 
 import { isRejected, type Rejected, rejected } from "../base/rejected.ts";
 import { compressLzw, LzwCodes, LzwInflater } from "./lzw.ts";
@@ -14,7 +11,7 @@ export interface Compressed {
 }
 
 const lzwAlgorithm = 0;
-/** The LZW code table that all calls of `decompress` reuse. This is safe because each call finishes without a pause. */
+/** The LZW code table that all calls of `decompress` reuse. This is safe because each call is synchronous. */
 const sharedCodes = new LzwCodes();
 
 export const compressedSchema: Schema<Compressed> = struct({

@@ -32,8 +32,8 @@ class IpSchema extends Schema<string> {
   }
 
   /**
-   * Caches the strings of IPv4 addresses, because a cluster repeats the same ones. The slot depends mainly on the last
-   * bytes, which differ most within a cluster.
+   * Caches the strings of IPv4 addresses, because the same addresses recur. The cache slot depends mainly on an
+   * address's last bytes, which differ most within a cluster.
    */
   private readIpv4(bytes: Uint8Array, start: number): string {
     const key = readUint32(bytes, start);

@@ -15,10 +15,7 @@ export interface Label {
   readonly name: Uint8Array;
   /** The bytes in front of each packet and stream. */
   readonly header: Uint8Array;
-  /**
-   * True to accept incoming data only without a label, because a proxy in front of this node has checked and removed
-   * it.
-   */
+  /** If true, incoming data must have no label, because a proxy in front of this node checks and removes the label. */
   readonly skipInboundCheck: boolean;
 }
 
@@ -47,8 +44,8 @@ export function removeLabel(packet: Uint8Array, label: Label): Uint8Array | Reje
 }
 
 /**
- * Returns the length of the label header at the start of `bytes`, or 0 if it has no label. The result can exceed the
- * length of `bytes`. The caller must then wait for more bytes. An empty label is rejected, because no node sends one.
+ * Returns the length of the label header at the start of `bytes`, or 0 if there is no label. If the result exceeds
+ * `bytes.length`, the caller must wait for more bytes. An empty label is rejected, because no node sends one.
  */
 export function labelHeaderLength(bytes: Uint8Array): number | Rejected {
   if (bytes[0] !== messageTypes.label) return 0;

@@ -1,20 +1,18 @@
-/** Limits for data from peers. If HashiCorp Serf (memberlist 0.6) has the same limit, the value is equal. */
+/** Limits for data from peers. Limits that also exist in HashiCorp Serf (memberlist 0.6) have the same values. */
 
-/**
- * The total inflated size of one packet, including nested compression. HashiCorp Serf has no such limit for packets.
- */
+/** The limit on a packet's decompressed size, including nested compression. HashiCorp Serf has no such limit. */
 export const packetInflatedBytesMax = 64 * 1024;
 
 /**
- * The nesting depth of compound and compressed parts in one packet. HashiCorp Serf sends two levels: a compound inside
+ * The maximum nesting of compound and compressed parts in a packet. HashiCorp Serf sends two levels: a compound inside
  * a compressed message.
  */
 export const packetNestingMax = 4;
 
-/** The size of one encrypted or compressed message on a stream. */
+/** The maximum size of one encrypted or compressed message on a stream. */
 export const streamSealedBytesMax = 20 * 1024 * 1024;
 
-/** The size of one message on a stream after decryption and decompression. */
+/** The maximum size of one message on a stream after decryption and decompression. */
 export const streamOpenedBytesMax = 40 * 1024 * 1024;
 
 export const exchangedNodesMax = 1024 * 1024;

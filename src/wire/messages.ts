@@ -1,5 +1,5 @@
 /**
- * The messages of memberlist's protocol as values. The modules in this directory convert them to and from bytes. Fields
+ * The types of memberlist's decoded messages. The modules in this directory convert them to and from bytes. Fields
  * have the same meaning as in memberlist, and the same size as on the wire.
  */
 
@@ -20,8 +20,8 @@ export const messageTypes = {
   crc: 12,
   error: 13,
   /**
-   * Not a message type: this byte starts a packet or stream that has a label. The value is high so that it cannot be
-   * mistaken for the version byte that starts an encrypted packet.
+   * Not a message type: this byte starts a packet or stream that has a cluster's label. The value is high so that it
+   * cannot be mistaken for the version byte that starts an encrypted packet.
    */
   label: 244,
 } as const;
@@ -45,16 +45,14 @@ export interface Ping {
   readonly sequence: number;
   /** The name of the pinged node. A node that restarted at this address with another name must not answer. */
   readonly node: string;
-  /**
-   * The address for the answer. It can differ from the source address of the packet. Empty, with port 0, if not given.
-   */
+  /** Where to send the ack. It can differ from the packet's source address. Empty, with port 0, if not given. */
   readonly sourceAddress: string;
   readonly sourcePort: number;
   readonly sourceNode: string;
   /**
-   * Only on a stream: asks the receiver to keep the stream open. When the receiver's process ends, its system closes
-   * the stream, and the sender notices immediately. Only serf-ts uses it. A node that keeps the stream open confirms it
-   * in the payload of the ack. Other nodes ignore the key.
+   * Only on a stream: asks the receiver to keep the stream open. When the receiver's process ends, its kernel closes
+   * the stream, and the sender notices immediately. A receiver that keeps the stream open confirms this in the ack's
+   * payload. Only serf-ts uses this field. Other nodes ignore it.
    */
   readonly hold?: boolean | undefined;
   /**
@@ -110,8 +108,8 @@ export function addressFormOf({ isAddressLong }: AddressForm): AddressForm | und
 }
 
 /**
- * Returns the form (4 or 16 bytes) in which HashiCorp's memberlist announces its IPv4 address if it is bound to
- * `bindAddress` and has no advertise address. Undefined means 4 bytes.
+ * Returns the form (4 or 16 bytes) in which a HashiCorp Serf node announces its IPv4 address. This applies to a node
+ * that is bound to `bindAddress` and has no advertise address. Undefined means 4 bytes.
  */
 export function addressFormFor(bindAddress: string): AddressForm | undefined {
   return bindAddress === "0.0.0.0" ? { isAddressLong: true } : undefined;
@@ -125,7 +123,7 @@ export interface Alive extends AddressForm {
   readonly address: string;
   readonly port: number;
   readonly meta: Uint8Array;
-  /** Undefined if a node with protocol 1 sends fewer than six versions or none. */
+  /** Undefined if the message has fewer than six version bytes, as from a node with protocol 1. */
   readonly versions: VersionVector | undefined;
 }
 

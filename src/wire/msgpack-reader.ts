@@ -2,7 +2,7 @@ import { emptyBytes, readUint16, readUint32, utf8Decode, viewBytes } from "../ba
 import { type Rejected, type RejectionReason, rejected } from "../base/rejected.ts";
 import { TextCache } from "./text-cache.ts";
 
-/** All readers share this cache of decoded strings. It only affects the speed, never the result. */
+/** All readers share this cache of decoded strings. It affects only the speed, never the result. */
 const texts = new TextCache();
 
 /**
@@ -18,9 +18,7 @@ export class MsgpackReader {
   position: number;
   readonly end: number;
   failure: Rejected | undefined = undefined;
-  /**
-   * After a failure with reason "truncated": the minimum `bytes.length` with which another attempt can make progress.
-   */
+  /** After a "truncated" failure: the minimum `bytes.length` with which another attempt can make progress. */
   neededBytes = 0;
 
   constructor(bytes: Uint8Array, start = 0, end: number = bytes.length) {
@@ -99,7 +97,7 @@ export class MsgpackReader {
     return length === 0 ? emptyBytes : viewBytes(this.bytes, this.position - length, this.position);
   }
 
-  /** Like `raw`, but without creating a view. Returns the number of bytes, which end at `position`. */
+  /** Like `raw`, but without creating a view. Returns the value's length. Its bytes end at the new `position`. */
   takeRaw(): number {
     const length = this.rawLength();
     if (!this.has(length)) return 0;
@@ -125,7 +123,7 @@ export class MsgpackReader {
     return texts.decode(this.bytes, start, this.position) ?? utf8Decode(viewBytes(this.bytes, start, this.position));
   }
 
-  /** Reads the number of entries, each with a key and a value. Nil is 0. */
+  /** Reads a map's number of key-value pairs. Nil is 0. */
   mapLength(): number {
     const head = this.byte();
     if (head >= 0x80 && head <= 0x8f) return this.count(head & 0x0f, 2);
@@ -170,7 +168,7 @@ export class MsgpackReader {
   skip(): void {
     let values = 1;
     while (values > 0 && this.failure === undefined) {
-      // Every value has at least one byte, so a larger count cannot be complete.
+      // Every value has at least one byte, so the input is truncated if more values than bytes remain.
       if (values > this.end - this.position) this.truncated(this.position + values);
       else if (shortLengths[this.bytes[this.position]!]! > 0) values = this.skipShort(values);
       else values += this.skipHead() - 1;
@@ -198,8 +196,8 @@ export class MsgpackReader {
   }
 
   /**
-   * Skips one value, but of a map or list only the type byte and the count. Returns the number of nested values that
-   * the caller must still skip.
+   * Skips one value. For a map or list, skips only the type byte and the count. Returns the number of nested values
+   * that the caller must still skip.
    */
   private skipHead(): number {
     const head = this.bytes[this.position]!;
@@ -274,9 +272,7 @@ export class MsgpackReader {
     return readUint32(this.bytes, this.position - 4);
   }
 
-  /**
-   * Reads a 64-bit integer, signed or unsigned. Rejects integers beyond 2^53 - 1, which a number cannot hold exactly.
-   */
+  /** Reads a signed or unsigned 64-bit integer. Rejects values beyond 2^53 - 1, which a number cannot hold exactly. */
   private wide(signed: 0 | 1): number {
     if (!this.has(8)) return 0;
     const high = readUint32(this.bytes, this.position);

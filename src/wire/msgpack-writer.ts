@@ -48,7 +48,7 @@ export class MsgpackWriter {
     this.byte(value ? 0xc3 : 0xc2);
   }
 
-  /** Writes a safe integer. */
+  /** `value` must pass `Number.isSafeInteger`. */
   integer(value: number): void {
     this.reserve(9);
     if (value < 0) this.negative(value);

@@ -32,11 +32,11 @@ export interface Opening {
   readonly label: Label;
   readonly keys: readonly Uint8Array[];
   readonly verifyIncoming: boolean;
-  /** True when reading the answer on a stream that this node opened. An answer is accepted without a label. */
+  /** True when reading the answer on a stream that this node opened. An answer may lack the cluster's label. */
   readonly isAnswer?: boolean;
 }
 
-/** The most bytes that label, encryption and checksum add to a packet. Senders subtract it from the packet size. */
+/** The most bytes that label, encryption and checksum add to a packet. Senders subtract them from the packet size. */
 export function sealingOverheadBytes(sealing: Sealing): number {
   const encryption = sealing.keys.length === 0 ? 0 : encryptionOverheadBytes(sealing.encryptionVersion);
   return sealing.label.header.length + encryption + checksumOverheadBytes;
@@ -61,10 +61,7 @@ export function sealPacket(messages: readonly Uint8Array[], sealing: Sealing, ch
 
 export type PacketVisitor = (message: PacketMessage) => void;
 
-/**
- * Opens a packet and calls `visit` with its messages in order. Invalid parts are skipped. The function returns the
- * first problem.
- */
+/** Decodes a packet and calls `visit` with each message in order. Skips invalid parts, and returns the first error. */
 export function openPacket(packet: Uint8Array, opening: Opening, visit: PacketVisitor): Rejected | undefined {
   const unlabelled = removeLabel(viewBytes(packet, 0, packet.length), opening.label);
   if (isRejected(unlabelled)) return unlabelled;
@@ -77,7 +74,7 @@ export function openPacket(packet: Uint8Array, opening: Opening, visit: PacketVi
 
 function openEncrypted(packet: Uint8Array, opening: Opening): Uint8Array | Rejected {
   const plain = decrypt(packet, opening.keys, opening.label.name);
-  // A packet does not indicate whether it is encrypted. If no key fits, it can be plain text.
+  // A packet does not indicate whether it is encrypted. If no key fits, the packet may be plain text.
   return isRejected(plain) && !opening.verifyIncoming ? packet : plain;
 }
 
@@ -112,7 +109,7 @@ class PacketWalk {
   private openCompressed(part: Uint8Array, depth: number): void {
     const inner = decompress(part, this.inflatableBytes);
     if (isRejected(inner)) {
-      // An attempt that exceeds the limit uses up the whole budget, so that further parts cannot repeat the cost.
+      // After one part inflates beyond the limit, inflate no more parts. Each could waste the same processor time.
       if (inner.reason === "too-large") this.inflatableBytes = 0;
       this.record(inner);
     } else {

@@ -4,7 +4,7 @@ import { MsgpackWriter } from "./msgpack-writer.ts";
 
 /** Defines how a value of type T is read and written. Schemas are immutable and shared. */
 export abstract class Schema<T> {
-  /** The value of a missing field. */
+  /** The value that a missing field decodes to. */
   abstract readonly zero: T;
   /** Always returns a value, even for invalid bytes. The caller checks `reader.failure` at the end. */
   abstract read(reader: MsgpackReader): T;
@@ -25,7 +25,7 @@ export abstract class Schema<T> {
     return reader.failure ?? value;
   }
 
-  /** Encodes the value, after the message type if one is given. */
+  /** Encodes the value. If `messageType` is given, that byte comes first. */
   encode(value: T, messageType?: number): Uint8Array {
     if (messageType !== undefined) scratch.byte(messageType);
     this.write(scratch, value);

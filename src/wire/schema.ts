@@ -1,5 +1,5 @@
 /**
- * Declares the wire format of a message once. The declaration defines its type, its decoder and its encoder.
+ * Declares the wire format of a message once. The declaration gives the message's type, decoder and encoder.
  *
  * Decoding is as lenient as in HashiCorp Serf. It skips unknown keys, accepts keys in any order, and uses the zero
  * value for nil and missing keys. It never throws. The reader keeps the first failure, and `decode` returns it.
@@ -156,7 +156,7 @@ class StructSchema<T extends object> extends Schema<T> {
 
   read(reader: MsgpackReader): T {
     // For speed, start with a copy of `zero`, which already has all properties. Adding them one by one would make V8
-    // change the object's hidden class for each.
+    // change the object's hidden class for each property.
     const object: Record<string, unknown> = { ...(this.zero as Record<string, unknown>) };
     const { byKey } = this;
     const entries = reader.mapLength();
@@ -224,7 +224,7 @@ export function struct<const S extends Readonly<Record<string, Field<unknown>>>>
   return new StructSchema<FieldValues<S>>(undefined, shape);
 }
 
-/** Like `struct`, but decoded objects also get a `kind`. It is not sent: the type byte identifies the message. */
+/** Like `struct`, but decoded objects get a `kind`. `kind` is not sent: the type byte identifies the message. */
 export function message<const K extends string, const S extends Readonly<Record<string, Field<unknown>>>>(
   kind: K,
   shape: S,

@@ -15,7 +15,7 @@ export interface StateHeader {
   readonly join: boolean;
 }
 
-/** HashiCorp Serf writes lengths as signed integers. They are read as signed, and negative values are rejected. */
+/** HashiCorp Serf writes the lengths as signed integers. `checkStateHeader` rejects negative lengths. */
 export const stateHeaderSchema: Schema<StateHeader> = struct({
   nodes: field("Nodes", i64),
   userStateBytes: field("UserStateLen", i64),

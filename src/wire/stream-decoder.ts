@@ -1,6 +1,6 @@
 /**
  * Decodes the one message that each side of a stream sends. The bytes can arrive in chunks of any size. The decoder
- * reads the label, the encrypted frame, the compression and then the message. It consumes a plain message as it
+ * checks the cluster's label, decrypts, decompresses, and then reads the message. A plain message is consumed while it
  * arrives, so that only the unread part stays in memory.
  */
 
@@ -33,7 +33,7 @@ import { openStreamFrame, streamFrameBytes } from "./stream-envelope.ts";
 type Progress = StreamMessage | Rejected | "continue" | "busy" | undefined;
 type Step = () => Progress;
 
-/** `next` pauses after inflating this many bytes or reading this many records. Either takes a few milliseconds. */
+/** `next` pauses after inflating this many bytes or reading this many records. Each takes a few milliseconds. */
 const sliceInflatedBytes = 512 * 1024;
 const sliceRecords = 1000;
 
@@ -219,7 +219,7 @@ export class StreamDecoder {
     return this.proceed(() => this.readRecords(header, nodes, header.nodes), 0);
   }
 
-  /** Reads the available records, up to one slice. `remaining` records are still missing. */
+  /** Reads up to `sliceRecords` of the records that have arrived. `remaining` counts the records still to read. */
   private readRecords(header: StateHeader, nodes: NodeStateRecord[], remaining: number): Progress {
     const sliceEnd = remaining - sliceRecords;
     for (let left = remaining; left > 0; left--) {

@@ -4,7 +4,7 @@ const slotCount = 2048;
 const textBytesMax = 32;
 
 /**
- * A cache of recently decoded strings, by their bytes. A cluster repeats a small number of names. A lookup is faster
+ * A cache of recently decoded strings, by their bytes. The same few names recur in messages. A lookup is faster
  * than decoding, and all records of a node share one string. A miss costs about as much as decoding, so a peer that
  * never repeats a string cannot slow the node down.
  */
@@ -13,7 +13,7 @@ export class TextCache {
   private readonly keys = new Uint8Array(slotCount * textBytesMax);
   private readonly keyLengths = new Uint8Array(slotCount);
 
-  /** Decodes bytes. Returns undefined if they are not UTF-8. */
+  /** Returns undefined if the bytes are not UTF-8. */
   decode(bytes: Uint8Array, start: number, end: number): string | undefined {
     const length = end - start;
     if (length > textBytesMax) return utf8DecodeStrict(viewBytes(bytes, start, end));

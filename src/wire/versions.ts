@@ -12,8 +12,8 @@ import { Schema } from "./schema.ts";
 export const protocolVersionMin = 1;
 export const protocolVersionMax = 5;
 /**
- * The default protocol version. Features of newer versions are used if the maximum version of the other node includes
- * them.
+ * The default protocol version. A node still uses the features of newer versions with any peer whose maximum version
+ * supports them.
  */
 export const protocolVersionDefault = 2;
 
@@ -32,24 +32,24 @@ export function createVersionVector(
   };
 }
 
-/** From protocol 3, a node answers pings on a stream. */
+/** A node that supports protocol 3 or higher answers pings on a stream. */
 export function understandsStreamPing(versions: VersionVector): boolean {
   return versions.protocolMax >= 3;
 }
 
-/** From protocol 4, a node sends nacks for indirect pings that request them. */
+/** A node that supports protocol 4 or higher sends nacks for indirect pings that request them. */
 export function understandsNack(versions: VersionVector): boolean {
   return versions.protocolMax >= 4;
 }
 
-/** From protocol 5, a node checks the CRC of a packet. */
+/** A node that supports protocol 5 or higher checks the CRC of a packet. */
 export function understandsChecksum(versions: VersionVector): boolean {
   return versions.protocolMax >= 5;
 }
 
 /**
- * From Serf's protocol 5, a node relays query responses. Like HashiCorp Serf, this function checks memberlist's version
- * (`protocolMax`) for that, not Serf's (`delegateMax`).
+ * Whether a node relays query responses, a feature of Serf's protocol 5. Like HashiCorp Serf, this function checks
+ * memberlist's version (`protocolMax`), not Serf's version (`delegateMax`).
  */
 export function understandsRelay(versions: VersionVector): boolean {
   return versions.protocolMax >= 5;
@@ -60,7 +60,7 @@ export function encryptionVersionOf(protocolCurrent: number): 0 | 1 {
   return protocolCurrent <= 1 ? 0 : 1;
 }
 
-/** False if the range is empty or starts at 0. Only a faulty or malicious node sends such versions. */
+/** False if the range of protocol versions is empty or starts at 0. Only a faulty or malicious node sends that. */
 export function isPlausible(versions: VersionVector): boolean {
   return versions.protocolMin > 0 && versions.protocolMax > 0 && versions.protocolMin <= versions.protocolMax;
 }
@@ -76,7 +76,7 @@ export class VersionRange {
   private delegateMin = 0;
   private delegateMax = 255;
 
-  /** Narrows the range by one node. Call it for every node before the first call of `exclude`. */
+  /** If the node is alive, narrows the range to the node's versions. Call it for every node before `exclude`. */
   narrow(state: NodeState, versions: VersionVector | undefined): void {
     if (state !== "alive" || versions === undefined) return;
     this.protocolMin = Math.max(this.protocolMin, versions.protocolMin);

@@ -9,7 +9,7 @@ import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "./cha
 
 /** The flow-control window. A sender waits once this many bytes are sent but not yet consumed by the peer's handler. */
 const windowBytes = 512 * 1024;
-/** Each frame takes this much more of the window than its body, so that empty messages are limited too. */
+/** A frame counts against the window with its body's size plus these bytes, so that empty messages are limited too. */
 const frameCostBytes = 128;
 const heartbeatMs = 5_000;
 const silentHeartbeatsMax = 6;
@@ -35,9 +35,9 @@ export interface ChannelOwner {
 }
 
 /**
- * One end of a channel, from its first frame on. Back-pressure works by credit, as in SSH, and the connection is always
- * read. So a paused end still notices aborts and silence. And each frame is decrypted on arrival, before a key rotation
- * can remove its key.
+ * One end of a channel, from its first frame on. Back-pressure works by credit, as in SSH, so this end never stops
+ * reading the connection. Even while paused, it notices an abort or a silent peer. It also decrypts each frame on
+ * arrival, before a key rotation can remove the frame's key.
  */
 export class ChannelEnd implements Channel, StreamHandler {
   readonly peer: ChannelPeer;
@@ -53,7 +53,7 @@ export class ChannelEnd implements Channel, StreamHandler {
   private silentHeartbeats = 0;
 
   private outbox: Omit<Frame, "credit">[] = [];
-  /** The part of the window that was sent and not credited yet. */
+  /** The sent bytes that the peer has not yet reported as consumed ("credited"). They count against the window. */
   private sentBytes = 0;
   private hasEnded = false;
 
@@ -61,8 +61,8 @@ export class ChannelEnd implements Channel, StreamHandler {
   /** The beginning of a message that is longer than a frame. */
   private parts: Uint8Array[] = [];
   /**
-   * `receivedBytes` have arrived, and the peer has no credit for them yet. `takenBytes` are the part of them that the
-   * handler has consumed, which the next outgoing frame credits.
+   * `receivedBytes` counts the received bytes for which this end has not sent credit yet. `takenBytes` counts how many
+   * of these the handler has consumed. The next outgoing frame carries `takenBytes` as its credit.
    */
   private receivedBytes = 0;
   private takenBytes = 0;
@@ -128,7 +128,7 @@ export class ChannelEnd implements Channel, StreamHandler {
     else this.refuse({ refusal: "abort", reason });
   }
 
-  /** Closes the connection now, and reports it to the handler. */
+  /** Closes the connection now, and reports the failure to the handler. */
   fail(detail: string, kind: ChannelFailure["kind"] = this.state === "opening" ? "unreachable" : "lost"): void {
     this.release();
     while (this.handler !== undefined && this.inbox.length > 0) this.take(this.inbox.shift()!);
@@ -217,8 +217,8 @@ export class ChannelEnd implements Channel, StreamHandler {
     while (this.state === "open" && !this.isPaused && this.inbox.length > 0) this.take(this.inbox.shift()!);
     if (this.state !== "open") return;
     const hasTakenAll = this.hasPeerEnded && this.inbox.length === 0;
-    // Send credit after a quarter of the window. After the peer's "end" frame, send it at once: it shows the peer that
-    // the handler has consumed everything.
+    // Send credit when the handler has consumed a quarter of the window. After the peer's "end" frame, send the last
+    // credit at once, so that the peer learns that the handler has consumed everything.
     if (this.takenBytes > (hasTakenAll ? 0 : windowBytes / 4)) this.write("credit");
     if (hasTakenAll && this.hasEnded && this.sentBytes === 0) {
       this.linger();
@@ -238,7 +238,7 @@ export class ChannelEnd implements Channel, StreamHandler {
     else handler?.ended?.();
   }
 
-  /** Sends as much as the window allows. True if nothing waits. */
+  /** Sends as much as the window allows. Returns true if the outbox is then empty. */
   private flush(): boolean {
     let count = 0;
     while (this.state === "open" && count < this.outbox.length && this.sentBytes < windowBytes) {

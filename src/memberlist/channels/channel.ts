@@ -1,4 +1,4 @@
-/** The interface of channels: sealed, ordered, two-way streams of messages between two members, on the gossip port. */
+/** Channels are ordered, two-way message streams between two members on the gossip port, encrypted if a key is set. */
 
 import type { Endpoint } from "../../base/address.ts";
 
@@ -11,16 +11,16 @@ export interface ChannelPeer extends Endpoint {
 export interface Channel {
   /** For an accepted channel: the name and the advertised address that the opener claims. */
   readonly peer: ChannelPeer;
-  /** @internal The address at the other end of the connection. Behind NAT, it is not the advertised one. */
+  /** @internal The address at the other end of the connection. Behind NAT, it differs from `peer.address`. */
   readonly remoteAddress?: string | undefined;
   /**
    * Sends one message. Messages are queued until the channel is open and the peer can take more data. Returns false if
-   * this message was queued: do not change its bytes then, and send the next one after `drained`.
+   * this message was queued. In that case, do not change its bytes, and wait for `drained` before you send again.
    */
   send(message: Uint8Array): boolean;
   /** The total size of the messages that are queued and not sent yet. */
   readonly pendingBytes: number;
-  /** Ends this direction after all messages. The other direction stays open. */
+  /** Ends the sending direction once all queued messages are sent. The peer can still send. */
   end(): void;
   /** Holds back the handler's `received` and `ended` calls until `resume`. Back-pressure soon stops the peer. */
   pause(): void;
@@ -36,7 +36,7 @@ export interface Channel {
 export interface ChannelHandler {
   /** The size limit of a received message. A larger one breaks the channel. The default is 64 KiB. */
   readonly messageBytesMax?: number;
-  /** Only for the opener: the service has accepted the channel. No message was sent before. */
+  /** Called at the opening end when the peer's service has accepted the channel. Until then, messages are queued. */
   opened?(): void;
   /** A message has arrived. The handler may keep its bytes. */
   received(message: Uint8Array): void;
@@ -45,8 +45,8 @@ export interface ChannelHandler {
   /** All queued messages have been sent, so the handler can call `send` again. */
   drained?(): void;
   /**
-   * The last call. Without `failure`, both sides have ended, and each handler has received all messages. Before a
-   * failure, even a paused handler gets the messages that had arrived.
+   * The handler's last call. Without `failure`, both sides have ended, and both handlers have received all messages.
+   * On a failure, the handler first gets the messages that have arrived, even if the channel is paused.
    */
   closed(failure?: ChannelFailure): void;
 }
@@ -54,14 +54,14 @@ export interface ChannelHandler {
 /** Why a channel closed early. */
 export interface ChannelFailure {
   /**
-   * The peer has received no message:
+   * With these kinds, the peer has received no message:
    * - `unreachable`: no connection or no valid answer, or this node shut down.
    * - `unsupported`: the peer has no channels, like HashiCorp Serf.
    * - `no-service`: the peer does not offer the service.
    * - `busy`: the peer is at its limit of channels.
    * - `refused`: the service gave a reason, which is `detail`.
    *
-   * The peer may have received messages:
+   * With these kinds, the peer may have received messages:
    * - `aborted`: the peer gave a reason, which is `detail`.
    * - `lost`: the connection broke or fell silent, the member failed, or this node shut down.
    */

@@ -9,7 +9,7 @@ import type { Channel, ChannelHandler, ChannelPeer, ChannelService } from "./cha
 import { ChannelEnd, type Refusal } from "./channel-end.ts";
 import { Handshake, type HandshakeDeps } from "./handshake.ts";
 
-/** Accepted channels get at most 448 of 1,024 incoming streams. The others are for probes, joins and watchers. */
+/** Channels get this share of incoming streams (448 of 1,024). Probes, joins and crash watchers need the rest. */
 const acceptedShare = 7 / 16;
 const acceptedStreamsMax = 1_024;
 
@@ -19,7 +19,7 @@ interface ChannelsDeps extends HandshakeDeps {
   readonly allowed: Networks;
 }
 
-/** Whether the opener's address is in the allowed networks, and whether it has named this node. */
+/** Whether the opener's address is in the allowed networks, and whether its ping gave this node's name. */
 interface Opening {
   readonly isAllowed: boolean;
   readonly isNamed: boolean;
@@ -67,9 +67,9 @@ export class Channels {
   }
 
   /**
-   * If the ping asks for a channel, returns the payload of its ack and the handler for the rest of the stream. The ping
-   * may be a replay, so the caller must keep its stream limits in force until `settled` is called. That happens when a
-   * service has accepted the channel, or the stream is closed.
+   * If the ping asks for a channel, returns the ack's payload and the handler for the rest of the stream. An attacker
+   * may have replayed the ping, so the caller must apply its limits to the stream until `settled` is called. `settled`
+   * is called when a service accepts the channel, or the stream closes.
    * @internal
    */
   answer(stream: Stream, ping: Ping, settled: () => void): { payload: Uint8Array; handler: StreamHandler } | undefined {
@@ -86,7 +86,7 @@ export class Channels {
   }
 
   /**
-   * Closes the channels with this member. Their handlers run after the current change of the member list.
+   * Closes the channels with this member. Their handlers are called later, when the member list has been updated.
    * @internal
    */
   memberFailed(name: string): void {

@@ -14,8 +14,8 @@ export interface HandshakeDeps extends ChannelEndDeps, Pick<Host, "random" | "tr
 
 /**
  * Opens the connection of an outgoing channel. A ping and its ack carry each side's random salt, from which the
- * channel's keys are derived. Members without channels answer it as an ordinary ping. All later bytes go to the
- * `ChannelEnd`.
+ * channel's keys are derived. A member that does not support channels answers with an ordinary ack. All later bytes
+ * go to the `ChannelEnd`.
  */
 export class Handshake implements StreamHandler {
   private readonly deps: HandshakeDeps;
@@ -23,7 +23,7 @@ export class Handshake implements StreamHandler {
   private readonly service: string;
   private readonly salt: Uint8Array;
   private readonly stream: Stream;
-  /** Reads the answer to the handshake's ping. Undefined once that has arrived. */
+  /** Reads the answer to the handshake's ping. Undefined once the answer has arrived. */
   private reader: StreamReader | undefined;
 
   constructor(deps: HandshakeDeps, end: ChannelEnd, service: string) {

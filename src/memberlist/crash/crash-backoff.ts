@@ -7,14 +7,13 @@ import { suspicionTimeoutMs } from "../scaling.ts";
 /**
  * The members that the crash detector skips for `fastFailureTruceMs`:
  *
- * - those that it suspected and that turned out to be alive;
- * - those that were declared dead and came back so soon that the declaration looks wrong;
- * - those whose name another node claims.
+ * - members that the detector suspected, but that were alive;
+ * - members that were declared dead and came back so soon that the declaration looks wrong;
+ * - members whose name another node claims.
  *
- * Only the ordinary probes can mark these members as failed. The same holds if a member's host is down, or if there are
- * only two members. A crashed member that is back within a few seconds looks like one that was suspected wrongly. So
- * its next crash takes as long to detect as in HashiCorp Serf. `fast_failure_truce` sets the time, by default ten
- * minutes.
+ * Only the ordinary probes can mark these members as failed, as when a host is down or the cluster has two members.
+ * A member that restarts within seconds of a crash looks wrongly suspected, and is skipped too. Its next crash then
+ * takes as long to detect as in HashiCorp Serf. `fast_failure_truce` sets the time to skip, by default ten minutes.
  */
 export class CrashBackoff extends RecentKeys {
   private readonly options: MemberlistOptions;
@@ -30,7 +29,7 @@ export class CrashBackoff extends RecentKeys {
 
   /**
    * Called when a member comes back `deadMs` after it was declared dead. If that is sooner than a suspicion would have
-   * ended, the declaration counts as false, and the member is skipped.
+   * ended, the declaration counts as false, and crash detection skips the member for a while.
    */
   recordReturn(name: string, deadMs: number): void {
     const { options, table } = this;

@@ -6,9 +6,7 @@ import { CrashProbe } from "./crash-probe.ts";
 import { ringNeighbours } from "./watch-ring.ts";
 import { WatchedPeer } from "./watched-peer.ts";
 
-/**
- * The limit for crash probes at the same time. If more members crash at once, the ordinary timers detect the others.
- */
+/** The limit on concurrent crash probes. If more members crash at once, the ordinary probes detect the rest. */
 const probesMax = 64;
 /** Crash detection needs three live members: this node, the crashed member, and a third that confirms the crash. */
 const livingMin = 3;
@@ -17,17 +15,17 @@ const livingMin = 3;
  * Detects crashed members faster than the ordinary probes. If a process has exited and its host is up, the host refuses
  * connections within a millisecond. Slow, stopped and overloaded processes cause no refusals.
  *
- * Each node watches its neighbours on a ring: see `WatchedPeer`. If one of them refuses a connection, or a member that
- * did not answer an ordinary probe does, a `CrashProbe` finds out whether it has crashed. The ordinary probes do not
- * depend on any of this. HashiCorp's agents take part without knowing it: they relay pings, and believe a death that is
- * gossiped. A deviation: see docs/reference/DIFFERENCES.md; off with `fastFailure: false`.
+ * Each node connects to its neighbours on a ring (`WatchedPeer`), and to members that miss an ordinary probe. If a
+ * connection is refused, a `CrashProbe` finds out whether that member has crashed. The ordinary probes run regardless.
+ * HashiCorp Serf agents have no crash detector, but they relay its pings and accept the failures that it reports.
+ * `fastFailure: false` turns the detector off: see docs/reference/DIFFERENCES.md.
  */
 export class CrashDetector {
   private readonly deps: MemberDeps;
   private readonly watched = new Map<string, WatchedPeer>();
   private readonly probes = new Map<string, CrashProbe>();
   private enabled: boolean;
-  /** The table's `changeCount` when the neighbours were chosen. */
+  /** The member table's `changeCount` when this node last chose the neighbours to watch. */
   private changeCount = -1;
 
   constructor(deps: MemberDeps) {
@@ -49,8 +47,8 @@ export class CrashDetector {
   }
 
   /**
-   * Chooses the neighbours again if a member has changed. Called with each turn of the prober, since a timer of its own
-   * would wake an idle node.
+   * Chooses the neighbours to watch again if a member has changed. The prober calls this on each tick, because a
+   * separate timer would wake an idle node more often.
    */
   review(): void {
     const { membership, options, table } = this.deps;
@@ -78,7 +76,7 @@ export class CrashDetector {
     for (const probe of [...this.probes.values()]) if (probe.isAbout(from)) probe.heard();
   }
 
-  /** Called when the member's host refused a connection. Starts a `CrashProbe` if crash detection applies to it. */
+  /** Called when the member's host refused a connection. Starts a `CrashProbe` if the member is eligible. */
   recordRefused(name: string): void {
     const { crashBackoff, membership, options } = this.deps;
     if (!this.enabled || !options.streamPings || membership.hasLeft) return;

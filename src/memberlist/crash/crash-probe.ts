@@ -23,13 +23,13 @@ const stepsMax = 5 * stepsPerDwell;
  * if a packet is lost.
  */
 const noticeShare = 0.4;
-/** One relay more than needed makes up for a lost packet. */
+/** The number of extra members that are asked to ping the target, in case a packet is lost. */
 const spareRelays = 1;
 
 /**
  * Finds out whether a member has crashed, after its host refused a connection. For the dwell time
- * (`fastFailureDwellMs`), it pings the member and asks other members whether they reach it. Then it tries to connect
- * again. `decideCrash` judges the evidence.
+ * (`fastFailureDwellMs`), the probe pings the member and asks other members to do the same. Then the probe tries to
+ * connect again. `decideCrash` decides from the results whether the member has crashed.
  */
 export class CrashProbe {
   private readonly deps: MemberDeps;
@@ -106,7 +106,7 @@ export class CrashProbe {
       if (by !== options.nodeName) this.learn({ kind: "confirmed", by });
   }
 
-  /** If the member is suspected, the same packet brings the suspicion, so that it can refute. */
+  /** Pings the member. If it is suspected, the packet also carries the suspect message, so that it can refute. */
   private ping(): void {
     const { options, packets } = this.deps;
     const { name, incarnation } = this.target;
@@ -155,7 +155,7 @@ export class CrashProbe {
     if (verdict.kind === "suspect") this.suspect();
     else if (verdict.kind === "crashed") this.declare(verdict.confirmations);
     else if (verdict.kind === "cleared") {
-      // A suspected member is alive, and was nearly declared failed, so crash detection skips it for a while.
+      // If a suspected member is alive, it was nearly declared failed, so crash detection skips it for a while.
       // Either the refusals did not mean a crash, or the member was restarted just in time.
       if (verdict.by === "life" && this.isSuspected) this.deps.crashBackoff.record(this.target.name);
       this.end();

@@ -1,6 +1,6 @@
 import { unreachable } from "../../base/errors.ts";
 
-/** A piece of evidence about a member whose host is up and whose process may be gone. Times are monotonic. */
+/** A piece of evidence about a member whose host is up and whose process may have exited. Times are monotonic. */
 export type CrashEvidence =
   /**
    * The host refused a connection, so no process listens there. The kernel accepts connections for a slow or stopped
@@ -17,9 +17,9 @@ export type CrashEvidence =
   | { readonly kind: "doubt" };
 
 export interface CrashRules {
-  /** The minimum time between the first and the last refusal. */
+  /** A crash verdict needs at least this time between the first and the last refused connection. */
   readonly dwellMs: number;
-  /** The minimum time that the member had to refute. */
+  /** A crash verdict needs at least this time after the suspicion was announced, so that the member can refute. */
   readonly noticeMs: number;
   /** The number of other members that must confirm; at least 1. */
   readonly confirmations: number;
@@ -30,17 +30,17 @@ export type CrashVerdict =
   /** Other members cannot reach the target either. The caller must announce a suspicion. */
   | { readonly kind: "suspect" }
   | { readonly kind: "crashed"; readonly confirmations: number }
-  /** The member is alive, or a crash is not certain. The ordinary probes decide about it. */
+  /** The member is alive, or a crash is not certain. The ordinary probes decide whether it has failed. */
   | { readonly kind: "cleared"; readonly by: "life" | "doubt" };
 
 /**
- * Decides whether a member has crashed. One sign of life, or one doubt, clears it. Each rule prevents one kind of false
- * report:
+ * Decides whether a member has crashed. Any "life" or "doubt" evidence gives the verdict "cleared". A crash needs all
+ * of these conditions, each of which prevents one kind of false report:
  *
- * - The host must refuse connections, since slow and stopped processes do not.
- * - It must do so at the start and the end of the dwell time, since the process may be restarting.
- * - Other members must confirm it, since a firewall may block this node alone.
- * - The member must have had time to refute, since the others may be wrong because of packet loss.
+ * - The host must refuse connections, because slow and stopped processes do not.
+ * - The host must refuse at the start and the end of `dwellMs`, because the process may be restarting.
+ * - Other members must fail to reach the member too, because a firewall may block this node alone.
+ * - The member must have had time to refute, because packet loss may have misled the other members.
  */
 export function decideCrash(evidence: readonly CrashEvidence[], rules: CrashRules): CrashVerdict {
   let firstRefusedMs: number | undefined;

@@ -23,7 +23,7 @@ interface Death {
   found: Pick<MemberFailure, "cause" | "causeMs"> | undefined;
 }
 
-/** Remembers the evidence of each member's last failure, for operators. No verdict depends on it. */
+/** Remembers the evidence of each member's last failure, for operators. Failure detection does not use this log. */
 export class FailureLog {
   private readonly deps: Deps;
   private readonly refusals = new Map<string, Refusal>();
@@ -33,7 +33,7 @@ export class FailureLog {
     this.deps = deps;
   }
 
-  /** The member's host refused a connection. `confirmer` cannot reach the member: this node, or another one. */
+  /** Records that the member's host refused a connection, and that the node `confirmer` cannot reach the member. */
   recordRefused(member: Member, confirmer = this.deps.options.nodeName): void {
     const atMs = this.deps.clock.wallMs();
     const refusal = this.refusalOf(member) ?? { incarnation: member.incarnation, atMs, confirmers: new Map() };
@@ -55,8 +55,8 @@ export class FailureLog {
   }
 
   /**
-   * Calls `done` with the member's last failure, if one is known. Gossip carries no cause. So unless the member's host
-   * has refused a connection of this node, the first call connects to the member. That takes up to one ping timeout.
+   * Calls `done` with the member's last failure, if known. Gossip does not carry a failure's cause. So the first call
+   * connects to the member to find the cause, unless a refusal was recorded. Connecting takes up to one ping timeout.
    */
   explain(name: string, done: (failure: MemberFailure | undefined) => void): void {
     const death = this.deaths.get(name);

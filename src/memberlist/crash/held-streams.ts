@@ -1,14 +1,11 @@
-/** Twice the maximum of `fastFailureWatchers`: while views of the cluster differ, more nodes watch a member. */
+/** Twice the maximum of `fastFailureWatchers`: while member lists differ, extra nodes may watch this node. */
 const heldStreamsMax = 64;
 
 interface Droppable {
   drop(): void;
 }
 
-/**
- * The streams that other nodes keep open to notice a crash of this one: see `WatchedPeer`. There is one for each
- * watcher.
- */
+/** The streams that other nodes ("watchers") keep open to notice a crash of this node, one each: see `WatchedPeer`. */
 export class HeldStreams {
   private readonly byWatcher = new Map<string, Droppable>();
 

@@ -20,10 +20,10 @@ const endToRetrySpreadMs = 60;
 const endToEndMinMs = 10_000;
 /**
  * The wait before reconnecting to a member that did not keep the stream open, such as a HashiCorp Serf agent. It is
- * long, because each attempt costs a connection, and only an upgrade of that agent changes the result.
+ * a long wait, because each attempt costs a connection, and only an upgrade of that agent changes the result.
  */
 const retryMs = 300_000;
-/** The first wait before reconnecting after a timeout, as the member may only be slow. It doubles up to `retryMs`. */
+/** The first wait before reconnecting after a timeout (the member may just be slow). It doubles up to `retryMs`. */
 const retryAfterTimeoutMs = 30_000;
 const pingIntervalMinMs = 50;
 
@@ -31,7 +31,7 @@ const pingIntervalMinMs = 50;
  * A member that this node watches by means of a stream that both keep open. When the member's process dies, its kernel
  * ends the stream at once. Then this node connects again, and calls `refused` if no process listens there any more.
  *
- * With `fastFailureIntervalMs`, a member that keeps no stream is pinged, and a missing ack leads to the new connection.
+ * With `fastFailureIntervalMs`, this node pings a member that keeps no stream open, and connects if no ack comes.
  */
 export class WatchedPeer {
   private readonly deps: Deps;

@@ -14,8 +14,8 @@ export class Announcer {
   }
 
   /**
-   * Returns a function to call when the broadcast is finished. It calls `done`, unless `timeoutMs` (0: no limit) or
-   * `stop` came first.
+   * Returns a function to call when the broadcast is finished. That function calls `done`. If `timeoutMs` (0: no limit)
+   * passes or `stop` is called first, `done` gets an error instead.
    */
   expect(what: string, timeoutMs: number, done: AnnouncementDone): () => void {
     let finished = false;

@@ -1,8 +1,8 @@
 import { retransmitLimit } from "../scaling.ts";
 
 /**
- * Where a broadcast began. "here": no other node knows it yet. "elsewhere": another node sent it. "everywhere": all
- * nodes find it out by themselves at about the same time, as when a suspicion runs out.
+ * Where a broadcast began. "here": at this node, so no other node has it yet. "elsewhere": another node sent it.
+ * "everywhere": each node creates the same update at about the same time, as when a suspicion times out.
  */
 export type BroadcastOrigin = "here" | "elsewhere" | "everywhere";
 
@@ -26,16 +26,16 @@ export interface Broadcast {
 
 /** The options of a `BroadcastQueue`. */
 export interface BroadcastQueueOptions {
-  /** Returns the size of the cluster. The transmissions of each broadcast grow with it: see `retransmitLimit`. */
+  /** Returns the size of the cluster. In a larger cluster, broadcasts are sent more often: see `retransmitLimit`. */
   nodeCount(): number;
   readonly retransmitMult: number;
-  /** Above this length, the broadcasts that were sent most often are dropped. */
+  /** If the queue holds more broadcasts than this, it drops the broadcasts that were sent most often. */
   readonly lengthMax: number;
 }
 
 /**
- * Called with each broadcast that is queued. Returns how often the listener sends it without taking it from the queue.
- * These transmissions count towards the broadcast's limit, but the queue still hands it out at least once.
+ * Called with each queued broadcast. Returns how many times the listener itself will send the broadcast, bypassing the
+ * queue. These transmissions count towards the retransmit limit, but `take` still returns the broadcast at least once.
  */
 export type QueuedListener = (broadcast: Broadcast) => number;
 
@@ -48,8 +48,8 @@ interface Entry {
 }
 
 /**
- * The pending broadcasts. As in HashiCorp's memberlist, each is sent a limited number of times. Those sent least often
- * come first, then the longest that still fits the packet, then the newest.
+ * The pending broadcasts. As in HashiCorp's memberlist, each is sent a limited number of times. `take` prefers the
+ * broadcasts sent least often. Among these, it prefers the longest that still fits the packet, and then the newest.
  *
  * There is one sorted array for each number of transmissions, and a binary search finds an entry. With a few thousand
  * entries, inserting into an array is faster than using a tree.
@@ -102,8 +102,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Returns messages for one packet, and counts them as sent. Their lengths plus `overheadBytes` for each are at most
-   * `bytesMax`. The caller must not change their bytes.
+   * Returns messages for one packet, and counts them as sent. They total at most `bytesMax`, counting `overheadBytes`
+   * extra for each. The caller must not change their bytes.
    */
   take(overheadBytes: number, bytesMax: number): Uint8Array[] {
     const messages: Uint8Array[] = [];

@@ -26,7 +26,7 @@ const rounds = [
   { afterMs: 36, share: 0.75 },
 ] as const;
 
-/** More updates about members than this, without a pause of `churnPauseMs` between them, are churn. */
+/** The cluster is in "churn" after more than this many updates about members without a pause of `churnPauseMs`. */
 const churnUpdates = 8;
 const churnPauseMs = 2_000;
 
@@ -34,8 +34,8 @@ const churnPauseMs = 2_000;
 const hastyTicks = 3;
 
 /**
- * `choose` avoids the members that recently got a packet, and starts afresh once it remembers this many. In a larger
- * cluster, random choices rarely repeat anyway.
+ * `choose` avoids the members that recently got a packet. It clears its list of them at this length. In a cluster with
+ * more members, random choices rarely repeat anyway.
  */
 const turnMax = 64;
 /** The limit on gossip rounds at a shutdown. */
@@ -52,8 +52,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * few random members get a packet every gossip interval, as in HashiCorp's memberlist. The timer runs only while
  * something is pending.
  *
- * Updates about members multiply when a cluster is short of processor time. They are then left to the gossip timer,
- * even with "eager": see `canWait`.
+ * A cluster that is short of processor time produces many updates about members. Only the gossip timer sends these
+ * updates then, even with "eager": see `canWait`.
  *
  * Gossip alone can miss a node under heavy packet loss. Such a node must wait for a push/pull.
  */
@@ -65,7 +65,7 @@ export class Dissemination {
   private kind: DisseminationKind = "none";
   /** This node's own broadcasts that wait to be sent directly, in order. */
   private begun: Uint8Array[] = [];
-  /** Whether this node has queued a user message of its own that is not sent directly. `stop` must still gossip it. */
+  /** Whether this node has queued a user message of its own for gossip only. `stop` must still send that message. */
   private hasQueuedOwn = false;
   private directTimer: Timer | undefined;
   private roundTimer: Timer | undefined;
@@ -110,7 +110,7 @@ export class Dissemination {
     return this.kind === "eager";
   }
 
-  /** Whether this node's next broadcast is sent straight to the members, besides being queued for gossip. */
+  /** Whether this node's next broadcast is sent straight to the members, as well as queued for gossip. */
   get sendsDirectly(): boolean {
     return this.isEager && this.begun.length < waitingMax;
   }
@@ -142,12 +142,12 @@ export class Dissemination {
 
   /**
    * Whether a broadcast is left to the gossip timer, which has a fixed rate and lets updates share packets. All other
-   * broadcasts are urgent. These wait:
+   * broadcasts are urgent. The following broadcasts are left to the timer:
    *
-   * - While `overload.factor` is above 1: this node's own suspicions, since they are probably wrong, and all updates
+   * - While `overload.factor` is above 1: this node's own suspicions, because they are probably wrong, and all updates
    *   about members from other nodes.
    * - During churn: updates about members from other nodes, except for deaths. This applies only if the cluster is so
-   *   small that their origin has sent them directly to all members.
+   *   small that the originating node has sent each update directly to all members.
    */
   private canWait({ message, origin = "here", isAboutMember }: Broadcast, isUser: boolean): boolean {
     const { clock, overload, table } = this.deps;
@@ -217,14 +217,11 @@ export class Dissemination {
     metrics.sample("memberlist.gossip", clock.monotonicMs() - startedMs);
   }
 
-  /**
-   * Sends a packet of pending broadcasts to each of some random members. False if nothing is pending, or if there is no
-   * other member.
-   */
+  /** Sends pending broadcasts to `count` random members. False if nothing is pending, or there is no other member. */
   private sendToSome(count: number): boolean {
     const { packets, table } = this.deps;
     const members = this.choose(count);
-    // A failed member gets no user messages. So if nothing was sent to it, some may still be pending for live members.
+    // A failed member gets no user messages. So even if it got no packet, user messages may be pending for others.
     const hasLiving = table.countIn("alive") + table.countIn("suspect") > 1;
     const send = (member: Member) => packets.sendBroadcasts(member) || (hasLiving && !getsUserMessages(member.state));
     return members.length > 0 && members.every(send);

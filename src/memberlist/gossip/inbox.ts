@@ -13,7 +13,7 @@ export interface InboxOptions {
   readonly lengthMax: number;
   readonly timers: Timers;
   handle(from: Endpoint, message: InboxMessage): void;
-  /** The inbox was full, and the message is lost. */
+  /** Called for a message that is dropped because the inbox is full. */
   overflowed(from: Endpoint, message: InboxMessage): void;
 }
 
@@ -22,16 +22,13 @@ interface Entry {
   readonly message: InboxMessage;
 }
 
-/** The most messages handled in one go, which takes about a millisecond. Then the event loop has its turn. */
+/** The most messages handled before yielding to the event loop. Handling them takes about a millisecond. */
 const drainMax = 256;
-/**
- * This many of the `drainMax` messages are reserved for user messages, so that a flood of messages about members cannot
- * starve them.
- */
+/** This many of `drainMax` are reserved for user messages, so that a flood of member updates cannot starve them. */
 const usersMin = 64;
 /**
- * The queue of user messages can be this many times as long as the others. In a burst, a packet holds one or two dozen
- * user events, but only a few messages about members.
+ * The queue of user messages can be this many times as long as each other queue. In a burst, a packet holds one or two
+ * dozen user events, but only a few messages about members.
  */
 const userShare = 8;
 

@@ -17,7 +17,7 @@ interface ReceiverDeps extends MemberDeps {
   isRunning(): boolean;
 }
 
-/** Opens the packets that arrive by UDP or over TCP, and passes each message to its module. */
+/** Decrypts and decodes the packets that arrive by UDP or over TCP, and passes each message to its module. */
 export class PacketReceiver {
   readonly inbox: Inbox;
   private readonly deps: ReceiverDeps;
@@ -39,7 +39,7 @@ export class PacketReceiver {
     else this.deps.rejections.recordPacket(from, problem);
   }
 
-  /** Pings and acks are handled at once, because probes time them. All other messages wait in the inbox. */
+  /** Pings and acks are handled at once, because probes measure their delay. All other messages wait in the inbox. */
   private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
     if (isUdp) this.deps.arrivals.recordUdp(from, message.kind);
     switch (message.kind) {

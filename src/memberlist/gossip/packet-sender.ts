@@ -28,8 +28,8 @@ interface PacketSenderDeps {
 }
 
 /**
- * A member that has failed gets updates about members for a time, so that it can refute them. It gets no messages of the
- * layer above: a node of another cluster may have its address by now, and would act on them.
+ * A failed member still gets updates about members for a time, so that it can refute its failure. It gets no user
+ * messages: a node of another cluster may have that address by now, and would act on the messages.
  */
 export function getsUserMessages(state: NodeState): boolean {
   return state !== "dead";
@@ -37,7 +37,7 @@ export function getsUserMessages(state: NodeState): boolean {
 
 /** Seals messages into packets, and fills the free space with pending broadcasts. */
 export class PacketSender {
-  /** The streams that replace UDP, by the address and port of the member. `TcpFallback` adds and removes them. */
+  /** TCP streams to the members that UDP does not reach, by address and port. `TcpFallback` adds and removes them. */
   readonly streams = new Map<string, Channel>();
   private readonly deps: PacketSenderDeps;
 
@@ -51,16 +51,16 @@ export class PacketSender {
   }
 
   /**
-   * Sends a packet of a probe, with these messages only. `name` is empty if the receiver's name is not known. With
-   * `versions`, the packet has a checksum if the receiver understands it.
+   * Sends the messages of a probe, and adds no broadcasts. `name` is the receiver's name, or empty if unknown. The
+   * packet gets a checksum if the receiver's `versions` are given and support checksums.
    */
   send(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
     for (const packet of this.seal(name, messages, versions)) this.transmit(to, name, packet, false);
   }
 
   /**
-   * Like `send`, for gossip and messages of the layer above. If the receiver has a TCP fallback stream, they go by both
-   * TCP and UDP. The stream may have broken unnoticed, and UDP may work again before a test shows that.
+   * Like `send`, for gossip and user messages. If the receiver has a TCP fallback stream, the packet goes by both TCP
+   * and UDP. The reason is that the stream may have broken, or UDP may have recovered, without this node noticing yet.
    */
   sendNews(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
     for (const packet of this.seal(name, messages, versions)) this.transmit(to, name, packet, true);
@@ -82,12 +82,12 @@ export class PacketSender {
     return packets;
   }
 
-  /** Sends these messages by UDP, even if the receiver has a stream. */
+  /** Sends these messages by UDP, even if the receiver has a TCP fallback stream. */
   sendDatagram(to: Endpoint, messages: readonly Uint8Array[]): void {
     this.transmitByUdp(to, sealPacket(messages, this.deps.envelopes.sealing(), false));
   }
 
-  /** The stream that carries the packets for this receiver. `name` is as for `send`. */
+  /** Returns the receiver's TCP fallback stream, if any. `name` is the receiver's name, or empty if unknown. */
   streamTo(to: Endpoint, name: string): Channel | undefined {
     const stream = this.streams.size === 0 ? undefined : this.streams.get(formatEndpoint(to));
     return name === "" || name === stream?.peer.name ? stream : undefined;
@@ -122,8 +122,8 @@ export class PacketSender {
   }
 
   /**
-   * Sends one packet with all these messages to each member. It is sealed once with a checksum, and once without for
-   * old versions.
+   * Sends one packet with all these messages to each member. The packet is encoded at most twice: with a checksum, and
+   * without a checksum for members with an old protocol version.
    */
   sendToAll(members: readonly Member[], messages: readonly Uint8Array[]): void {
     const { envelopes } = this.deps;

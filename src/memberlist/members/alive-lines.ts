@@ -1,4 +1,4 @@
-/** Lines of the log about an alive message that differs from the listed member, in the words of HashiCorp's memberlist. */
+/** Log lines for an alive message that contradicts the member list. They are worded as in HashiCorp's memberlist. */
 
 import type { Endpoint } from "../../base/address.ts";
 import { type Alive, nodeStates } from "../../wire/messages.ts";

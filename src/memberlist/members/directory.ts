@@ -19,7 +19,7 @@ interface Entry {
   references: number;
 }
 
-/** A name and its descriptors that are in use: one, or two while a change spreads. */
+/** A member name and its descriptors in use. There is normally one descriptor, or two while a change spreads. */
 interface NameEntry {
   readonly nameId: number;
   readonly descriptorIds: number[];
@@ -28,7 +28,7 @@ interface NameEntry {
 /**
  * Gives each name and each descriptor a small integer, so that member tables can be columns of numbers. A node has its
  * own directory. The nodes of a simulation share one, so that the tables of ten thousand nodes need each descriptor
- * only once. An entry without references is removed, and its integer is used again.
+ * only once. An entry without references is removed, and its integer is reused.
  */
 export class Directory {
   private readonly names = new Map<string, NameEntry>();
@@ -51,10 +51,7 @@ export class Directory {
     return this.names.get(name)?.nameId ?? -1;
   }
 
-  /**
-   * Adds a reference to the descriptor with this content, and returns its id. The bytes of `meta` must not change any
-   * more.
-   */
+  /** Adds a reference to the descriptor with this content, and returns its id. Do not change `meta` afterwards. */
   acquire(content: Descriptor): number {
     const known = this.names.get(content.name);
     if (known !== undefined) {

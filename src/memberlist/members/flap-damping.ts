@@ -1,14 +1,14 @@
 import type { Host } from "../../base/host.ts";
 
-/** From this penalty on, a member stays marked as failed ("held out"). Two failures within a half-life reach it. */
+/** From this penalty on, a member stays marked as failed ("held out"). Two failures within a half-life suffice. */
 const holdOutAt = 1.5;
 /** Once its penalty has decayed below this, a member that was held out can be marked as alive again. */
 const letInBelow = 0.75;
-/** Limits the time for which a member is held out to about two and a half half-lives. */
+/** The cap on a penalty. It keeps a flapping member marked as failed for at most about 2.5 half-lives. */
 const penaltyMax = 4;
 /** When the map of penalties is full, members whose penalty has decayed below this are removed from it. */
 const forgetBelow = 0.1;
-/** The limit for remembered members. Further ones are not held out. */
+/** The most members that can have a penalty. The flapping of further members is not damped. */
 const rememberedMax = 4_096;
 
 interface History {
@@ -18,16 +18,16 @@ interface History {
 }
 
 /**
- * Holds out members that die and come back again and again, as route flap damping does (RFC 2439). Each death adds a
- * penalty that decays. While the penalty is too high, a dead member stays dead here. All nodes see the same deaths, so
- * that they come to similar results.
+ * Keeps a member marked as failed if it fails and returns repeatedly, like route flap damping (RFC 2439). Each failure
+ * adds a penalty that decays. While the penalty is too high, this node ignores the member's return. All nodes see the
+ * same failures, so they come to similar results.
  */
 export class FlapDamping {
   private readonly halfLifeMs: number;
   private readonly host: Pick<Host, "clock" | "logger">;
   private readonly records = new Map<string, History>();
 
-  /** A `halfLifeMs` of 0 turns it off. */
+  /** A `halfLifeMs` of 0 turns the damping off. */
   constructor(halfLifeMs: number, host: Pick<Host, "clock" | "logger">) {
     this.halfLifeMs = halfLifeMs;
     this.host = host;

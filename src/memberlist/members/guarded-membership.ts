@@ -34,7 +34,7 @@ class GuardedMembership extends Membership {
 
   override receiveDead(dead: Dead, finished?: () => void, origin?: BroadcastOrigin): void {
     const before = this.find(dead.node)?.state;
-    // Treat the failure report about a member that is not suspected here as a suspicion, so that the member can refute.
+    // If this node does not suspect the member yet, treat the failure report as a suspicion, so the member can refute.
     if (this.confirmDeaths && dead.from !== dead.node && before === "alive") {
       this.receiveSuspect({ ...dead, kind: "suspect" });
       return;

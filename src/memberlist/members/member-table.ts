@@ -7,9 +7,9 @@ const rowsAtFirst = 16;
 const stateCodes: Readonly<Record<NodeState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 };
 
 /**
- * The members that this node knows, as columns of numbers. A member needs about 25 bytes besides its descriptor, which
- * the directory shares. Rows are in order of arrival, and stay valid until the next `removeWhere`. To read by row
- * allocates nothing; `view` creates a `Member`.
+ * The members that this node knows, as columns of numbers. A member needs about 25 bytes, plus its descriptor in the
+ * shared `Directory`. Rows are in order of arrival, and stay valid until the next `removeWhere`. Reading a field by row
+ * allocates nothing, but `view` creates a `Member`.
  */
 export class MemberTable {
   private readonly directory: Directory;
@@ -40,7 +40,6 @@ export class MemberTable {
     return this.changes;
   }
 
-  /** True if `insert` is not allowed. */
   get isFull(): boolean {
     return this.rowCount >= this.lengthMax;
   }
@@ -124,7 +123,7 @@ export class MemberTable {
     return row;
   }
 
-  /** Replaces the descriptor of a member. Its name must be the same. */
+  /** Replaces the descriptor of a member. The member's name must not change. */
   setDescriptor(row: number, content: Descriptor): void {
     const before = this.descriptorIds[row]!;
     assert(this.descriptorOf(row).name === content.name, "a member's name does not change");
@@ -139,7 +138,7 @@ export class MemberTable {
     this.changes += 1;
   }
 
-  /** Changes the state and the time of the change, unless the state is the same. */
+  /** Sets the member's state and records the time of the change. Does nothing if the member already has that state. */
   setState(row: number, state: NodeState, nowMs: number): void {
     this.checkRow(row);
     const before = this.states[row]!;

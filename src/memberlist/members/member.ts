@@ -21,7 +21,7 @@ export interface Member extends AddressForm {
   readonly versions: VersionVector;
 }
 
-/** The member that an alive message describes. The meta is copied, because the message's is a view of the packet. */
+/** The member that an alive message describes. `alive.meta` is copied, because it is a view of the packet. */
 export function claimedMember(alive: Alive): Member {
   const { node: name, address, port, meta, incarnation, versions = unknownVersions } = alive;
   return { name, address, port, meta: copyBytes(meta), incarnation, versions, state: "alive", ...addressFormOf(alive) };

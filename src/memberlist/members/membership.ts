@@ -37,7 +37,7 @@ export interface MemberDeps extends Deps {
 
 /**
  * The only module that changes the member table. It carries out the verdicts of `transitions`: it updates the table,
- * queues the updates for gossip, begins and ends suspicions, refutes what is wrong about this node, and calls the
+ * queues the updates for gossip, begins and ends suspicions, refutes false reports about this node, and calls the
  * delegates.
  */
 export class Membership {
@@ -50,7 +50,7 @@ export class Membership {
   private readonly veto: ((alive: Alive) => string | undefined) | undefined;
   private left = false;
 
-  /** `conflict` is called with the member that has a name here, and with another node that claims it. */
+  /** `conflict` is called when the node `other` claims the name of the listed member `existing`. */
   constructor(deps: Deps, conflict: (existing: Member, other: Member) => void) {
     this.deps = deps;
     this.conflict = conflict;
@@ -78,7 +78,7 @@ export class Membership {
     return table.countIn("alive") + table.countIn("suspect");
   }
 
-  /** This node. It must have announced itself. */
+  /** This node's own entry in the member list. It exists only after `announceSelf`. */
   get self(): Member {
     const self = this.find(this.deps.options.nodeName);
     assert(self !== undefined, "a memberlist knows itself from its start on");
@@ -112,8 +112,8 @@ export class Membership {
   }
 
   /**
-   * Announces this node with its current meta. `finished` is called when that was sent often enough, or replaced by
-   * a newer one.
+   * Announces this node with its current meta. `finished` is called when the announcement was sent often enough, or was
+   * replaced by a newer announcement.
    */
   announceSelf(finished?: () => void): void {
     const self = this.find(this.deps.options.nodeName);
@@ -124,12 +124,12 @@ export class Membership {
   /** Adopts the encoding (4 or 16 bytes) in which another member lists this node's IPv4 address: see `AddressForm`. */
   takeAddressForm(listed: NodeStateRecord): void {
     const { isAddressLong, ...self } = this.self;
-    // Keep the current form if this node is listed as left. HashiCorp's memberlist then adopts the first form that it
-    // hears, and this node has already sent its own.
+    // Keep the current encoding if this node is listed as left. For such a member, HashiCorp's memberlist adopts the
+    // first encoding that it receives, and this node has already sent the current one.
     if (listed.state === "left" || listed.address !== self.address || listed.isAddressLong === isAddressLong) return;
     const { table } = this.deps;
     table.setDescriptor(table.find(self.name), { ...self, ...addressFormOf(listed) });
-    // Announce the new form. If this node has already refuted in the old form, the merge will not make it refute again.
+    // If this node has already refuted `listed`, the merge triggers no new refutation. So announce the encoding here.
     if (self.incarnation > listed.incarnation && !this.left) this.outbid(0);
   }
 
@@ -226,8 +226,8 @@ export class Membership {
   }
 
   /**
-   * Merges a member's record of a push/pull. Returns false if there is nothing new in it. `isIntroduction`: this node
-   * knew no other member before.
+   * Merges a member's record of a push/pull. Returns false if the record has nothing new. `isIntroduction` means that
+   * this node knew no other member before the push/pull.
    */
   merge(record: NodeStateRecord, isIntroduction = false): boolean {
     if (this.oldClaims.dismiss(record.name, record.state, record)) return false;
@@ -235,7 +235,7 @@ export class Membership {
     if (message.kind === "alive") this.receiveAlive(message, isIntroduction ? "introduced" : "heard");
     else if (message.kind === "dead") this.receiveDead(message);
     else this.receiveSuspect(message);
-    // A leave in a push/pull can be old, unlike one in gossip. The member may have restarted, so let it refute.
+    // Unlike gossip, a push/pull can bring an old leave. Send it to the member, which refutes it if it has restarted.
     if (record.state === "left") this.oldClaims.notify(this.deps.table.find(record.name));
     return true;
   }
@@ -301,7 +301,7 @@ export class Membership {
     this.suspicions.end(alive.node);
     this.broadcast(alive, finished);
     metrics.increment("memberlist.msg.alive");
-    // A message of protocol 1 has no versions. Then the known ones stay.
+    // A message of protocol 1 has no versions. In that case, keep the member's known versions.
     const versions = alive.versions ?? table.descriptorOf(row).versions;
     checkReturningAddress(this.deps, row, alive);
     if (table.stateOf(row) === "dead") crashBackoff.recordReturn(alive.node, nowMs - table.stateChangedMsOf(row));
@@ -362,7 +362,7 @@ export class Membership {
     this.deps.limitedLog.log("WARN", key, `memberlist: ${warning}`);
   }
 
-  /** Queues an update about a member in place of an older one about it. */
+  /** Queues an update about a member for gossip. It replaces any queued update about the same member. */
   private broadcast(
     update: Alive | Suspect | Dead,
     finished?: () => void,

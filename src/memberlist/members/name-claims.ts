@@ -4,16 +4,16 @@ import type { MemberDeps } from "./membership.ts";
 import { OwnName, type OwnNameDeps } from "./own-name.ts";
 import { PresenceChecks } from "./presence-checks.ts";
 
-/** The address of a name's holder is checked at most once in this time, since gossip repeats a claim for seconds. */
+/** The holder of a contested name is pinged at most once in this time, because gossip repeats a claim for seconds. */
 const againAfterMs = 5_000;
 
 /**
  * Handles a node that claims the name of another member. In most cases the member has restarted at another address.
  * HashiCorp's memberlist ignores the newcomer until the member has failed and is forgotten.
  *
- * serf-ts pings a failed member once more, and frees its name if it is not found at its address. If the member was only
- * behind a partition, the two nodes have a conflict later. `nameTakeover: false` turns this deviation off: see
- * docs/reference/DIFFERENCES.md.
+ * serf-ts pings the failed member once more. If the member is absent from its address, the newcomer gets the name. If
+ * a partition merely hid the member, the two nodes have a name conflict later. `nameTakeover: false` turns this
+ * behaviour off: see docs/reference/DIFFERENCES.md.
  */
 export class NameClaims {
   /** Handles the claims to this node's own name. */
@@ -27,7 +27,7 @@ export class NameClaims {
     this.presence = new PresenceChecks(deps, againAfterMs);
   }
 
-  /** `holder` has the name in this node's member list, and `claimant` uses it at another address. */
+  /** `holder` has the name in this node's member list, and `claimant` uses the same name at another address. */
   receiveConflict(holder: Member, claimant: Member): void {
     const { delegates, options } = this.deps;
     if (holder.name === options.nodeName) {
@@ -36,7 +36,7 @@ export class NameClaims {
     }
     mark("two other nodes claim one name");
     delegates.conflict?.nameConflict(holder, claimant);
-    // The claimant needs a higher incarnation, or the gossip about the holder's death would mark it as failed.
+    // The claimant needs a higher incarnation, or gossip about the holder's death would mark the claimant as failed.
     const isSuccessor = holder.state === "dead" && claimant.incarnation > holder.incarnation;
     if (!isSuccessor || !options.nameTakeover || !options.streamPings) return;
     this.presence.check(holder, (presence) => {

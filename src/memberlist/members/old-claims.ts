@@ -12,11 +12,11 @@ const pauseMs = 1_000;
 /**
  * Filters out gossip messages and push/pull records that are older than this node's member list.
  *
- * An outdated alive message about a member that has left needs an answer. A restarted node counts its incarnation anew,
- * and raises it above that of its old leave only once it hears of that leave. It does not hear of it if it joins
- * through a node that has restarted too. The other members then ignore the node, and spread the old leave. Gossip does
- * not go to members that have left, so with HashiCorp's memberlist, the node stays out until its next push/pull with
- * one of the others. In serf-ts, they send it the leave, so that it can refute at once.
+ * An outdated alive message about a member that has left needs an answer. A restarted node begins with a low
+ * incarnation, and raises it only on hearing of its own earlier leave. If the node joins through a seed that has also
+ * restarted, the seed does not know that leave. The other members then ignore the node, spread the old leave, and send
+ * the node no gossip. With HashiCorp's memberlist, the node stays out until its next push/pull with such a member.
+ * In serf-ts, the members send the leave message to the node, which refutes it at once.
  */
 export class OldClaims {
   private readonly deps: Deps;
@@ -47,7 +47,7 @@ export class OldClaims {
     return isOld;
   }
 
-  /** If the member in this row has left, sends it its own leave message. A member that has restarted refutes it. */
+  /** If the member in this row has left, sends its leave message back to it. A restarted member refutes the leave. */
   notify(row: number): void {
     const { options, packets, table } = this.deps;
     if (row < 0 || table.stateOf(row) !== "left") return;

@@ -9,41 +9,41 @@ import { PresenceChecks } from "./presence-checks.ts";
 import { isGone } from "./transitions.ts";
 
 /**
- * The wait before `takeOver` announces this node a second time. It is longer than a busy member usually needs to read
- * its packets. Members that need longer are corrected by later push/pulls.
+ * The wait before `takeOver` announces this node a second time. A busy member has usually read the first announcement
+ * by then. Later push/pulls correct any slower member.
  */
 const announceAgainMs = 1_000;
-/** The time between two push/pulls of a node that waits for its name, in a cluster of up to 32 members. */
+/** The time between push/pulls while this node waits for its name to be free, in a cluster of up to 32 members. */
 const lookEveryMs = 1_000;
 const formerSelvesMax = 8;
-/** If this node joins within this time after its start, it assumes that it is younger than the node that answers. */
+/** If this node joins a lone node of the same name within this time after starting, it counts as the younger node. */
 const startingMs = 5_000;
 
 export interface OwnNameDeps extends MemberDeps {
-  /** Starts a push/pull with a random member. False if there is none. */
+  /** Starts a push/pull with a random member. Returns false if there is no other member. */
   exchangeState(): boolean;
 }
 
 /** Where the entry for this node's name in a push/pull comes from. */
 export interface ListingSource {
-  /** The entry is taken to describe the sender itself, because it is the first in the push/pull. */
+  /** The entry is the first in the push/pull, so it presumably describes the sender itself. */
   readonly isOwnClaim: boolean;
   /** The sender lists no other member. */
   readonly isLone: boolean;
-  /** This node has begun the push/pull. */
+  /** The entry came in the answer to a push/pull that this node began. */
   readonly isAnswer: boolean;
 }
 
 /**
- * Claims this node's name if the members list that name at another address, for its "predecessor". That happens after a
- * restart elsewhere, during an overlapping reload, or after `move`.
+ * Claims this node's name if the members list a node of that name at another address: the "predecessor". That happens
+ * after a restart elsewhere, during an overlapping reload, or after `move`.
  *
- * Members send nothing to a node that they do not list, so it asks them by push/pull until one lists it. Each push/pull
- * also repeats its claim. The members accept that once the predecessor has left or failed (`NameClaims`). If the
+ * Members send nothing to an unlisted node, so this node starts push/pulls until a member lists it. Each push/pull
+ * repeats the claim. The members accept the claim once the predecessor has left or failed (`NameClaims`). If the
  * predecessor has certainly exited, this node does not wait, and announces the predecessor's leave itself.
  */
 export class OwnName {
-  /** The state of this node in the latest push/pull. Undefined if that did not list it at its address. */
+  /** This node's state as the latest push/pull listed it. Undefined if this node was not listed at its own address. */
   listedState: Member["state"] | undefined;
   private readonly deps: OwnNameDeps;
   private readonly presence: PresenceChecks;
@@ -66,12 +66,12 @@ export class OwnName {
     this.presence = new PresenceChecks(deps, lookEveryMs / 2);
   }
 
-  /** The node that the members list under this node's name, unless it has left. */
+  /** The other node that the members list under this node's name. Undefined if there is none, or if it has left. */
   get holder(): Member | undefined {
     return this.predecessor?.state === "left" ? undefined : this.predecessor;
   }
 
-  /** True while another node with this name may be a predecessor that is about to end: see `nameWaitMs`. */
+  /** True while this node waits for an older node with the same name to leave or fail: see `nameWaitMs`. */
   get isWaiting(): boolean {
     const { clock, options } = this.deps;
     const isBeforeJoin = options.nameTakeover && !this.hasExchanged;
@@ -83,7 +83,7 @@ export class OwnName {
     const { clock, membership, options } = this.deps;
     this.listedState = listed && isSameEndpoint(listed, membership.self) ? listed.state : undefined;
     if (!options.nameTakeover || membership.hasLeft || this.isStopped) return;
-    // Until its first push/pull, a node counts as alone, even if gossip for an earlier process here has added members.
+    // A node counts as alone until its first push/pull, even if gossip meant for an earlier process added members.
     const isAlone = membership.size === 1 || !this.hasExchanged;
     this.hasExchanged = true;
     if (isAlone && this.predecessor === undefined) this.arrivedMs = clock.monotonicMs();
@@ -109,7 +109,7 @@ export class OwnName {
   }
 
   /**
-   * Gives up the claim if another live node has the name, and returns true then. In that case this node must not
+   * If another live node has this node's name, gives up the claim and returns true. In that case this node must not
    * announce a leave, which would remove the other node.
    */
   withdraw(): boolean {
@@ -120,8 +120,8 @@ export class OwnName {
   }
 
   /**
-   * Announces this node at another address. To the members, it leaves and joins, because HashiCorp's memberlist accepts a
-   * new address only for a member that has left.
+   * Announces this node at another address. The members see a leave and then a join, because HashiCorp's memberlist
+   * accepts a new address only for a member that has left.
    */
   move(to: Endpoint): void {
     const { clock, membership, options } = this.deps;
@@ -157,7 +157,7 @@ export class OwnName {
     }
     this.predecessor = listed;
     this.waitsUntilMs = this.arrivedMs + options.nameWaitMs;
-    // Use a higher incarnation than the predecessor, or a late message about its leave or failure would hit this node.
+    // Exceed the predecessor's incarnation, or a late report of the predecessor's leave or failure would hit this node.
     if (listed.incarnation >= membership.self.incarnation) membership.outbid(listed.incarnation);
     this.lookLater();
   }
@@ -195,7 +195,7 @@ export class OwnName {
       });
   }
 
-  /** Takes the name if `other` has certainly exited, and calls `mayLive` if not. An unreachable host proves nothing. */
+  /** Takes over the name if `other` has certainly exited. Otherwise, as for an unreachable host, calls `mayLive`. */
   private examine(other: Member, mayLive: () => void): void {
     if (this.isFormerSelf(other)) {
       this.takeOver(other);
@@ -211,8 +211,8 @@ export class OwnName {
   }
 
   /**
-   * First announces that the predecessor left, and then this node. In the other order, members ignore this node. A busy
-   * member that reads both at once handles this node's message first, so it is sent again.
+   * Announces the predecessor's leave, and then that this node is alive. In the other order, members ignore this node.
+   * A busy member that reads both messages at once handles the alive message first, so that message is repeated later.
    */
   private takeOver(predecessor: Member): void {
     const { broadcasts, membership, timers } = this.deps;
@@ -227,7 +227,7 @@ export class OwnName {
       });
     };
     const message = encodeMessage({ kind: "dead", incarnation, node: name, from: name });
-    // With the plain name as the key, the next message about this node would replace it.
+    // With the plain name as the key, the next message about this node would replace this leave in the queue.
     broadcasts.queue({ message, key: `predecessor of ${name}`, finished });
   }
 

@@ -68,14 +68,14 @@ export class Peers {
     return id === undefined ? undefined : table.view(table.rowOfId(id));
   }
 
-  /** Up to `count` members that may reach `target` if this node does not. */
+  /** Up to `count` random live members that can be asked to ping `target` for this node. */
   relaysFor(target: Member, count: number): readonly Member[] {
     const targetRow = this.table.find(target.name);
     const isEligible = (row: number): boolean => row !== targetRow && this.isLivingOther(row);
     return this.choose(count, isEligible);
   }
 
-  /** Up to `count` members to gossip to. Members that died recently are among them, so that they can refute it. */
+  /** Up to `count` members to gossip to. Recently failed members are included, so that they can refute. */
   forGossip(count: number, suits: (name: string) => boolean = () => true): readonly Member[] {
     const nowMs = this.clock.monotonicMs();
     return this.choose(count, (row) => this.getsGossip(row, nowMs) && suits(this.table.descriptorOf(row).name));

@@ -5,7 +5,7 @@ import { encodePing } from "../probe/pings.ts";
 import type { Member } from "./member.ts";
 import { RecentKeys } from "./recent-keys.ts";
 
-/** The limit for checks at the same time: each opens a connection. */
+/** The limit on concurrent checks, because each check opens a connection. */
 const checksMax = 16;
 
 /**
@@ -13,8 +13,8 @@ const checksMax = 16;
  *
  * - "answers": the member is there.
  * - "hangs": a process accepts the stream and does not answer. It may be the member, stopped or slow.
- * - "refuses": the host is up, and no process listens. The member is gone.
- * - "absent": the address is out of reach, or another node has it. The member is gone, or behind a partition.
+ * - "refuses": the host is up, and no process listens. The member has exited.
+ * - "absent": the address is out of reach, or another node has it. The member has exited, or is behind a partition.
  */
 export type Presence = "answers" | "hangs" | "refuses" | "absent";
 
@@ -25,13 +25,13 @@ export class PresenceChecks {
   /** For each check that is under way, a function that cancels it. */
   private readonly checks = new Set<() => void>();
 
-  /** An address is asked at most once in `againAfterMs`. */
+  /** An address is checked at most once in `againAfterMs`. */
   constructor(deps: Deps, againAfterMs: number) {
     this.deps = deps;
     this.asked = new RecentKeys(deps.clock, againAfterMs);
   }
 
-  /** `done` is called later, unless the address was asked a moment ago or too many checks are under way. */
+  /** Calls `done` later. Does nothing if the address was checked recently, or if too many checks are running. */
   check(member: Member, done: (presence: Presence) => void): void {
     const { acks, options, packets } = this.deps;
     const place = formatEndpoint(member);

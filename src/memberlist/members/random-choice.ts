@@ -5,7 +5,7 @@ export function shuffle<T>(values: { readonly length: number; [index: number]: T
   for (let last = values.length - 1; last > 0; last--) swap(values, last, random.below(last + 1));
 }
 
-/** Returns `count` random rows of [0, rowCount) that are eligible, or all of them if there are fewer. */
+/** Returns `count` random rows of [0, rowCount) that are eligible, or all eligible rows if there are fewer. */
 export function chooseRows(
   count: number,
   rowCount: number,
@@ -37,7 +37,6 @@ function chooseAmongAll(
   }
 }
 
-/** Exchanges two elements. */
 export function swap<T>(values: { [index: number]: T }, a: number, b: number): void {
   const value = values[a]!;
   values[a] = values[b]!;

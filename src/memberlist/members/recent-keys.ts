@@ -4,7 +4,7 @@ import { setNewest } from "../../base/limits/oldest.ts";
 /** Above this number of keys, which take about 100 KB, the oldest key is dropped. */
 const keysMax = 1_024;
 
-/** Strings that were noted within the last `forMs` milliseconds. */
+/** The set of strings that were recorded within the last `forMs` milliseconds. */
 export class RecentKeys {
   private readonly clock: Clock;
   private readonly forMs: number;

@@ -12,8 +12,8 @@ import type { Deps } from "../deps.ts";
 import { isGone } from "./transitions.ts";
 
 /**
- * Checks the list of another node in a push/pull. If all its living members have this node's address, the other node
- * has it, too.
+ * Warns if the sender of a push/pull advertises this node's address. The sender is among the live members that it
+ * lists. So the sender has this address if all those members have it.
  */
 export function checkListedAddresses(deps: Deps, nodes: readonly NodeStateRecord[]): void {
   const own = deps.advertised();
@@ -28,7 +28,7 @@ export function checkListedAddresses(deps: Deps, nodes: readonly NodeStateRecord
 
 /**
  * Warns if a member that refutes a suspicion or its death shares its address with this node or another live member.
- * The refutation proves that it is alive at that address. Call this before the member's row is updated.
+ * The refutation proves that the member is alive at that address. Call this before the member's row is updated.
  */
 export function checkReturningAddress(deps: Deps, row: number, alive: Alive): void {
   const { table } = deps;

@@ -3,9 +3,9 @@
  * return a verdict that `Membership` carries out. All rules are those of HashiCorp's memberlist, because nodes with
  * other rules would never agree.
  *
- * A node that has left and restarted may not know its old incarnation. So a node sends a member its own `dead` message
- * when it hears an older `alive` about it, or learns of its leave from a push/pull. If the member runs, it refutes the
- * message.
+ * A member that has left and restarted may not know its old incarnation. So this node sends the member's leave (a
+ * `dead` message) back to the member, which refutes it if it is running. This happens when an older `alive` message
+ * about the member arrives, or a push/pull reports the leave.
  */
 
 import { bytesEqual } from "../../base/bytes.ts";
@@ -51,7 +51,7 @@ export interface Circumstances {
  * - "bootstrap": this node announces itself.
  * - "heard": another node sent it.
  * - "introduced": it came with the first push/pull of this node, which knew no other member before.
- * - "successor": as "heard", and the dead member with that name is known to be gone from its address.
+ * - "successor": as "heard", and a check has found the failed member of that name absent from its address.
  */
 export type AliveSource = "bootstrap" | "heard" | "introduced" | "successor";
 
@@ -69,14 +69,14 @@ export interface AliveCircumstances extends Circumstances {
 export interface Ignored {
   readonly kind: "ignore";
   readonly reason: IgnoreReason;
-  /** A log line without its prefix, if an operator should know. */
+  /** A warning to log, without the prefix "memberlist: ". Set only if an operator should know of the message. */
   readonly warning?: string;
 }
 
 export type IgnoreReason =
   /** The message is not newer than what this node knows. */
   | "old"
-  /** The member is unknown, and only an alive message introduces one. */
+  /** The member is unknown, and only an alive message can add a member. */
   | "unknown"
   /** The member is dead already. */
   | "gone"
@@ -102,7 +102,7 @@ export type AliveVerdict =
   | { readonly kind: "new" }
   /** Update the member. `change` is the event to report to the layer above. */
   | { readonly kind: "update"; readonly change: "joined" | "updated" | "nothing" }
-  /** As "update" with "joined". The name moves to another address, because its former owner is gone. */
+  /** A node at another address takes over the name of a member that failed or left. This is reported as a join. */
   | { readonly kind: "reclaim" }
   /** A node at another address uses the name of a member. */
   | { readonly kind: "conflict" };
@@ -117,7 +117,7 @@ export type SuspectVerdict =
 export type DeadVerdict =
   | Ignored
   | Refute
-  /** The member died, or it left and has announced that itself. */
+  /** Mark the member as "dead", or as "left" if the member itself sent the message. */
   | { readonly kind: "gone"; readonly state: "dead" | "left" };
 
 const old: Ignored = { kind: "ignore", reason: "old" };
@@ -131,7 +131,7 @@ export function decideAlive(
   circumstances: AliveCircumstances,
 ): AliveVerdict {
   const aboutUs = alive.node === circumstances.localName;
-  // A leaving node ignores alive messages about itself, because an old one would make it a member again.
+  // A leaving node ignores alive messages about itself, because an old message would make it a member again.
   if (aboutUs && circumstances.leaving) return leaving;
   const objection = findObjection(alive, circumstances);
   if (objection !== undefined) return objection;
@@ -178,15 +178,15 @@ export function decideDead(
   return { kind: "gone", state: dead.node === dead.from ? "left" : "dead" };
 }
 
-/** The incarnation for a refutation: above the node's own and the one in the accusation. */
+/** Returns the incarnation for a refutation. It exceeds the node's current incarnation and the accusation's. */
 export function incarnationToRefute(current: number, accused: number): number {
   // Stay at the largest incarnation. That does less harm than wrapping to 0, as HashiCorp's memberlist does.
   return Math.min(incarnationMax, Math.max(current, accused) + 1);
 }
 
 /**
- * Translates a record of a push/pull into a message. A dead member of another node's list only becomes a suspect here,
- * so that it has a chance to refute.
+ * Translates a record of a push/pull into a message. A member that the other node lists as dead is merely suspected
+ * here, so that the member has a chance to refute.
  */
 export function messageOfRecord(record: NodeStateRecord, localName: string): Alive | Suspect | Dead {
   const { name: node, incarnation } = record;
@@ -207,8 +207,8 @@ export function messageOfRecord(record: NodeStateRecord, localName: string): Ali
 
 /**
  * A quick check for messages and records that change nothing, as nearly all do in a large cluster. It allocates
- * nothing. `localState` and `localIncarnation` are this node's view, and `sameAddress` is whether both know the same
- * address.
+ * nothing. `localState` and `localIncarnation` come from this node's member list. `sameAddress` is whether the message
+ * gives the listed address.
  */
 export function isOutdated(
   state: NodeState,
@@ -258,8 +258,8 @@ function decideNew(alive: Alive, circumstances: AliveCircumstances): AliveVerdic
 }
 
 /**
- * Judges an alive message that gives a known member another address. It does not compare incarnations, because a
- * conflict matters even if the message is old.
+ * Decides whether an alive message with a known member's name and another address is a conflict or reclaims the name.
+ * Incarnations are not compared, because a conflict matters even if the message is old.
  */
 function decideMoved(local: LocalNode, alive: Alive, circumstances: AliveCircumstances): AliveVerdict {
   if (!circumstances.isAddressAllowed(alive.address)) {
@@ -270,15 +270,15 @@ function decideMoved(local: LocalNode, alive: Alive, circumstances: AliveCircums
   const { nowMs, reclaimMs, source } = circumstances;
   const isDeadForLong = reclaimMs > 0 && nowMs - local.stateChangedMs > reclaimMs;
   const abandoned = local.state === "dead" && (isDeadForLong || source === "successor");
-  // A node may reclaim a name even with a lower incarnation, because it does not know that of its predecessor.
+  // A node may reclaim a name even with a lower incarnation, because it does not know its predecessor's incarnation.
   return local.state === "left" || abandoned ? { kind: "reclaim" } : { kind: "conflict" };
 }
 
 function decideAliveAboutUs(local: LocalNode, alive: Alive, bootstrap: boolean): AliveVerdict {
   if (alive.incarnation < local.incarnation) return old;
   if (bootstrap) return { kind: "update", change: changeSeen(local, alive) };
-  // After a restart with other tags, other nodes may know the old tags with the same incarnation. Then the content
-  // decides.
+  // After a restart with other tags, other nodes may know the old tags with the same incarnation. So at an equal
+  // incarnation, this node refutes the message if the meta or the versions differ.
   const unchanged =
     alive.incarnation === local.incarnation &&
     bytesEqual(alive.meta, local.meta) &&
@@ -305,7 +305,7 @@ function placeOf({ address, port }: Alive): string {
   return `${address}:${port}`;
 }
 
-/** Whether an update that this node is about to send began here. */
+/** Returns "here" if this node is the author of the update, and otherwise "elsewhere". */
 export function originOf(update: Alive | Suspect | Dead, localName: string): BroadcastOrigin {
   return (update.kind === "alive" ? update.node : update.from) === localName ? "here" : "elsewhere";
 }

@@ -8,8 +8,8 @@ import type { PathTests } from "./path-tests.ts";
 
 /**
  * Logs a warning with a remedy when a member's packets go over TCP in place of UDP. The TCP stream proves only that the
- * node that accepted it is reachable. If the node that opened it is not reachable, the likely cause is its advertised
- * address, and not a closed UDP port.
+ * accepting node is reachable. If the opening node is unreachable, the likely cause is a wrong advertised address, and
+ * not a closed UDP port.
  */
 export class BlockAdvice {
   private readonly deps: Deps & { readonly paths: PathTests };
@@ -29,14 +29,14 @@ export class BlockAdvice {
     });
   }
 
-  /** Warns about a stream that this node opened. If no member reaches this node in time, it blames its own address. */
+  /** Warns about a stream that this node opened. If no traffic arrives in time, blames this node's address. */
   warnAsOpener(peer: ChannelPeer): void {
     const { advertised, arrivals, clock, options, timers } = this.deps;
     const { count } = arrivals;
     const untilMs = clock.monotonicMs() + options.streamTimeoutMs + 10 * options.probeIntervalMs;
     const place = advertised();
     const look = () => {
-      // Do not warn if this node has changed its advertised address since. The old address was the problem, not UDP.
+      // Do not warn if this node's advertised address has changed meanwhile. The old address was the problem, not UDP.
       if (!isSameEndpoint(place, advertised())) return;
       if (arrivals.count > count) this.warnOfUdp(peer);
       else if (clock.monotonicMs() >= untilMs) this.warnOfAddress("This node", place);

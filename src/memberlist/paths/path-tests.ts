@@ -10,7 +10,7 @@ import { StreamConversation, type StreamOutcome } from "../sync/stream-client.ts
 /** Enough pings to tell a firewall from packet loss: at 30 % loss, only one test in 50,000 gets no ack. */
 const pingsPerTest = 16;
 const pingsPerTimeout = 10;
-/** The extra bytes that the length prefix of the padding takes, compared with that of an empty payload. */
+/** A padded payload's length prefix is this many bytes longer than an empty payload's: see `pad`. */
 const paddingHeaderBytes = 2;
 
 /** The node to test. With an empty name, any node at the address answers. */
@@ -21,15 +21,15 @@ export interface UdpTest {
   readonly pings?: number;
   /** How long to wait after the last ping. The default is the probe timeout. */
   readonly waitMs?: number;
-  /** Stretches the waits between the pings and the default wait after the last one. */
+  /** A factor for the interval between pings, and for the default of `waitMs`. */
   readonly slowdown?: number;
-  /** Pads each ping to the size of a full packet of a node whose `packetBytesMax` is this value. */
+  /** Pads each ping to the size that a full packet would have if `packetBytesMax` were this value. */
   readonly packetBytes?: number;
 }
 
 /**
  * Tests whether a node is reachable by UDP, or by TCP. Unlike probes, tests try no fallback and cause no suspicion.
- * HashiCorp's agents answer them too. `done` is called once, never synchronously, and not after `stop`.
+ * HashiCorp Serf agents answer tests too. `done` is called once, never synchronously, and not after `stop`.
  */
 export class PathTests {
   private readonly deps: Deps;
@@ -73,7 +73,7 @@ export class PathTests {
     this.ask(target, encodePing(this.deps, streamSequence, target.name), limitMs, done);
   }
 
-  /** Sends one message over a stream. The answer only goes to `done`, and does not change this node's state. */
+  /** Sends one message over a stream. The answer goes only to `done`, and does not change this node's state. */
   ask({ address, port }: Endpoint, message: Uint8Array, limitMs: number, done: (outcome: StreamOutcome) => void): void {
     if (this.isStopped) return;
     const running = this.track(() => conversation.abandon());
@@ -90,8 +90,8 @@ export class PathTests {
   }
 
   /**
-   * Calls `listener` for each ping that arrives by UDP. If another node's test fails, this shows which direction is
-   * blocked. Returns a function that removes the listener.
+   * Calls `listener` for each ping that arrives by UDP. If another node's test of this node fails, the calls show which
+   * direction is blocked. Returns a function that removes the listener.
    */
   onUdpPing(listener: (sourceNode: string) => void): () => void {
     this.listeners.add(listener);
@@ -118,8 +118,8 @@ export class PathTests {
   }
 
   /**
-   * Fills the ping's packet up to `packetBytes` with a dummy ack, which every node ignores as unexpected. Its payload
-   * is random, so that compression cannot shrink it.
+   * Fills the ping's packet up to `packetBytes` with a dummy ack, which every node ignores as unexpected. The ack's
+   * payload is random, so that compression cannot shrink the packet.
    */
   private pad(ping: Uint8Array, packetBytes: number): readonly Uint8Array[] {
     const { envelopes, options, random } = this.deps;

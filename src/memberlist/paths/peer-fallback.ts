@@ -11,12 +11,12 @@ export const packetService = "packets";
 const retestTimeouts = 10;
 /** The wait before the next attempt to open a stream, if TCP did not reach the member either. */
 const unreachableRestMs = 10_000;
-/** The wait after a member declined the stream. It accepts one only after an upgrade, or once it is below its limit. */
+/** The wait before retrying a member that declined the stream. Such a member needs an upgrade, or is at its limit. */
 const declinedRestMs = 120_000;
 
 /** The part of `TcpFallback` that a `PeerFallback` uses. */
 export interface PeerFallbackOwner {
-  /** Whether the member has opened a stream to this node, which serves both directions. */
+  /** Whether the member has opened a stream to this node. Such a stream carries packets in both directions. */
   hasIncoming(): boolean;
   /** Counts a new stream against this node's rate limit. Returns false if the limit is reached. */
   mayOpen(): boolean;
@@ -28,8 +28,8 @@ export interface PeerFallbackOwner {
 }
 
 /**
- * The TCP fallback for one member that missed a ping. It tests UDP, and ends with the first ack, however late. If no
- * ack comes, it keeps a stream to the member open, and still pings by UDP from time to time.
+ * The TCP fallback for one member that missed a ping. The fallback pings by UDP, and ends with the first ack, however
+ * late. If no ack comes, it keeps a stream to the member open, and still pings by UDP from time to time.
  */
 export class PeerFallback {
   /** Defined while the stream is open. */
@@ -53,12 +53,12 @@ export class PeerFallback {
     this.testUdp({});
   }
 
-  /** Whether its stream is open, or being opened. */
+  /** Whether this node's stream to the member is open, or being opened. */
   get hasStream(): boolean {
     return this.dialled !== undefined;
   }
 
-  /** Closes the stream. Another one is opened unless UDP works by then, or the member has opened one. */
+  /** Closes the stream and tests UDP. If UDP still fails and the member has opened no stream, opens a new stream. */
   reconnect(): void {
     if (!this.hasFoundBlock) return;
     this.stop();
@@ -97,8 +97,8 @@ export class PeerFallback {
       this.testUdp({ pings: 1, waitMs: retestTimeouts * options.probeTimeoutMs });
       return;
     }
-    // Ping once more while connecting. A member that was only paused or cut off answers before it accepts the stream,
-    // which ends the fallback.
+    // Ping once more while connecting. A member that was only paused or cut off answers before it accepts the stream.
+    // That answer ends the fallback.
     this.testUdp({ pings: 1 });
     this.dialled ??= channels.open(this.peer, packetService, {
       opened: () => {

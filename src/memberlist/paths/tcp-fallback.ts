@@ -15,13 +15,13 @@ import type { PathTests } from "./path-tests.ts";
 import { PeerFallback, packetService } from "./peer-fallback.ts";
 
 /**
- * Each new stream starts tests of this many other members. If the firewall is in front of this node, the tests reach
- * all members within seconds, where probes need a second for each. Otherwise they end after one ping.
+ * Each new stream starts UDP tests of this many other members. If a firewall blocks this node, the tests cover all
+ * members within seconds, whereas probes need a second per member. If UDP works, each test ends after one ping.
  */
 const testsPerStream = 4;
 /**
  * The rate limit for UDP tests and new streams, in tokens. Each test or stream costs `OverloadDetector.factor` squared.
- * So at a factor of 8, a node begins two at once, and then one every 4 seconds.
+ * So at a factor of 8, a node can begin two tests or streams at once, and then one every 4 seconds.
  */
 const budget = { perSecond: 16, atOnce: 128 } as const;
 const warningIntervalMs = 60_000;
@@ -32,8 +32,8 @@ export interface TcpFallbackDeps extends MemberDeps {
 }
 
 /**
- * Carries packets over streams to members that UDP does not reach. The node that finds the block opens the stream, and
- * closes it when UDP works again: see `PeerFallback`. Both ends send their packets over it, including probes.
+ * Carries packets over streams to members that UDP does not reach. The node that finds UDP blocked opens the stream,
+ * and closes it when UDP works again: see `PeerFallback`. Both ends send all packets over the stream, including probes.
  */
 export class TcpFallback {
   private readonly deps: TcpFallbackDeps;
@@ -52,7 +52,7 @@ export class TcpFallback {
     this.receive = (from, packet) => receive(from, packet, deps.clock.monotonicMs());
     this.budget = new TokenBucket(deps.clock, budget.perSecond, budget.atOnce);
     const { fallbackStreamsMax, streamPings } = deps.options;
-    // Use at most a third of the incoming streams. With a low open-file limit, calls, probes and joins need the rest.
+    // Use at most a third of incoming streams. If the open-file limit is low, calls, probes and joins need the rest.
     const share = Math.floor((deps.transport.acceptedStreamsMax ?? Number.POSITIVE_INFINITY) / 3);
     this.streamsMax = streamPings ? Math.min(fallbackStreamsMax, share) : 0;
     if (this.streamsMax > 0)
@@ -75,14 +75,14 @@ export class TcpFallback {
 
   /**
    * Ends the member's fallback. An ack by UDP, however late, proves that UDP works in both directions, because pings
-   * over a stream are answered over the stream. Other packets prove only one direction. So does the dummy ack with
-   * which `PathTests` pads a ping, and which has the number `streamSequence`.
+   * over a stream are answered over the stream. Other packets prove only one direction. An ack with the number
+   * `streamSequence` is ignored too, because it is only the padding of a ping from `PathTests`.
    */
   recordUdpAck(from: Endpoint, ack: Ack): void {
     if (this.fallbacks.size > 0 && ack.sequence !== streamSequence) this.fallbacks.get(formatEndpoint(from))?.end();
   }
 
-  /** Whether the member has a stream, or is about to get one. */
+  /** Whether this node has opened a fallback stream to the member, or is about to open one. */
   covers(member: Member): boolean {
     return this.fallbacks.get(formatEndpoint(member))?.hasFailed === false;
   }
@@ -151,7 +151,7 @@ export class TcpFallback {
     channel.stayIdle();
     this.greet(channel);
     this.route(key);
-    // If both nodes have opened a stream to each other, the node with the higher name closes its own.
+    // If both nodes have opened a stream, the node with the higher name closes the stream that it opened.
     if (this.incoming.has(key) && options.nodeName > channel.peer.name) this.fallbacks.get(key)?.reconnect();
     for (const other of peers.forGossip(testsPerStream, (name) => this.isUntested(membership.find(name))))
       this.test(other);
@@ -174,7 +174,7 @@ export class TcpFallback {
     channel.send(sealPacket(messages, envelopes.sealing(), false));
   }
 
-  /** Chooses the stream for a member's packets, or none. An incoming stream is preferred, because it is the newer. */
+  /** Chooses the stream for a member's packets, or none. An incoming stream is newer than an outgoing one, and wins. */
   private route(key: string): void {
     const { logger, metrics, packets } = this.deps;
     const before = packets.streams.get(key);
@@ -193,8 +193,8 @@ export class TcpFallback {
   }
 
   /**
-   * Logs a new stream. One firewall causes many streams, so only the first in a minute causes a warning, and a
-   * push/pull that makes up for lost gossip.
+   * Logs a new stream. One firewall causes many streams, so only the first stream in a minute is logged as a warning.
+   * That stream also starts a push/pull, which makes up for lost gossip.
    */
   private report(peer: ChannelPeer, isIncoming: boolean): void {
     const { clock, logger, pushPull } = this.deps;

@@ -3,7 +3,7 @@ import type { Timer, Timers } from "../../base/host.ts";
 import { dropOldest } from "../../base/limits/oldest.ts";
 import type { Ack, Nack } from "../../wire/messages.ts";
 
-/** The number of unanswered pings whose acks are still recognized as late. */
+/** This many timed-out pings are remembered, so that their acks can be recognized as late. */
 const overdueMax = 64;
 
 /** Callbacks for the answers to a ping. */
@@ -47,7 +47,7 @@ export class AckWaiters {
     return sequence;
   }
 
-  /** Unknown acks have no effect. */
+  /** Ignores an ack with an unknown sequence number. */
   receiveAck(from: Endpoint, ack: Ack, atMs: number): void {
     if (this.overdue.delete(ack.sequence)) this.late(from);
     const entry = this.waiting.get(ack.sequence);

@@ -2,7 +2,7 @@ import type { Metrics } from "../../base/host.ts";
 
 /**
  * This node's own health (Lifeguard's local health multiplier). A slow or badly connected node misses acks through its
- * own fault. With a worse score, it waits longer before it suspects others.
+ * own fault. With a worse score, the node waits longer before it suspects others.
  *
  * The score is from 0 (healthy) to `multiplierMax - 1`. A `multiplierMax` of 1 turns this part of Lifeguard off.
  */
@@ -28,7 +28,7 @@ export class Awareness {
     this.metrics.gauge("memberlist.health.score", score);
   }
 
-  /** Lengthens a timeout according to the health score: unchanged if healthy, and at most `multiplierMax` times. */
+  /** Lengthens a timeout according to the health score: by a factor from 1 (healthy) to `multiplierMax`. */
   scale(timeMs: number): number {
     return timeMs * (this.current + 1);
   }

@@ -2,19 +2,19 @@ import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { Clock, Host } from "../../base/host.ts";
 import type { Awareness } from "./awareness.ts";
 
-/** The `factor` after a late ack, and the `slowdown` in an overload. It equals the worst default health multiplier. */
+/** `factor` after a late ack, and `slowdown` in an overload. It equals the default of `awarenessMaxMultiplier`. */
 const lateFactor = 8;
 /** A late ack raises `factor` for this many probe intervals. */
 const lateForProbes = 10;
-/** After late acks from two different members, `isOverload` is true for this many times `lateForProbes` intervals. */
+/** After late acks from two members, `isOverload` stays true for `overloadMult * lateForProbes` probe intervals. */
 const overloadMult = 6;
-/** Smaller clusters never count as overloaded. Their gossip cannot keep an overload going, so they need no slowdown. */
+/** Clusters with fewer members never count as overloaded. They gossip too little to prolong an overload. */
 const crowdMin = 32;
 
 /**
  * Detects that this node or the cluster is slow, from the health score and from late acks. Slow members look as if they
- * had failed or were behind a firewall, and each reaction to that adds load. So other modules do less optional work as
- * `factor` grows.
+ * had failed or were behind a firewall, and reacting to such false signs adds load. So other modules do less optional
+ * work as `factor` grows.
  */
 export class OverloadDetector {
   private readonly awareness: Awareness;
@@ -51,7 +51,7 @@ export class OverloadDetector {
     );
   }
 
-  /** The multiplier for probe and gossip times. At their normal rate, these packets would prolong an overload. */
+  /** The multiplier for probe and gossip times. At the normal rate, probes and gossip would prolong an overload. */
   get slowdown(): number {
     return this.isOverload ? lateFactor : 1;
   }

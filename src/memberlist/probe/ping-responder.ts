@@ -7,7 +7,7 @@ import type { PathTests } from "../paths/path-tests.ts";
 import { reportPing } from "../sync/seed-pinger.ts";
 import { encodePing } from "./pings.ts";
 
-/** The limit for pings that this node relays at the same time. Without it, small requests could fill its memory. */
+/** The most pings that this node relays at the same time. Without a limit, small requests could fill the memory. */
 const relaysMax = 1024;
 
 interface PingResponderDeps extends Deps {

@@ -32,19 +32,19 @@ export class ProbeOrder {
    */
   insert(id: number): void {
     this.append(id);
-    // The member at that place goes to the end, as in HashiCorp's memberlist.
+    // The displaced member goes to the end, as in HashiCorp's memberlist.
     if (this.count > 1) swap(this.ids, this.count - 1, this.random.below(this.count - 1));
   }
 
   /**
    * Returns the next member to probe, if there is one. At the end of a round, `remaining` returns the ids for the next
-   * round. Only then may it remove members from the table.
+   * round. Members may be removed from the table only during that call of `remaining`.
    */
   next(isTarget: (id: number) => boolean, remaining: () => Iterable<number>): number | undefined {
     const target = this.findAhead(isTarget);
     if (target !== undefined) return target;
     this.startRound(remaining());
-    // Only one new round, since there may be no target at all.
+    // Do not loop over further rounds, because there may be no target at all.
     return this.findAhead(isTarget);
   }
 

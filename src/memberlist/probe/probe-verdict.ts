@@ -6,7 +6,7 @@ export type Evidence =
   | { readonly kind: "ack"; readonly atMs: number }
   /** A relay (a member that was asked to ping the target) reported that it got no ack either. */
   | { readonly kind: "nack" }
-  /** The member answered over a stream, where packets failed. */
+  /** The member answered a ping over TCP, after the UDP ping had failed. */
   | { readonly kind: "stream-ack" }
   /** The ping did not even leave this host. */
   | { readonly kind: "unsent" }
@@ -21,12 +21,12 @@ export type ProbeVerdict =
   | { readonly kind: "suspect"; readonly healthDelta: number };
 
 /**
- * Judges the evidence of a probe. An ack by packet ends the probe at once. An answer over a stream counts only when the
- * time is up, because until then an ack may still arrive.
+ * Decides whether a probed member is alive or suspect. An ack by packet ends the probe at once. An answer over a stream
+ * counts only when the time is up, because until then an ack by packet may still arrive.
  *
  * The health deltas are Lifeguard's. A successful probe improves this node's score by one. After a failed probe, each
- * relay that did not send its nack makes the score worse, because this node did not reach it either. If no relay could
- * send a nack, the failed probe itself counts one.
+ * relay that did not send its nack makes the score worse, because this node did not reach that relay either. If no
+ * nacks were expected, the failed probe worsens the score by one.
  */
 export function decideProbe(evidence: readonly Evidence[], nacksExpected: number): ProbeVerdict {
   let sent = true;

@@ -15,8 +15,8 @@ import { encodeIndirectPing, encodePing } from "./pings.ts";
 import { decideProbe, type Evidence, type ProbeVerdict } from "./probe-verdict.ts";
 
 /**
- * Limits the nacks that one probe stores. It expects only a few, but an attacker who guesses the sequence number could
- * send any number.
+ * Limits the nacks that one probe stores. A probe expects only a few, but an attacker who guesses the sequence number
+ * could send any number.
  */
 const evidenceMax = 64;
 
@@ -32,7 +32,7 @@ interface Probe {
   readonly startedMs: number;
   /** The time for the whole probe: the probe interval, scaled by this node's own health. */
   readonly limitMs: number;
-  /** The stream that has carried the ping in place of UDP. */
+  /** The TCP fallback stream that carried the ping. Undefined if the ping went by UDP. */
   readonly stream: Channel | undefined;
   readonly evidence: Evidence[];
   nacksExpected: number;
@@ -45,15 +45,15 @@ interface Probe {
 
 /**
  * SWIM's failure detector. Once an interval it pings the next member of a shuffled round. If no ack comes within the
- * ping timeout, it asks a few other members to ping that one, and sends a ping over a stream. `decideProbe` judges the
- * evidence.
+ * ping timeout, the prober asks a few other members to ping the target, and sends a ping over a stream. `decideProbe`
+ * decides from the results whether the target is alive.
  *
  * One regular probe runs at a time. An unhealthy node's probe may take longer than an interval, and is followed by the
  * next one at once. If an agent probes a program (see `Delegates.isProgram`), it also probes another agent. Such extra
  * probes do not change the health score.
  *
- * Bad health only extends the limit of the whole probe, for the relays and the stream. A longer ping timeout would not
- * bring a lost packet back. In an overload, acks are late and not lost, so both times grow.
+ * A bad health score extends the time for the relays and the stream, but not the ping timeout. A longer ping timeout
+ * would not bring a lost packet back. In an overload, acks are late and not lost, so both times grow.
  */
 export class Prober {
   private readonly deps: ProberDeps;
@@ -104,7 +104,7 @@ export class Prober {
     if (target === undefined) return;
     this.current = this.probe(target);
     if (!this.isAgentProbingProgram(target)) return;
-    // This turn went to a program. Probe an agent too, so that programs do not make probes between agents rarer.
+    // The target is a program attached to an agent. Probe an agent too, or agents would probe each other less often.
     const agent = peers.nextAgent();
     if (agent !== undefined) this.probe(agent);
   }
@@ -163,7 +163,7 @@ export class Prober {
     const { delegates, options, overload } = this.deps;
     const roundTripMs = Math.max(0, atMs - probe.startedMs);
     const isLate = probe.pingTimer === undefined || (overload.isOverload && roundTripMs > options.probeTimeoutMs);
-    // A late ack may come from a relay, and its round trip means nothing.
+    // A late ack may come from a relay, so its round-trip time is not reported.
     if (!isLate) delegates.ping?.pingCompleted(probe.target, roundTripMs, payload);
     else if (probe.isPingAnswered) overload.recordLateAck(from);
     this.learn(probe, { kind: "ack", atMs });
@@ -252,9 +252,9 @@ export class Prober {
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
     if (!isOfRound) return;
-    // Change the health score only after the suspicion is queued. The probe of any failed member can worsen the score,
-    // and a bad score would delay the suspicion's gossip. A program whose machine may be off does not worsen it:
-    // the programs of a dead machine fail by the dozen, and may be the relays too.
+    // Change the health score only after the suspicion is queued. Probing any failed member can worsen the score, which
+    // would delay the suspicion's gossip. Keep the score as it is if the target is a program whose machine may be off.
+    // Dozens of programs can fail with one machine, and the probe's relays may be among them.
     const mayBeOff = verdict.kind === "suspect" && !stillOpen;
     if (!(mayBeOff && this.isAgentProbingProgram(probe.target))) awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {

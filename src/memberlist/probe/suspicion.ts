@@ -19,21 +19,20 @@ export interface SuspicionOptions {
   expired(confirmations: number): void;
 }
 
-/** A node that suspects a member, and when this node heard of that. */
+/** A node that suspects a member, and when this node learnt of that suspicion. */
 export interface Accuser {
   readonly name: string;
   readonly sinceMs: number;
 }
 
 /**
- * One suspected member with its time to refute, which is Lifeguard's dynamic suspicion timeout. It begins with the
- * longest time, because the fault may be at this node. Each other node that suspects the member independently shortens
- * it.
+ * The timeout within which a suspected member must refute (Lifeguard's dynamic suspicion timeout). The timeout starts
+ * at its maximum, because this node may be at fault. Each other node that also suspects the member shortens it.
  */
 export class Suspicion {
   readonly startedMs: number;
   private readonly options: SuspicionOptions;
-  /** In order of arrival. The first one began the suspicion, and does not count as a confirmation. */
+  /** When this node heard of each accuser. The first accuser began the suspicion, and is not a confirmation. */
   private readonly accusersByName = new Map<string, number>();
   private timer: Timer;
   private running = true;
@@ -55,7 +54,7 @@ export class Suspicion {
 
   /**
    * Records that node `from` suspects the member, too. Returns true if this confirmation is new and shortens the
-   * suspicion. The caller should then gossip it.
+   * suspicion. The caller should then gossip the confirmation.
    */
   confirm(from: string): boolean {
     const { clock, wanted, minMs, maxMs } = this.options;

@@ -6,13 +6,13 @@ import { type Accuser, Suspicion } from "./suspicion.ts";
 /** A suspected member. Times are in milliseconds since 1970. */
 export interface SuspectedMember {
   readonly name: string;
-  /** When this node began to suspect it. */
+  /** When this node began to suspect the member. */
   readonly sinceMs: number;
-  /** The nodes that suspect the member, each with the time when this node heard of it. The earliest comes first. */
+  /** The nodes that suspect the member, each with the time when this node learnt of its suspicion. Earliest first. */
   readonly accusers: readonly Accuser[];
 }
 
-/** The suspected members. A suspicion ends by `end`, or by `expired` if the member did not refute in time. */
+/** The suspected members. If a member does not refute in time, the callback `expired` is called. */
 export class Suspicions {
   private readonly deps: Deps;
   private readonly expired: (name: string) => void;
@@ -47,7 +47,7 @@ export class Suspicions {
     const { clock, options, peers, table, timers } = this.deps;
     assert(name !== options.nodeName, "a node refutes a suspicion of itself");
     const nodeCount = table.length;
-    // If the suspect is an agent, count only agents as possible confirmers. Its programs may have failed with it.
+    // If the suspect is an agent, count only agents as confirmers. Its attached programs may have failed too.
     const isProgram = peers.isProgram(table.descriptorOf(table.find(name)));
     const witnessCount = isProgram ? nodeCount : peers.countAgents(options.suspicionMult);
     const wanted = confirmationsWanted(options.suspicionMult, witnessCount);
@@ -58,7 +58,7 @@ export class Suspicions {
     this.running.set(name, new Suspicion({ clock, timers, from, wanted, minMs, maxMs, isOverload, expired }));
   }
 
-  /** True if the confirmation should be passed on: see `Suspicion.confirm`. */
+  /** Returns true if the caller should gossip the confirmation: see `Suspicion.confirm`. */
   confirm(name: string, from: string): boolean {
     return this.running.get(name)?.confirm(from) ?? false;
   }

@@ -1,7 +1,7 @@
 /**
- * Decides whether the answer on a stream begins with the label. HashiCorp's memberlist refuses it there, and older
- * versions of serf-ts demand it. Their requests look the same, but each writes its own answers in the form that it
- * expects. So a node with a label first pings the node that opened the stream, and copies the form of its answer.
+ * Decides whether an answer on a stream begins with the cluster's label. HashiCorp's memberlist rejects a labelled
+ * answer, but older serf-ts versions require the label. A request does not show which program sent it, but each
+ * program answers in the form that it expects. So a node with a label pings the requester, and copies the ack's form.
  */
 
 import { encodeMessage } from "../../wire/codecs.ts";
@@ -11,8 +11,8 @@ import { streamSequence } from "../probe/pings.ts";
 import { StreamConversation } from "./stream-client.ts";
 
 /**
- * Calls `done` now, or when the returned conversation is over. If the opener's kind is unclear, the answer gets the
- * label, which all versions of serf-ts accept.
+ * Calls `done` at once, or returns a ping to the requester and calls `done` when that ping ends. If the ping gets no
+ * reply, the answer gets the cluster's label, which all versions of serf-ts accept.
  */
 export function decideAnswerLabel(
   deps: Deps,
@@ -32,7 +32,7 @@ export function decideAnswerLabel(
     compose: () =>
       encodeMessage({ kind: "ping", sequence: 1, node: "", sourceAddress: "", sourcePort: 0, sourceNode: "" }),
     answered: true,
-    // Wait only half as long if the request is a ping, because its sender gives up at the end of its probe interval.
+    // Wait only half as long if the request is a ping, because the requester gives up after one probe interval.
     limitMs: options.probeTimeoutMs / (request.kind === "ping" ? 2 : 1),
     done: ({ kind }) => done(kind !== "reply" || conversation.isAnswerLabelled),
   });

@@ -26,7 +26,7 @@ export function isSeedCommand(seed: string): boolean {
 
 /**
  * Reads `srv:_service._protocol.name`, or `[name/]host[:port]`: "10.0.0.1", "web-1/10.0.0.1:7946",
- * "seeds.example:7000", "[fe80::1]:7946", "fe80::1". An IPv6 address with a port needs brackets; without them every
+ * "seeds.example:7000", "[fe80::1]:7946", "fe80::1". An IPv6 address with a port needs brackets. Without them, every
  * colon belongs to the address. HashiCorp's memberlist reads hosts and ports the same way.
  */
 export function parseJoinAddress(

@@ -19,9 +19,9 @@ export interface JoinSyncDeps extends Deps {
 /**
  * Runs extra push/pulls soon after a start or a join, as long as gossip brings new members.
  *
- * If many nodes start together, each of them knows few others at first, so that some joins do not reach all nodes.
+ * If many nodes start together, each knows few others at first, so the gossip about some joins misses some nodes.
  * Without these exchanges, a node could lack members until the next regular push/pull, minutes later. HashiCorp's
- * memberlist waits, and so does a node with `dissemination: "timer"`.
+ * memberlist runs no extra push/pulls, and neither does a node with `dissemination: "timer"`.
  */
 export class JoinSync {
   private readonly deps: JoinSyncDeps;

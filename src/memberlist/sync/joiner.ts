@@ -9,9 +9,9 @@ import type { PushPull } from "./push-pull.ts";
 import { SeedPinger } from "./seed-pinger.ts";
 import type { AnswerMerge } from "./state-merger.ts";
 
-/** If an address has not answered within this time, the next one is tried too, because the machine may be off. */
+/** If an address has not answered within this time, its machine may be off, so the next address is tried too. */
 const patienceMs = 500;
-/** Each time `patienceMs` passes without an answer, a `Search` starts twice as many addresses, up to this number. */
+/** Each time `patienceMs` passes without an answer, a `Search` tries twice as many addresses, up to this number. */
 const widthMax = 8;
 
 /** An address that a join did not reach. */
@@ -24,20 +24,20 @@ export interface JoinFailure {
 
 /** The result of a join. */
 export interface JoinResult {
-  /** The number of nodes that were reached. One is enough. A name with several addresses counts for each. */
+  /** The number of nodes reached. The join succeeded if it is at least 1. Each address of a host name counts. */
   readonly joined: number;
   /** True if an address led back to this node. It counts neither as joined nor as a failure. */
   readonly reachedSelf?: boolean;
   readonly failures: readonly JoinFailure[];
 }
 
-/** Makes a join end with the first node that answers. An index is a place in the list of addresses. */
+/** Makes a join end with the first node that answers. Each `index` is a position in the list of addresses. */
 export interface Search {
   /** Whether to join a node with this name, although the join address (`name/host`) gives another name. */
   accepts(name: string): boolean;
   /**
-   * If defined, this is used instead of `accepts`. It decides from the other node's state whether to join it, before
-   * that node learns anything about this one.
+   * If defined, replaces `accepts`. Decides from the other node's `state` whether to join that node, before that node
+   * learns anything about this node.
    */
   approves?(index: number, state: StateExchange): boolean;
   trying(index: number): void;
@@ -89,9 +89,9 @@ export class Joiner {
   }
 }
 
-/** The lookup of an address, or the exchange with one of its endpoints. */
+/** One step of a join: resolving a join address, or a push/pull with one of the resolved endpoints. */
 interface Step {
-  /** The place of the address in the list. */
+  /** The position of the address in the list that was passed to `join`. */
   readonly index: number;
   readonly address: string;
   readonly target?: { readonly endpoint: Endpoint; readonly nodeName: string };
@@ -110,7 +110,7 @@ class JoinAttempt {
   private readonly failures: (Step & JoinFailure)[] = [];
   private joined = 0;
   private reachedSelf = false;
-  /** The number of addresses to start together when `patienceMs` runs out. It grows only in a `Search`. */
+  /** The number of addresses to try together when `patienceMs` runs out. It grows only in a `Search`. */
   private width = 1;
   private timer: Timer | undefined;
 
@@ -192,8 +192,8 @@ class JoinAttempt {
   }
 
   /**
-   * Whether this is a live member at that address. A join accepts such a node under any name: names are checked to keep
-   * clusters apart, and joining a known member cannot merge two clusters.
+   * Whether `name` is a live member at `endpoint`. A join accepts such a member even if the join address gives another
+   * name. Names are checked to keep clusters apart, and joining a known member cannot merge two clusters.
    */
   private isMemberAt(name: string, endpoint: Endpoint): boolean {
     const { table } = this.deps;

@@ -21,8 +21,8 @@ type ExchangeDone = (problem: string | undefined, reachedSelf: boolean) => void;
  * Anti-entropy: at a long interval, this node and a random member exchange everything they know. This repairs what
  * gossip lost and what happened during a partition. A join is the same exchange with the first known address.
  *
- * A node recognizes itself by its own push/pull, not by its address. A load balancer, another interface or `127.0.1.1`
- * in `/etc/hosts` can lead back to it.
+ * A join address can lead back to this node: through a load balancer, another interface or `127.0.1.1` in `/etc/hosts`.
+ * So the node detects a join with itself by receiving its own push/pull, not by comparing addresses.
  */
 export class PushPull {
   private readonly deps: MergerDeps;
@@ -31,7 +31,7 @@ export class PushPull {
   private readonly merger: StateMerger;
   /** The number of joins that arrived here and came from this node itself. */
   private ownJoins = 0;
-  /** The data of the layer above in the joins that are under way. */
+  /** The user state that this node sent in each running join. It identifies a join that comes back to this node. */
   private readonly sentInJoins = new Map<StreamConversation, Uint8Array>();
 
   constructor(deps: MergerDeps) {
@@ -61,10 +61,10 @@ export class PushPull {
   }
 
   /**
-   * Finds out whether the node at `to` has this name, or one that `accepts` allows. A push/pull does not name its
-   * receiver, so a wrong node would merge it. This method sends a ping, which only the named node answers. A node that
-   * closes the stream has another name, or a protocol below 3. It is asked for its list with an empty push/pull, from
-   * which it learns nothing. `done` is called as in `exchange`.
+   * Finds out whether the node at `to` has `name`, or a name that `accepts` allows. A push/pull does not name its
+   * receiver, so even a wrong node would merge the state. This method sends a ping, which only the named node answers.
+   * A node that closes the stream has another name, or a protocol below 3. An empty push/pull, which reveals nothing,
+   * then fetches that node's member list to look up its name. `done` is called as in `exchange`.
    */
   checkName(
     to: Endpoint,
@@ -85,7 +85,7 @@ export class PushPull {
     });
   }
 
-  /** Gets the state of the node at `to`, or the problem, with an empty push/pull. `done` is called as in `exchange`. */
+  /** Sends `to` an empty push/pull. `done` gets that node's state or an error, and is called as in `exchange`. */
   readState(to: Endpoint, done: (state: StateExchange | string) => void): void {
     this.ask(to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }), (outcome) => {
       if (outcome.kind !== "reply") done(failureText(outcome));
@@ -130,7 +130,7 @@ export class PushPull {
         this.sentInJoins.delete(conversation);
         metrics.sample("memberlist.pushPullNode", clock.monotonicMs() - startedMs);
         if (outcome.kind !== "reply") done(failureText(outcome), false);
-        // The join reached this node itself if its own join arrived here meanwhile, and the reply lists it first.
+        // This node has joined itself if it received its own join meanwhile, and the reply lists this node first.
         // The reply alone is not proof, because HashiCorp Serf lists members in any order.
         else if (this.ownJoins > ownJoins && this.beginsWithSelf(outcome.message)) done(undefined, true);
         else this.receiveReply(outcome.message, { join, mergeAnswer }, (problem) => done(problem, false));
@@ -139,7 +139,7 @@ export class PushPull {
     this.running.add(conversation);
   }
 
-  /** This node's state as an answer. `received` is the user state of the other side. */
+  /** Encodes this node's state as the answer to a push/pull. `received` is the user state of the other side. */
   encodeLocalState(join: boolean, received: Uint8Array): Uint8Array {
     return this.encode(join, this.deps.delegates.userData?.localState(join, received) ?? emptyBytes);
   }
@@ -152,9 +152,7 @@ export class PushPull {
     return message;
   }
 
-  /**
-   * Merges the state of another node. `done` gets the reason if all of it was refused, and is not called after `stop`.
-   */
+  /** Merges another node's state. `done` gets the reason if the state was refused, and is not called after `stop`. */
   merge(exchange: StateExchange, done: (problem: string | undefined) => void): void {
     const isOwn = exchange.join && this.beginsWithSelf(exchange);
     if (isOwn) this.ownJoins += 1;
@@ -166,8 +164,8 @@ export class PushPull {
   }
 
   /**
-   * Exchanges everything with a random member, with a preferred one if possible. `done` is called once, later, and not
-   * after `stop`. Returns false if there is no other member.
+   * Exchanges everything with a random member, if possible one that passes `isPreferred`. `done` is called once, later,
+   * and not after `stop`. Returns false if there is no other member.
    */
   exchangeNow(done: (succeeded: boolean) => void, isPreferred?: (name: string) => boolean): boolean {
     const { logger, peers } = this.deps;
@@ -181,7 +179,7 @@ export class PushPull {
     return true;
   }
 
-  /** Whether the first listed member is this node, as in each state that it sends. */
+  /** Whether the message lists this node first. This node lists itself first in every push/pull that it sends. */
   private beginsWithSelf(message: StreamMessage): boolean {
     const { advertised, knownPort, options } = this.deps;
     const first = message.kind === "push-pull" ? message.nodes[0] : undefined;

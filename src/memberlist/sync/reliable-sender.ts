@@ -4,7 +4,7 @@ import { encodeStreamUserMessage } from "../../wire/stream-envelope.ts";
 import type { Deps } from "../deps.ts";
 import { StreamConversation } from "./stream-client.ts";
 
-/** Called once: without an error when the peer has taken the message, otherwise with SEND_FAILED or NOT_RUNNING. */
+/** Called once: without an error when the peer has read the message, otherwise with SEND_FAILED or NOT_RUNNING. */
 export type SendDone = (error?: SerfError) => void;
 
 /** Sends messages of the layer above, each over its own stream. */
@@ -16,9 +16,7 @@ export class ReliableSender {
     this.deps = deps;
   }
 
-  /**
-   * `done` is called once, never synchronously: when the peer has taken the message and closed, or with SEND_FAILED.
-   */
+  /** `done` is called once, never synchronously: when the peer has read the message and closed, or with SEND_FAILED. */
   send({ address, port }: Endpoint, message: Uint8Array, done: SendDone): void {
     // Encoded now, because the caller can reuse its buffer before the stream is open.
     const encoded = encodeStreamUserMessage(message);

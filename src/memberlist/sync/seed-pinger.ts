@@ -9,7 +9,7 @@ import type { StreamConversation } from "./stream-client.ts";
 /** The sequence number of seed pings. No probe uses it, so their acks are ignored. */
 const unusedSequence = 0;
 
-/** Sends seed pings. These only give the receiver this node's address, in case it has restarted and knows none. */
+/** Sends "seed pings", which only announce this node's address, in case the receiver restarted and knows no member. */
 export class SeedPinger {
   private readonly deps: Deps;
   private readonly running = new Set<StreamConversation>();
@@ -35,7 +35,7 @@ export class SeedPinger {
   }
 }
 
-/** Reports a ping that is for this node to the layer above, if its sender can be joined. */
+/** Reports a received ping to the layer above, if the sender is another node with an address that can be joined. */
 export function reportPing({ allowed, delegates, options }: Deps, ping: Ping): void {
   const { node, sourceAddress: address, sourceNode: name, sourcePort: port } = ping;
   if (delegates.pinged === undefined || address === "" || port === 0 || name === options.nodeName) return;

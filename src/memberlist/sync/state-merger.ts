@@ -7,28 +7,28 @@ import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
 import type { OwnName } from "../members/own-name.ts";
 
-/** The cost of a record that may be new, compared with one that is known already. */
+/** The cost of merging a member record that may be new. An already known record costs 1. */
 const newRecordCost = 16;
 /**
  * The merge cost allowed in one turn of the event loop, about ten milliseconds of work. Then packets and timers are
  * handled. A state of up to 512 new members is merged in one turn.
  */
 const costPerTurn = 512 * newRecordCost;
-/** The limit on records in all waiting states, equal to the limit of one message. */
+/** The limit on member records in all states that wait to be merged. One message may hold as many. */
 const waitingRecordsMax = 2 ** 20;
 
 export interface MergerDeps extends MemberDeps {
   readonly names: Pick<OwnName, "receiveListing">;
 }
 
-/** Merges the data of the layer above in the answer to one join, in place of `UserDataDelegate.mergeInSlices`. */
+/** Merges the user state that a join's answer brings. For that join, it replaces `UserDataDelegate.mergeInSlices`. */
 export type AnswerMerge = (state: Uint8Array) => Iterator<unknown>;
 
 interface RemoteState {
   readonly nodes: readonly NodeStateRecord[];
   readonly userState: Uint8Array;
   readonly join: boolean;
-  /** This node has begun the push/pull. */
+  /** The state is the answer to a push/pull that this node began. */
   readonly isAnswer?: boolean;
   readonly mergeAnswer?: AnswerMerge | undefined;
   readonly done: (problem: string | undefined) => void;
@@ -42,12 +42,12 @@ export class StateMerger {
   private readonly deps: MergerDeps;
   private readonly waiting: RemoteState[] = [];
   private waitingRecords = 0;
-  /** The number of merged records of the first waiting state. */
+  /** How many member records of `waiting[0]` are merged so far. */
   private merged = 0;
-  /** The unfinished merge, by the layer above, of the user data in the first waiting state. */
+  /** The layer above's unfinished merge of `waiting[0].userState`. */
   private userMerge: Iterator<unknown> | undefined;
   private timer: Timer | undefined;
-  /** Whether the state that is being merged is from a join, at an "eager" node that knew no other member before. */
+  /** True if the current state comes from a join, this node knew no other member, and `dissemination` is "eager". */
   private isIntroduction = false;
   /**
    * Whether this node has had a push/pull. The member count does not show that, because gossip meant for an earlier
@@ -60,8 +60,8 @@ export class StateMerger {
   }
 
   /**
-   * Merges the members, and then the part of the layer above. `done` is called once, with the reason if the whole state
-   * was refused. If the state is small and no other one waits, the call is synchronous. `stop` cancels the call.
+   * Merges the members, and then the user state. `done` is called once, with the reason if the whole state was refused.
+   * If the state is small and no other state waits, `done` is called synchronously. It is not called after `stop`.
    */
   merge(state: RemoteState): void {
     if (this.waiting.length > 0 && this.waitingRecords + state.nodes.length > waitingRecordsMax) {
@@ -71,7 +71,7 @@ export class StateMerger {
     this.waiting.push(state);
     this.waitingRecords += state.nodes.length;
     if (this.waiting.length > 1) return;
-    // Begin a large state in the next turn of the event loop. This turn has already decoded it and encoded the answer.
+    // Begin a large state in the next turn of the event loop. This turn was spent on decoding and answering.
     if (state.nodes.length > costPerTurn) this.timer = this.deps.timers.after(0, () => this.begin(state));
     else this.begin(state);
   }
@@ -88,8 +88,8 @@ export class StateMerger {
       this.finish(state, problem);
       return;
     }
-    // Look at the record with this node's name first, before the merge makes this node refute it. Only a push/pull
-    // gives the address of a suspect or failed member, which shows whether the record is about another node.
+    // Check the record with this node's name before the merge refutes it. The record's address shows whether it is
+    // about another node of the same name. Gossip about a suspect or failed member carries no address.
     const { membership, options } = this.deps;
     const own = state.nodes.find(({ name }) => name === options.nodeName);
     const source = {
@@ -123,7 +123,7 @@ export class StateMerger {
     } else if (this.waiting[0] === state) this.timer = this.deps.timers.after(0, () => this.proceed(state));
   }
 
-  /** Runs one step of the layer above's merge of the user data. Returns true when that merge is complete. */
+  /** Has the layer above merge the next slice of the user state. Returns true when the whole user state is merged. */
   private proceedAbove({ userState, join, mergeAnswer }: RemoteState): boolean {
     const { userData } = this.deps.delegates;
     if (userState.length === 0 || userData === undefined) return true;

@@ -6,7 +6,7 @@ import type { Deps } from "../deps.ts";
 import { sealInTurn } from "./seal-in-turn.ts";
 import { StreamReader } from "./stream-reader.ts";
 
-/** The error for a stream that is closed without an answer. A member does that on a wrong label, or in an overload. */
+/** The error if a member closes a stream unanswered, as it does for another cluster's label or in an overload. */
 export const refusedSilently =
   "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port";
 
@@ -20,13 +20,13 @@ export interface StreamFailure {
 
 export type StreamOutcome =
   | { readonly kind: "reply"; readonly message: StreamMessage }
-  /** The peer took everything and closed without an answer, or ended a stream that was to stay open. */
+  /** The peer read the whole message and closed without an answer, or ended a stream that was to stay open. */
   | { readonly kind: "closed" }
   | StreamFailure;
 
 /**
- * True if the peer's host is up, and no process listens at that port. A proxy that accepts a stream and resets it says
- * nothing of the peer.
+ * True if the peer's host is up, and no process listens at that port. A reset after the stream was accepted does not
+ * count, because it may come from a proxy.
  */
 export function isRefused(outcome: StreamOutcome): boolean {
   return outcome.kind === "failed" && !outcome.opened && outcome.failure?.kind === "refused";
@@ -43,7 +43,7 @@ export interface StreamRequest {
   compose(): Uint8Array;
   /** Whether an answer is expected. If false, the peer only reads the message and closes the stream. */
   readonly answered: boolean;
-  /** Whether the stream stays open after this answer, until the peer ends it. Without this method it does not. */
+  /** Whether the stream stays open after this answer, until the peer ends it. The default is to close it. */
   staysOpen?(reply: StreamMessage): boolean;
   /** The time limit for connecting. The same limit then applies anew to sending the message and getting the answer. */
   readonly limitMs: number;
@@ -53,7 +53,7 @@ export interface StreamRequest {
 
 /** A stream that this node opens, for one message and at most one answer. */
 export class StreamConversation implements StreamHandler {
-  /** Whether the answer began with a label. */
+  /** Whether the answer began with a cluster's label. */
   isAnswerLabelled = false;
   private readonly deps: Deps;
   private readonly request: StreamRequest;

@@ -4,7 +4,7 @@ import type { StreamMessage } from "../../wire/messages.ts";
 import type { Opening } from "../../wire/packet-envelope.ts";
 import { StreamDecoder } from "../../wire/stream-decoder.ts";
 
-/** Reads the one message of a stream. A large message is read in slices, so that other work has its turn in between. */
+/** Reads the one message of a stream. A large message is read in slices, so that other work can run in between. */
 export class StreamReader {
   private readonly decoder: StreamDecoder;
   private readonly timers: Timers;

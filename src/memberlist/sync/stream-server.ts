@@ -27,8 +27,8 @@ export interface StreamServerDeps extends Deps {
 /**
  * Handles the streams that other nodes open, for a push/pull, a ping, or a message of the layer above. Each stream
  * brings one message and gets at most one answer. `streamsMax`, `unfinishedStreamBytesMax` and `streamTimeoutMs` limit
- * the resources that unknown peers can use. Only the streams of watchers and channels stay open: see `HeldStreams` and
- * `Channels`.
+ * the resources that unknown peers can use. Only channels (`Channels`) and the streams by which other nodes watch for
+ * a crash of this node (`HeldStreams`) stay open.
  */
 export class StreamServer {
   readonly deps: StreamServerDeps;
@@ -65,14 +65,14 @@ export class StreamServer {
     return bytes > this.deps.options.unfinishedStreamBytesMax;
   }
 
-  /** Counts a push/pull until its stream is closed. False above the limit. */
+  /** Counts a push/pull until its stream is closed. Returns false if `pushPullsMax` are already running. */
   admitPushPull(): boolean {
     if (this.pushPulls >= pushPullsMax) return false;
     this.pushPulls += 1;
     return true;
   }
 
-  /** Keeps the stream open for this watcher. False above the limit. */
+  /** Keeps the stream open so that the node `watcher` notices a crash. Returns false if there are too many watchers. */
   hold(incoming: IncomingStream, watcher: string): boolean {
     return this.held.admit(watcher, incoming) && this.open.delete(incoming);
   }
@@ -94,7 +94,7 @@ class IncomingStream implements StreamHandler {
   private isPushPull = false;
   /** The name of the node that keeps this stream open to notice a crash of this node: see `WatchedPeer`. */
   private watcher: string | undefined;
-  /** Gets the rest of the stream after a ping that opens a channel. */
+  /** If the stream's ping has opened a channel, this handler gets the rest of the stream. */
   private channel: StreamHandler | undefined;
   private labelCheck: StreamConversation | undefined;
   private sealing: Timer | undefined;
@@ -128,7 +128,7 @@ class IncomingStream implements StreamHandler {
     this.channel?.ended();
     if (this.watcher !== undefined) this.drop();
     if (this.answered) return;
-    // A stream without a byte is a health check, and is not logged.
+    // A stream that ends without sending a byte is a TCP health check, and is not logged.
     if (this.reader.receivedBytes === 0) this.drop();
     else this.reader.end();
   }
@@ -208,7 +208,7 @@ class IncomingStream implements StreamHandler {
     reportPing(this.server.deps, ping);
   }
 
-  /** The answer is composed before the merge, so that it has only what this node knew itself. */
+  /** Builds the answer before merging, so that the answer does not echo the peer's own data. */
   private answerPushPull(exchange: StateExchange): void {
     const { metrics, pushPull } = this.server.deps;
     metrics.sample("memberlist.size.remote", this.reader.receivedBytes);
@@ -224,7 +224,7 @@ class IncomingStream implements StreamHandler {
     });
   }
 
-  /** Sends the reason, except to nodes with another label, which belong to another cluster. */
+  /** Answers a rejected message with the reason. A node with another cluster's label gets no answer. */
   private refuse(problem: Rejected): void {
     this.record(problem);
     if (problem.reason === "wrong-label") this.drop();

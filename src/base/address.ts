@@ -21,10 +21,7 @@ export function formatEndpoint(endpoint: Endpoint): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/**
- * Parses an endpoint in the form that `formatEndpoint` returns. The returned address is in canonical form. Returns
- * undefined for any other input.
- */
+/** Parses the form that `formatEndpoint` returns, and makes the address canonical. Undefined for any other input. */
 export function parseEndpoint(text: string): Endpoint | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   if (match === null) return undefined;
@@ -102,7 +99,7 @@ function parseIpv6(text: string): Uint8Array | undefined {
   return bytes;
 }
 
-/** Parses groups: "fe80:0:1" gives three. An address may end with a dotted IPv4 address, which counts as two groups. */
+/** Parses the 16-bit groups of an IPv6 address: "fe80:0:1" has three. A dotted IPv4 address at the end has two. */
 function parseGroups(text: string, atEnd: boolean): number[] | undefined {
   if (text === "") return [];
   const groups: number[] = [];
@@ -130,9 +127,7 @@ function formatIpv4(bytes: Uint8Array, offset: number): string {
   return `${bytes[offset]}.${bytes[offset + 1]}.${bytes[offset + 2]}.${bytes[offset + 3]}`;
 }
 
-/**
- * Formats by RFC 5952: lower case, no leading zeros, and "::" for the first longest run of at least two zero groups.
- */
+/** Formats by RFC 5952: lower case, no leading zeros, and "::" for the first longest run of 2 or more zero groups. */
 function formatIpv6(bytes: Uint8Array): string {
   const groups: number[] = [];
   for (let i = 0; i < 8; i++) groups.push(readUint16(bytes, 2 * i));

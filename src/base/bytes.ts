@@ -45,8 +45,7 @@ export function utf8Length(text: string): number {
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
     if (unit < 0x80) continue;
-    // A surrogate pair is two units and four bytes. A lone surrogate that is not a stray byte becomes U+FFFD, three
-    // bytes.
+    // A surrogate pair (2 units) takes 4 bytes. A lone surrogate becomes U+FFFD (3 bytes), unless it is a stray byte.
     const isPair = unit >= 0xd800 && unit < 0xdc00 && (text.charCodeAt(i + 1) & 0xfc00) === 0xdc00;
     if (isPair) {
       bytes += 2;
@@ -117,10 +116,7 @@ export function viewBytes(bytes: Uint8Array, start: number, end: number): Uint8A
 /** The approximate memory overhead of a copy, in addition to the bytes themselves. */
 const copyOverheadBytes = 256;
 
-/**
- * Returns the same bytes for long-term storage. They are copied if they are a view of a much larger buffer, so that
- * this buffer can be freed.
- */
+/** Returns the bytes for long-term storage. A view of a much larger buffer is copied, so that buffer can be freed. */
 export function bytesToKeep(bytes: Uint8Array): Uint8Array {
   return bytes.buffer.byteLength - bytes.length <= copyOverheadBytes ? bytes : copyBytes(bytes);
 }

@@ -65,12 +65,12 @@ export const errorCodes = {
 /** One of the keys of `errorCodes`. */
 export type ErrorCode = keyof typeof errorCodes;
 
-/** True for one of the codes. Use it for codes that were read from a file or a connection. */
+/** True for a key of `errorCodes`. Use it for codes that were read from a file or a connection. */
 export function isErrorCode(text: string | undefined): text is ErrorCode {
   return text !== undefined && Object.hasOwn(errorCodes, text);
 }
 
-/** The options of a `SerfError` besides its code and message. */
+/** The options of a `SerfError` other than its code and message. */
 export interface SerfErrorOptions extends ErrorOptions {
   readonly hint?: string | undefined;
 }
@@ -82,8 +82,8 @@ export interface SerfErrorOptions extends ErrorOptions {
 export class SerfError extends Error {
   readonly code: ErrorCode;
   /**
-   * The next step, as a sentence, if `message` must keep the text of HashiCorp Serf. The command prints it on a
-   * separate line on stderr.
+   * The next step, as a sentence, if `message` must keep the text of HashiCorp Serf. The `serf` command prints the hint
+   * on a separate line on stderr.
    */
   readonly hint?: string;
 
@@ -95,7 +95,6 @@ export class SerfError extends Error {
   }
 }
 
-/** Returns the message of any thrown value. */
 export function messageOf(thrown: unknown): string {
   // `instanceof` is not enough: under jest, the errors of Node's own modules come from another JavaScript realm.
   const isError = thrown instanceof Error || Object.prototype.toString.call(thrown) === "[object Error]";
@@ -112,5 +111,5 @@ export function unreachable(value: never): never {
   throw new Error(`serf-ts bug: unexpected ${JSON.stringify(value)}`);
 }
 
-/** The value of a `problem` field that means "no problem". In reports, RPC bodies and saved records it is a string. */
+/** The value of a `problem` field that means "no problem". Reports, RPC bodies and saved records need a string. */
 export const noProblem = "";

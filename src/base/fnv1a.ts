@@ -1,7 +1,7 @@
 const offsetBasis = 0x811c9dc5;
 const prime = 0x01000193;
 
-/** The FNV-1a hash of bytes, 32 bits wide. `start` continues an earlier hash. It is fast, and no protection against forgery. */
+/** The 32-bit FNV-1a hash, which is fast but does not protect against forgery. `start` continues an earlier hash. */
 export function fnv1a(bytes: Uint8Array, start = offsetBasis): number {
   let hash = start;
   for (const byte of bytes) hash = Math.imul(hash ^ byte, prime);

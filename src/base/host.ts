@@ -82,7 +82,7 @@ export interface TransportReceiver {
   packetFailed(to: Endpoint, failure: TransportFailure): void;
   /**
    * Returns the addresses of all members, including those marked as failed. When packets arrive faster than they can be
-   * processed, the transport reads those of members first.
+   * processed, the transport reads the packets of members first.
    */
   allMembers?(): readonly Endpoint[];
 }
@@ -98,8 +98,8 @@ export interface Stream {
   /** Ends this direction after all written bytes are sent. The other direction stays open. */
   end(): void;
   /**
-   * Marks a stream that stays open for a long time without data. It does not keep the process running. The system
-   * regularly checks that the other host is still reachable, and closes the stream if it is not.
+   * Marks a stream that stays open for a long time without data. Such a stream does not keep the process running. The
+   * system checks the other host regularly, and closes the stream if that host is unreachable.
    */
   stayIdle(): void;
   /**
@@ -131,18 +131,12 @@ export interface StreamHandler {
  */
 export interface TransportFailure {
   readonly kind: "refused" | "timeout" | "reset" | "unreachable";
-  /**
-   * The reason for the log and for the caller of a join. It has the error text of Go if there is one, otherwise that of
-   * the system.
-   */
+  /** The reason, for the log and the caller of a join: Go's error text if there is one, otherwise the system's. */
   readonly detail: string;
 }
 
 export interface Resolver {
-  /**
-   * Looks up all addresses of a host name, IPv4 and IPv6. `done` is called once, never synchronously. `error` is a
-   * message.
-   */
+  /** Looks up a host name's IPv4 and IPv6 addresses. Calls `done` once, never synchronously. `error` is a message. */
   resolve(hostName: string, done: (result: { addresses: readonly string[] } | { error: string }) => void): void;
   /**
    * Looks up the SRV records of a service, such as "_serf._tcp.example.org". It returns at most 16 targets, best first,
@@ -197,8 +191,8 @@ export interface StoredFile {
 export type LogLevel = "TRACE" | "DEBUG" | "INFO" | "WARN" | "ERR";
 
 /**
- * A message starts with the prefix of its subsystem ("memberlist: …", "serf: …"), which users of HashiCorp Serf search
- * for.
+ * A message starts with its subsystem's prefix, such as "serf: " or "memberlist: ". HashiCorp Serf's users search for
+ * these prefixes.
  */
 export interface Logger {
   /** False if a message of this level is discarded. Check it before you build an expensive message. */
@@ -209,7 +203,7 @@ export interface Logger {
   logLater?(level: LogLevel, message: () => string): void;
 }
 
-/** Names have dots and equal those that HashiCorp Serf sends to statsd: "memberlist.udp.sent", "serf.queue.Event". */
+/** Metrics have the dotted names that HashiCorp Serf sends to statsd: "memberlist.udp.sent", "serf.queue.Event". */
 export interface Metrics {
   /** Adds `by` to a counter. The default is 1. */
   increment(name: string, by?: number): void;

@@ -8,7 +8,7 @@ export abstract class Uint32Random implements Random {
   abstract fill(target: Uint8Array): Uint8Array;
 
   below(bound: number): number {
-    // Draw again if the number is in the last, incomplete run of `bound` numbers, which would favour small results.
+    // Draw again at or above the largest multiple of `bound`, because those numbers would favour small results.
     const limit = 0x1_0000_0000 - (0x1_0000_0000 % bound);
     let drawn = this.nextUint32();
     while (drawn >= limit) drawn = this.nextUint32();

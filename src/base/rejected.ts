@@ -1,6 +1,6 @@
 /**
- * The result of parsing invalid bytes from a peer. It is returned, never thrown. It is counted and logged once per peer
- * and minute. The bytes have no other effect.
+ * The result of parsing invalid bytes from a peer. A rejection is returned, never thrown. Each is counted, and at most
+ * one per peer and minute is logged. The bytes have no other effect.
  */
 export interface Rejected {
   readonly kind: "rejected";
@@ -24,7 +24,7 @@ export type RejectionReason =
   | "undecryptable"
   /** The message is plain text, but encryption is required. */
   | "not-encrypted"
-  /** The cluster label is missing, unexpected, or that of another cluster. */
+  /** The cluster's label is missing, unexpected, or that of another cluster. */
   | "wrong-label"
   /** This node does not support the protocol version. */
   | "version"

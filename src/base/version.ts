@@ -1,2 +1,2 @@
-/** The version of package.json. A test keeps them equal. */
+/** The version of serf-ts. A test keeps it equal to the version in package.json. */
 export const version = "0.8.0";

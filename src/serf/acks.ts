@@ -63,9 +63,9 @@ export class Acks implements PingDelegate, PeerKinds {
     if (!this.isMember(name)) return;
     this.pulls.set(name, false);
     if (payload.length === 0) {
-      // An empty payload means that the member has coordinates turned off. If this node has too, they probably share a
-      // configuration. HashiCorp agents ignore that option, so the member does not count as one. If it did, each node
-      // of such a cluster would push/pull with all others.
+      // An empty payload means that the member has coordinates turned off. If this node has them off too, the two
+      // probably share a configuration. HashiCorp agents ignore that option, so the member does not count as a
+      // HashiCorp agent. Otherwise each node of such a cluster would push/pull with all others.
       if (this.coordinates === undefined) this.pulls.delete(name);
       return;
     }

@@ -6,8 +6,8 @@ import type { SerfMember } from "./members/member.ts";
 /** The hard limit on the length of the intent and query queues. The periodic `checkDepths` has its own limit. */
 const lengthMax = 16_384;
 /**
- * The limit on queued user events, because gossip cannot send more in time. Members that miss a dropped event get it by
- * a push/pull.
+ * The limit on queued user events, because gossip cannot send more in time. A push/pull delivers dropped events to the
+ * members that lack them.
  */
 const eventsMax = 1_024;
 
@@ -21,7 +21,7 @@ export interface BroadcastsOptions extends LargeMessagesDeps {
 }
 
 /**
- * The messages that Serf gossips, in three queues. Intents leave before queries, and queries before user events, so
+ * The messages that Serf gossips, in three queues. Intents are sent before queries, and queries before user events, so
  * that a burst of events does not delay leaves. Messages that are too large for a packet go over streams.
  */
 export class Broadcasts {
@@ -81,7 +81,7 @@ export class Broadcasts {
     this.large.send(message, idle);
   }
 
-  /** Passes on a message of another node. Large messages come to each member from their sender. */
+  /** Gossips a message of another node, unless it is large: the sender itself delivers those to each member. */
   passOn(queue: BroadcastQueue, message: Uint8Array): void {
     if (!this.large.isLarge(message.length))
       queue.queue({ message, origin: "elsewhere", isAboutMember: queue === this.intents });
@@ -96,7 +96,7 @@ export class Broadcasts {
     this.large.stop();
   }
 
-  /** Returns messages for one packet of at most `bytesMax`. Each takes `overheadBytes` besides its own length. */
+  /** Returns messages for one packet of at most `bytesMax`. Each message counts as its length plus `overheadBytes`. */
   take(overheadBytes: number, bytesMax: number): Uint8Array[] {
     const messages: Uint8Array[] = [];
     let bytesLeft = bytesMax;

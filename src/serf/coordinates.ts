@@ -5,7 +5,7 @@ import { encodePingPayload } from "./ping-payload.ts";
 
 /**
  * The network coordinates of this node and of the other members. Each ack of a probe carries its sender's coordinate,
- * and its round trip time is the measurement, so coordinates need no packets of their own.
+ * and the probe measures the round trip time. So coordinates need no packets of their own.
  */
 export class Coordinates {
   private readonly nodeName: string;

@@ -26,13 +26,11 @@ import {
 import { type ExchangedState, localState, mergeRemoteState, withLeaveOf } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
-/**
- * The limit on user events that are kept until the first push/pull. Further ones are dropped, and come by push/pull.
- */
+/** The limit on user events kept until the first push/pull. Further events are dropped, and come by push/pull. */
 const earlyEventsMax = 512;
 /**
- * The state of a node that has met no member is smaller than this. Only such states are decoded for `withLeaveOf`, so
- * that those of large clusters are not decoded twice.
+ * The push/pull state of a node that has met no member is smaller than this. Only such small states are decoded for
+ * `withLeaveOf`, so that the states of large clusters are not decoded twice.
  */
 const loneStateBytesMax = 4_096;
 
@@ -52,8 +50,8 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly startedMs: number;
   private readonly lateReturn: LateReturn;
   /**
-   * User events that arrived before the first push/pull. Gossip may repeat old events to a restarted node, so they wait
-   * here until that push/pull shows which are old.
+   * User events that arrived before the first push/pull. Gossip may repeat old events to a restarted node, so events
+   * wait here until that push/pull shows which are old.
    */
   private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number; readonly time: number }[] =
     [];
@@ -180,7 +178,7 @@ export class GossipDelegate implements UserDataDelegate {
     broadcasts.passOn(broadcasts.intents, encodeSerfMessage(intent));
   }
 
-  /** Returns the queue in which the message is passed on, if it is new here. */
+  /** Handles a message. If the message is new here and must be gossiped, returns the queue for it. */
   private receive(message: SerfMessage, arrivedMs: number | undefined): BroadcastQueue | undefined {
     const { membership, events, queries, broadcasts } = this.deps;
     switch (message.kind) {

@@ -32,14 +32,14 @@ export class LamportBuffer<T> {
     this.same = same;
   }
 
-  /** Judges an item, and remembers it if it is new. `now` is the clock after it witnessed `time`. */
+  /** Like `judge`, but also remembers a new item. `now` is the clock's time after the clock has witnessed `time`. */
   admit(time: number, now: number, item: T): Admission {
     const admission = this.judge(time, now, item);
     if (admission === "new") this.remember(time, item);
     return admission;
   }
 
-  /** Judges an item without remembering it, for callers that copy only new items. */
+  /** Returns whether an item is new, and if not, why. Stores nothing, so a caller can copy a new item first. */
   judge(time: number, now: number, item: T): Admission {
     if (time < now - this.slotCount) return "too-old";
     const slot = this.find(time);
@@ -55,7 +55,7 @@ export class LamportBuffer<T> {
     else slot.items.push(item);
   }
 
-  /** Returns false if the item was not remembered. */
+  /** Removes an item. Returns false if the buffer did not have it. */
   forget(time: number, item: T): boolean {
     const items = this.find(time)?.items ?? [];
     const index = items.findIndex((seen) => this.same(seen, item));

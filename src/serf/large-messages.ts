@@ -4,7 +4,7 @@ import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 import type { SerfMember } from "./members/member.ts";
 
 const streamsMax = 64;
-/** A member that does not answer keeps its streams open until their timeout, so it gets only a few. */
+/** This limit is low, because the streams to a member that does not answer stay open until their timeout. */
 const streamsPerMemberMax = 4;
 /** New messages wait or are refused while even the fastest member has a backlog of this many messages. */
 const messagesMax = 64;
@@ -33,8 +33,8 @@ interface Outbox {
 }
 
 /**
- * Sends messages that are too large for a gossip packet. They go from their node to each member over a stream, which
- * HashiCorp agents read, too. A member that cannot be reached gets user events by a push/pull later.
+ * Sends messages that are too large for a gossip packet. The sender opens a stream to each member, and HashiCorp agents
+ * accept such streams too. A member that cannot be reached gets user events by a push/pull later.
  */
 export class LargeMessages {
   private readonly deps: LargeMessagesDeps;

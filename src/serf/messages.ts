@@ -1,4 +1,4 @@
-/** The messages of Serf's protocol. Memberlist carries them: a type byte, then a struct in MessagePack. */
+/** The messages of Serf's protocol. Memberlist carries them. Each is a type byte, then a struct in MessagePack. */
 
 import type { Endpoint } from "../base/address.ts";
 import { concatBytes } from "../base/bytes.ts";

@@ -241,7 +241,7 @@ export type ReconnectTimeoutOverride = (member: SerfMember, timeoutMs: number) =
 /** The options of `serfOptions`, complete and checked. Times in milliseconds. */
 export type SerfOptions = ResolvedOptions<typeof serfOptions>;
 
-/** The options for memberlist: the given ones, and those that Serf sets. Throws INVALID_OPTION or INVALID_KEY. */
+/** The options for memberlist: the caller's, plus the name and the versions. Throws INVALID_OPTION or INVALID_KEY. */
 export function memberlistOptionsOf({ memberlist, nodeName, protocolVersion }: SerfOptions): MemberlistOptions {
   return resolveMemberlistOptions({
     ...memberlist,

@@ -1,6 +1,6 @@
 /**
  * Serf's payload of an ack: a version byte, then the network coordinate as a map in MessagePack. serf-ts adds a key
- * that lists its extensions. HashiCorp Serf skips it.
+ * that lists its extensions. HashiCorp Serf skips that key.
  */
 
 import { isRejected, type Rejected, rejected } from "../base/rejected.ts";

@@ -1,4 +1,4 @@
-/** The versions of Serf's own protocol that this node speaks. Two agents need a common one. */
+/** The versions of Serf's own protocol that this node speaks. Two agents need a version in common. */
 export const serfProtocolVersionMin = 2;
 export const serfProtocolVersionMax = 5;
 

@@ -23,14 +23,14 @@ const unreadable = "Failed to decode remote state";
 
 /**
  * The limit on Lamport times in a push/pull whose events are not sorted. HashiCorp Serf remembers far fewer. serf-ts
- * sends its events sorted, so the limit does not apply to it.
+ * sends its events sorted, so the limit does not apply to them.
  */
 const unorderedTimesMax = 65_536;
 
 const recentEvent = struct({
   name: field("Name", looseText),
   payload: field("Payload", bytes),
-  /** How long ago the event was sent. Only serf-ts sends it, and only if it knows. */
+  /** How long ago the event was sent. Only serf-ts sends this field, and only if it knows the age. */
   ageMs: optionalField("AgeMs", nullable(u64)),
 });
 
@@ -50,7 +50,7 @@ const pushPull = struct({
   eventTime: field("EventLTime", u64),
   slots: field("Events", unread),
   queryTime: field("QueryLTime", u64),
-  /** Only serf-ts sends it. HashiCorp Serf skips it. See `EventDigest`. */
+  /** Only serf-ts sends this field, and HashiCorp Serf skips it. See `EventDigest`. */
   eventSums: optionalField("EventSums", bytes),
   /** Only serf-ts sends this field too, and HashiCorp Serf skips it. See `LateReturn`. */
   lateReturn: optionalField("Return", nullable(lateReturn)),
@@ -70,11 +70,11 @@ export interface PushPullMessage {
   readonly eventTime: number;
   readonly events: readonly LamportSlot<RecentEvent>[];
   readonly queryTime: number;
-  /** A digest of the sender's user events, so that the answer can bring the ones that differ. Empty in an answer. */
+  /** A digest of the sender's user events, so that the answer can bring the events it lacks. Empty in an answer. */
   readonly eventSums: Uint8Array;
   /**
    * The notice of a restarted seed that has found its former cluster: see `LateReturn`. `names` are the newcomers that
-   * it had met before. `eventTime` is the Lamport time from which that cluster's events are new for them.
+   * the seed met first. For them, the former cluster's events are new from the Lamport time `eventTime` on.
    */
   readonly lateReturn?: Value<typeof lateReturn> | undefined;
 }
@@ -90,7 +90,7 @@ export function encodePushPull(value: PushPullMessage): Uint8Array {
   return pushPull.encode(encoded, messageType);
 }
 
-/** Reads everything but the lists. */
+/** Decodes a push/pull, except for its lists of members and events. */
 export function openPushPull(received: Uint8Array): ReceivedPushPull | Rejected {
   if (received.length === 0) return rejected("truncated", "Remote state is zero bytes");
   if (received[0] !== messageType) return rejected("unknown-kind", `Remote state has bad type prefix: ${received[0]}`);

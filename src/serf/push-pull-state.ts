@@ -16,7 +16,7 @@ export interface ExchangedState {
   readonly queries: ReceivedQueries;
 }
 
-/** Returns this node's state. If it answers a push/pull, `askedDigest` is the event digest of the other side. */
+/** Returns this node's state. For the answer to a push/pull, `askedDigest` is the other side's event digest. */
 export function localState(
   { membership, events, queries }: ExchangedState,
   join = false,

@@ -47,12 +47,11 @@ interface NodeDeps extends SerfDeps {
   joining(): Joining;
 }
 
-/** Called once when an operation is over. */
 export type SerfDone = (error?: SerfError) => void;
 
 /**
  * One node of a Serf cluster: members with statuses and tags, user events and queries. This class connects the modules
- * of the layer. Each feature is in the module of its name.
+ * of the layer. Each feature has a module of its own.
  *
  * The listener is called synchronously, in the order of events. It can send and answer queries, send user events and
  * set timers. It must not join, leave or change tags, except from a timer.
@@ -68,7 +67,7 @@ export class Serf {
   readonly reach: Reach;
   /** @internal */
   readonly tags: LocalTags;
-  /** @internal While this is set, the node sends no key requests, and refuses those of others with this reason. */
+  /** @internal While this is set, the node sends no key requests, and refuses received ones with this reason. */
   keysRefusal: string | undefined;
 
   private readonly host: Host;
@@ -87,7 +86,7 @@ export class Serf {
 
   /**
    * Throws INVALID_OPTION, INVALID_KEY, TAGS_TOO_LARGE or SNAPSHOT_FAILED. Nothing is sent or received before `start`.
-   * `directory` is as for `Memberlist`.
+   * The nodes of a simulation share one `directory` to save memory.
    */
   constructor(options: Partial<SerfOptions>, host: Host, listener: (event: SerfEvent) => void, directory?: Directory) {
     this.host = host;
@@ -119,24 +118,25 @@ export class Serf {
     this.reach = new Reach(deps, host, () => isStaying() && this.setTags(this.tags.own, () => undefined));
   }
 
-  /** Joins the network. This node is the first member. Called once. */
+  /** Starts to send and receive, with this node as the only member. Call it once. */
   start(): void {
     this.memberlist.start();
     for (const part of [this.upkeep, this.reach, this.snapshot, this.joining]) part?.start();
   }
 
   /**
-   * Contacts every address of the list, `[name/]host[:port]`. One that answers is enough to be in the cluster. Without
+   * Contacts every address of the list, `[name/]host[:port]`. One answer is enough to join the cluster. Without
    * `replay`, user events from before the node first joined are not reported. If the addresses lead only to this node,
-   * it tries them until there is another member. `done` is called once, perhaps synchronously. Throws NOT_RUNNING.
+   * the node keeps trying them until there is another member. `done` is called once, perhaps synchronously. Throws
+   * NOT_RUNNING.
    */
   join(addresses: readonly string[], replay: boolean, done: (result: JoinResult) => void): void {
     this.joining.join(addresses, replay, done);
   }
 
   /**
-   * Leaves gracefully, and stays up until all members know it. `done` is called once, synchronously only with an error
-   * or if the node had left. Call `shutdown` afterwards.
+   * Leaves gracefully, and stays up until all members know of the leave. `done` is called once. That call is
+   * synchronous only with an error, or if the node had already left. Call `shutdown` afterwards.
    */
   leave(done: SerfDone): void {
     const { currentState } = this;
@@ -157,8 +157,8 @@ export class Serf {
   }
 
   /**
-   * Marks a failed member as left, so that no member tries to reach it again. With `prune` it is also removed from the
-   * list. A member that is alive refutes it. An unknown name is not an error, because other members may know it. `done`
+   * Marks a failed member as left, so that no member tries to reach it again. `prune` also removes the member from the
+   * list. A live member refutes the leave. An unknown name is not an error, because other members may know it. `done`
    * is called once, perhaps synchronously, with TIMEOUT if the intent was not gossiped in time. Throws NOT_RUNNING.
    */
   forceLeave(name: string, prune: boolean, done: SerfDone): void {
@@ -168,10 +168,10 @@ export class Serf {
 
   /**
    * Sends a user event to every member, this one included. With `coalesce`, receivers may report only the newest of
-   * several events of this name. `done` is called once: without an error when the event is on its way, which is now
-   * unless it has to wait in a burst or for the first attempt to join. A node that still looks for its cluster keeps the
-   * event for it, or reports NOT_JOINED if it keeps too many. Throws USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS or
-   * NOT_RUNNING.
+   * several events of this name. `done` is called once, without an error when the event is sent. That is at once,
+   * unless the event waits in a burst or for the first attempt to join. A node that still looks for its cluster keeps
+   * the event until the join, or reports NOT_JOINED if too many events wait. Throws USER_EVENT_TOO_LARGE,
+   * TOO_MANY_USER_EVENTS or NOT_RUNNING.
    */
   userEvent(name: string, payload: Uint8Array, coalesce: boolean, done: SerfDone = () => undefined): void {
     this.expectRunning();
@@ -187,26 +187,20 @@ export class Serf {
     return this.sends.query(name, payload, params, listener);
   }
 
-  /**
-   * Installs, uses or removes a key in base64 on every member, or lists all keys. `done` is called once. Throws
-   * NOT_RUNNING.
-   */
+  /** Installs, uses or removes a base64 key on every member, or lists keys. Calls `done` once. Throws NOT_RUNNING. */
   requestKeys(operation: KeyOperation, key: string, done: (report: KeyReport) => void): void {
     this.expectRunning();
     this.sends.requestKeys(operation, key, done);
   }
 
-  /**
-   * Replaces this node's tags. `done` is called once, with TIMEOUT if not gossiped in time. Throws TAGS_TOO_LARGE or
-   * NOT_RUNNING.
-   */
+  /** Replaces the tags. Calls `done` once, with TIMEOUT if not gossiped in time. Throws TAGS_TOO_LARGE, NOT_RUNNING. */
   setTags(tags: Tags, done: SerfDone): void {
     this.expectRunning();
     this.tags.set(tags);
     this.memberlist.updateMeta(this.options.broadcastTimeoutMs, done);
   }
 
-  /** Calls `done`, perhaps synchronously, once `shutdown` would interrupt no stream that carries this node's events. */
+  /** Calls `done`, perhaps synchronously, when this node's large events are sent, so `shutdown` cuts none off. */
   drain(done: () => void): void {
     this.broadcasts.drain(done);
   }
@@ -278,10 +272,7 @@ export class Serf {
     return this.membership.member(name);
   }
 
-  /**
-   * The network coordinate of a member, for `distanceSeconds`. Undefined before the first probe of it, and if
-   * coordinates are off.
-   */
+  /** A member's network coordinate, for `distanceSeconds`. Undefined until it is probed, or if coordinates are off. */
   coordinate(name: string): Coordinate | undefined {
     return this.acks.coordinates?.find(name);
   }

@@ -16,7 +16,7 @@ export interface UpkeepDeps extends SerfDeps {
 }
 
 /**
- * The periodic tasks of a node: it removes old members, tries to reach failed ones, and checks the broadcast queues.
+ * The periodic tasks of a node: removing old members, reconnecting to failed members, checking the broadcast queues.
  */
 export class Upkeep {
   private readonly deps: UpkeepDeps;
@@ -49,7 +49,7 @@ export class Upkeep {
 
   /**
    * Announces this node's new address, and then tries several times to reconnect. While the node had no address, it may
-   * have marked all members as failed, and they look for it only at its old address.
+   * have marked all members as failed. Those members look for the node only at its old address.
    */
   move(to: Endpoint): void {
     const { joining, memberlist } = this.deps;

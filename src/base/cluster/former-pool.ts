@@ -6,7 +6,7 @@ export interface FormerPool {
   readonly member: string;
   /**
    * The other members that were healthy, but did not pass the balancer's check. If only a service's leader passes that
-   * check, one of them can become the leader in place of the deployed member.
+   * check, one of these members can become the leader in place of the deployed member.
    */
   readonly standbys: readonly string[];
 }

@@ -19,21 +19,21 @@ export interface JoinStatus {
   readonly seeds: readonly string[];
   /** The number of attempts that reached no member. */
   readonly attempts: number;
-  /** The addresses and reasons of the last such attempt, in one line. Empty once the node has joined. */
+  /** The addresses and errors of the last attempt that reached no member, in one line. Empty after the join. */
   readonly lastFailure: string;
 }
 
-/** How long a node keeps a user event for the members that it has not met. */
+/** How long a node that has not joined yet keeps its own user events, to send them after the join. */
 export const heldEventsMs = 10 * 60_000;
 
 export interface JoinFacts {
   readonly hasMetMember: boolean;
   /**
-   * The node has met a member that did not know it, and its former members may still answer. This happens when seeds
-   * restart together, because they meet each other first.
+   * This node has met a member that did not know it, and this node's former members may still answer. This happens when
+   * seeds restart together, because they meet each other first.
    */
   readonly isReturning: boolean;
-  /** A first attempt is under way, or a wait for members to make contact. */
+  /** The node makes its first attempt to join, or waits for members to contact it. */
   readonly isTrying: boolean;
   /** The node was in a cluster before it restarted, and still expects to find that cluster. */
   readonly missesFormer: boolean;
@@ -49,7 +49,7 @@ export interface JoinFacts {
 
 export interface JoinVerdict {
   readonly state: JoinState;
-  /** The node has joined, or may be the one that starts first. So a program should not wait any longer. */
+  /** The node has joined, or may be the first node of its cluster. So a program should not wait any longer. */
   readonly isSettled: boolean;
 }
 
@@ -74,8 +74,8 @@ export function notJoinedText(lastFailure = ""): string {
 type Stats = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 
 /**
- * True if the agent is its own only seed, and its former members have not answered. It has no other seed to wait for,
- * and those members may be waiting for it to be ready.
+ * True if the agent is its own only seed, and its former members have not answered. No other seed can help, and those
+ * members may be waiting for this agent to be ready.
  */
 export function isOnlySeedSearching(stats: Stats): boolean {
   return stats["join"]?.["only_seed"] === "true";
@@ -88,8 +88,8 @@ export function adviseWait(stats: Stats): string {
 
 /**
  * Returns why an agent has not joined, as text to follow "the agent", or undefined if its statistics show no reason.
- * Either it still looks for its cluster, or the members list another node under its name. The members then know neither
- * the agent's tags nor its services.
+ * Either the agent still looks for its cluster, or the members list another node under its name and so know neither the
+ * agent's tags nor its services.
  */
 export function whyNotJoined(stats: Stats): string | undefined {
   const holder = stats["serf"]?.["name_held_by"];

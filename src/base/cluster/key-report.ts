@@ -8,10 +8,7 @@ export const keyCommands = {
   list: "list-keys",
 } as const;
 
-/**
- * An operation on the encryption keys of a cluster. To rotate keys, install the new key, use it, and remove the old
- * one.
- */
+/** An operation on a cluster's encryption keys. To rotate keys, install the new key, use it, and remove the old key. */
 export type KeyOperation = keyof typeof keyCommands;
 
 /**
@@ -28,13 +25,11 @@ export interface KeyReport {
   readonly errorCount: number;
   /** Messages by node name. A node has a message if it failed or did not answer. */
   readonly messages: ReadonlyMap<string, string>;
-  /** The nodes that report that a restart undoes the change. Absent if there are none. HashiCorp Serf never reports it. */
+  /** The nodes that could not save the change, so a restart undoes it. Absent if none. Only serf-ts reports this. */
   readonly unsaved?: readonly string[];
   /** Only for `list`: the number of nodes that have each key. Keys are in base64. */
   readonly keys: ReadonlyMap<string, number>;
-  /**
-   * Only for `list`: the number of nodes that encrypt with each key. HashiCorp Serf's agents do not report it over RPC.
-   */
+  /** Only for `list`: how many nodes encrypt with each key. HashiCorp Serf's agents do not report this over RPC. */
   readonly primaryKeys: ReadonlyMap<string, number>;
   /**
    * Undefined if every node answered and succeeded. Otherwise HashiCorp Serf's message, such as "1/3 nodes reported
@@ -43,9 +38,7 @@ export interface KeyReport {
   readonly problem: string | undefined;
 }
 
-/**
- * Thrown if a key operation did not succeed on every member. The code is KEYS_FAILED. `report` has the reasons by node.
- */
+/** Thrown with the code KEYS_FAILED if a key operation fails on any member. `report` has the reasons by node. */
 export class KeysError extends SerfError {
   readonly report: KeyReport;
 

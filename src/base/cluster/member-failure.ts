@@ -4,7 +4,7 @@ export interface MemberFailure {
   readonly atMs: number;
   /** The node that declared the failure. */
   readonly declaredBy: string;
-  /** The nodes that could not reach the member. The first has reported it, and the others have confirmed it. */
+  /** The nodes that could not reach the member. The first reported the failure, and the others confirmed it. */
   readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
   /**
    * The result of this node's own attempt to connect to the failed member:

@@ -1,6 +1,6 @@
 /**
- * Selects members by regular expressions. They are RE2, as in HashiCorp Serf, and take linear time whoever wrote them.
- * docs/reference/AGENT.md lists the mode of each filter.
+ * Selects members by regular expressions. The expressions are RE2, as in HashiCorp Serf, so even a malicious one takes
+ * linear time. docs/reference/AGENT.md lists the mode of each filter.
  */
 
 import { RE2JS } from "re2js";

@@ -1,7 +1,7 @@
 /** The verdict of a service's own check. It is "starting" until the first result. */
 export type ServiceVerdict = "unchecked" | "starting" | "up" | "down";
 
-/** The verdict of the check, unless the member is in maintenance, is leaving or has failed. */
+/** An instance's health: the verdict of its check, unless its member is in maintenance, is leaving or has failed. */
 export type ServiceHealth = ServiceVerdict | "maintenance" | "leaving" | "failed";
 
 /** One service on one member. */
@@ -46,7 +46,7 @@ export interface ListedInstance extends ListedService {
   readonly weight: number;
   /** The instance's own tags, without those of its member. */
   readonly tags: Readonly<Record<string, string>>;
-  /** Whether the instance belongs in the pools of load balancers. They may still be unable to reach it. */
+  /** Whether the instance belongs in pools. Even then, a load balancer may be unable to reach the instance. */
   readonly serving: boolean;
   /** The reason why `serving` is true or false. */
   readonly why: InstanceStanding;
@@ -76,11 +76,11 @@ export interface ServiceOptions {
   readonly weight?: number | undefined;
   /** The instance's own tags. Pools and templates can select instances by these tags. */
   readonly tags?: Readonly<Record<string, string>> | undefined;
-  /** Where visitors reach the service, such as "https://shop.example/health". Deploys and alerts then request it. */
+  /** Where visitors reach the service, such as "https://shop.example/health". Deploys and alerts test this URL. */
   readonly url?: string | undefined;
 }
 
-/** An instance as its member announces it. Without an address or a weight, it has that of the member. */
+/** An instance as its member announces it. If `address` or `weight` is absent, the member's own value applies. */
 export interface AnnouncedInstance {
   readonly service: string;
   readonly id: string;
@@ -95,14 +95,14 @@ export interface AnnouncedInstance {
   readonly program?: string | undefined;
   readonly url?: string | undefined;
   readonly urlResult?: UrlResult | undefined;
-  /** Why an unavailable instance stays in pools. It is not announced: the node that lists the instance sets it. */
+  /** Why an unavailable instance stays in pools. The listing node sets this field. Members do not announce it. */
   readonly kept?: "restarting" | "silent" | undefined;
 }
 
-/** What a node knows about the instances of a member, beyond its tags. */
+/** What a node knows about a member's instances, in addition to what the member's tags show. */
 export interface KnownInstances {
   /** @internal The member's list of instances. If it is absent, the instances are read from the member's tags. */
   readonly instances?: readonly AnnouncedInstance[] | undefined;
-  /** @internal Present if the member has a newer list than `instances`. It is the error of the last fetch, or "". */
+  /** @internal Present if the member has a newer list than `instances`. Holds the last error in fetching it, or "". */
   readonly outdated?: string | undefined;
 }

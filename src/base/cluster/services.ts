@@ -10,7 +10,7 @@
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
  * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/consumers/balancer-tag`
- * serf.program=            a program under an agent, which announces its instances and removes it after it exits
+ * serf.program=            an attached program. The agent announces its instances, and removes it after its exit
  * ```
  */
 
@@ -38,13 +38,13 @@ export const unreachableTag = "serf.unreachable";
 export const restartTag = "serf.restarting";
 /** The tag with the hash of a member's list of instances. */
 export const listTag = "serf.instances";
-/** The tag of a member that is a program attached to an agent. The program does that with the option `agent`. */
+/** The tag of a member that is a program attached to an agent. A program attaches with the option `agent`. */
 export const programTag = "serf.program";
-/** The tag of an agent with a balancer or a generated file that keeps its list of servers while the agent is down. */
+/** Marks an agent that manages a balancer or a generated file whose list of servers outlives the agent. */
 export const balancerTag = "serf.balancer";
 /**
- * The tag's key is this prefix and the name of an instance of the plugin `process`. Its value lists the programs of
- * that plugin instance that are in a crash loop, such as "db,web".
+ * A tag's key is this prefix plus the name of a plugin instance of `process`. The tag's value lists that plugin
+ * instance's programs that are in a crash loop, such as "db,web".
  */
 export const crashingTagPrefix = "serf.crashing.";
 const serviceTagPrefix = "svc.";
@@ -57,7 +57,7 @@ export function isServiceName(name: string): boolean {
   return /^[a-z0-9]([a-z0-9_-]{0,60}[a-z0-9])?$/.test(name);
 }
 
-/** Scripts put a version into paths and commands, so it is one word without a slash. */
+/** Scripts put a version into paths and commands, so a version must be one word without a slash. */
 export function isVersion(text: string): boolean {
   return /^[A-Za-z0-9][\w.+~:@-]{0,127}$/.test(text);
 }
@@ -71,7 +71,7 @@ export function maintenanceOf({ tags }: Tagged): string | undefined {
   return Object.hasOwn(tags, maintenanceTag) ? tags[maintenanceTag] : undefined;
 }
 
-/** Returns whether a member has found out that no other can connect to it. */
+/** True if the member has announced that no other member can connect to it. */
 export function isCutOff({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, unreachableTag);
 }
@@ -125,7 +125,7 @@ export function isNodeHealthy(member: Tagged): boolean {
 
 /**
  * Returns whether a check of the whole node fails. A member that is in maintenance or unreachable also shows
- * `check=down`, so it does not count.
+ * `check=down`, but the result for such a member is false.
  */
 export function hasFailedCheck(member: Tagged): boolean {
   return member.tags[healthTag] === "down" && maintenanceOf(member) === undefined && !isCutOff(member);

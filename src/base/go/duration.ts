@@ -18,9 +18,7 @@ const unitMs: Readonly<Record<string, number>> = {
 /** The range of Go's `time.Duration`, which counts nanoseconds in 64 bits: about 292 years. */
 export const durationMsMax = 2 ** 63 / 1e6;
 
-/**
- * Parses a duration into milliseconds. `problem` has the error text of Go's `time.ParseDuration`, which operators know.
- */
+/** Parses a duration into milliseconds. `problem` has the familiar error text of Go's `time.ParseDuration`. */
 export function parseDuration(text: string): { readonly value: number } | { readonly problem: string } {
   const sign = text.startsWith("-") ? -1 : 1;
   let rest = text.replace(/^[+-]/, "");

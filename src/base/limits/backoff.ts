@@ -15,7 +15,7 @@ export class Backoff {
     this.maxMs = maxMs;
   }
 
-  /** The delay before the next retry. */
+  /** Returns the delay before the next retry, and counts that retry. */
   nextMs(): number {
     return backoffMs(this.retries++, this.minMs, this.maxMs);
   }

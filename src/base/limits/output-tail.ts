@@ -1,4 +1,4 @@
-/** Counts the bytes of an output, and keeps the last ones. */
+/** Counts the bytes of an output, and keeps only its last `bytesMax` bytes. */
 export class OutputTail {
   totalBytes = 0;
   private readonly bytesMax: number;

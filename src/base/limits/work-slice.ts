@@ -2,8 +2,8 @@
 const elementsPerSlice = 8_192;
 
 /**
- * Divides work on data from untrusted peers into slices, so that packets and timers are handled in between. The work is
- * a generator. It calls `isOver` for each element and yields if the result is true.
+ * Divides work on data from untrusted peers into slices, so that packets and timers are handled in between. Write the
+ * work as a generator that calls `isOver` for each element, and yields if the result is true.
  */
 export class WorkSlice {
   private elements = 0;

@@ -91,7 +91,7 @@ export function withTexts(
 /**
  * Turns an argument for one entry, `pools.blog={"host": "x"}`, into an argument for the whole list, `pools=[...]`. The
  * given keys are set in the entry named "blog", which is added if it is missing. An empty value removes the entry, and
- * a key with the value `null` is removed from it. An argument of any other form is returned unchanged.
+ * a key with the value `null` is removed from the entry. An argument of any other form is returned unchanged.
  */
 function asWholeList(declarations: OptionDeclarations, stored: KeyedOptions, given: readonly [string, string]) {
   const [, key = "", entryName] = /^([^.]+)\.(.+)$/.exec(given[0]) ?? [];
@@ -157,7 +157,7 @@ function unknownKey(declarations: OptionDeclarations, key: string): string {
 
 /**
  * Returns a value in the form that the file stores. A duration stays the given string. A list of objects stays the
- * given JSON, whose fields have their keys (`wait_max`) instead of their names in the code (`waitMaxMs`).
+ * given JSON, which names fields by key (`wait_max`), not as the code does (`waitMaxMs`).
  */
 function storedForm({ type }: Option<unknown>, value: unknown, text: string): unknown {
   if (fieldsOf(type) === undefined) return type.readJson === undefined ? value : text;
@@ -167,7 +167,7 @@ function storedForm({ type }: Option<unknown>, value: unknown, text: string): un
 
 /**
  * @internal Parses a JSON list from a command line argument. A single object counts as a list with one entry. A shell
- * may have read the argument from a file, so it can start with a byte-order mark.
+ * may have read the argument from a file, so the text can start with a byte-order mark.
  */
 export function readJsonList(text: string): Checked<readonly unknown[]> {
   if (text.startsWith("\ufffd\ufffd")) return { problem: "is UTF-16, which a command cannot take. Save it as UTF-8" };

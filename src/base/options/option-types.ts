@@ -1,4 +1,4 @@
-/** Option types for plugins, in addition to those of the agent. */
+/** Option types for plugins, in addition to the types that the agent's own options use. */
 
 import { messageOf } from "../errors.ts";
 import { readByKeys, readJsonList } from "./keyed-options.ts";

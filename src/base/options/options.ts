@@ -39,11 +39,11 @@ export interface Option<T> {
   /** True if an empty value, as from an unset shell variable, is an error because the default would be dangerous. */
   readonly refusesEmpty?: true;
   /**
-   * @internal The default that listings show in place of `default`. A plugin leaves `default` undefined if it needs to
-   * know whether the option was set.
+   * @internal The default that listings show in place of `default`. A plugin leaves `default` undefined to detect
+   * whether the option was set.
    */
   readonly shownDefault?: NoInfer<T>;
-  /** @internal For a list: the plugin's other options that a command removes when it sets a non-empty list. */
+  /** @internal For a list option: a command that sets a non-empty list removes these other options of the plugin. */
   readonly replaces?: readonly string[];
 }
 
@@ -67,14 +67,11 @@ export interface OptionType<T> {
   readText?(text: string): Checked<unknown>;
   /** Splits a list that is given as one string, as in an environment variable. `readText` then parses each entry. */
   splitText?(text: string): readonly string[];
-  /**
-   * Converts a value from JSON, if it has a different form there (a duration is a string). The result is not checked
-   * yet.
-   */
+  /** Converts a value whose JSON form differs, such as a duration string. The result is not checked yet. */
   readJson?(value: unknown): Checked<unknown>;
   /**
-   * Combines the value with that of a weaker source, or of an earlier use of the same flag. If absent, the stronger
-   * value replaces the weaker one.
+   * Combines two values of the option. `weaker` is from a source of lower priority, or from an earlier use of the same
+   * flag. Without this method, `stronger` replaces `weaker`.
    */
   merge?(weaker: T, stronger: T): T;
   /**
@@ -180,7 +177,7 @@ function addValue(type: OptionType<unknown>, source: OptionSource, name: string,
   return undefined;
 }
 
-/** Merges sources, from the weakest to the strongest. `false` and `0` also override weaker values. */
+/** Merges sources, given from the lowest priority to the highest. Even `false` and `0` override earlier values. */
 export function mergeSources(declarations: OptionDeclarations, sources: readonly OptionSource[]): OptionSource {
   const merged: OptionSource = {};
   for (const source of sources) {
@@ -303,8 +300,8 @@ export function texts(...chosen: [separator?: "," | undefined]): OptionType<read
 }
 
 /**
- * Key and value pairs. Each use of the flag adds one pair as `key=value`. A stronger source replaces only its own keys.
- * An environment variable separates pairs with commas, or with line feeds if a value contains commas.
+ * Key and value pairs. Each use of the flag adds one pair as `key=value`. Several sources merge key by key. An
+ * environment variable separates pairs with commas, or with line feeds if a value contains commas.
  */
 export function pairs(): OptionType<Readonly<Record<string, string>>> {
   return {

@@ -1,6 +1,6 @@
 /**
  * Describes why a text is not JSON. `JSON.parse` reports the position only in some versions of Node and for some
- * errors. Operators need it for every error in a configuration file.
+ * errors. Operators need the position for every error in a configuration file.
  */
 
 import { type JSONVisitor, visit } from "jsonc-parser";
@@ -96,7 +96,7 @@ const depthMax = 100;
 /** A visitor throws this to end the walk. */
 const stop = Symbol("stop");
 
-/** Visits the parts of a text. If it ends early because brackets are nested too deeply, it returns that offset. */
+/** Passes the parts of a JSON text to `visitor`. If brackets are nested too deeply, stops and returns that offset. */
 function walk(text: string, visitor: JSONVisitor): number | undefined {
   let tooDeepAt: number | undefined;
   const enter: JSONVisitor["onArrayBegin"] = (offset, _length, _line, _column, path) => {

@@ -39,8 +39,8 @@ function decodeMarkedUtf16(littleEndian: Uint8Array): DecodedText {
 }
 
 /**
- * Detects UTF-16 by its first two characters, which must be ASCII. The text must not contain a zero character. UTF-8
- * text never looks like that.
+ * Decodes UTF-16 that has no byte-order mark. Returns undefined unless the text begins with two ASCII characters and
+ * has no zero character. UTF-8 text never passes this test.
  */
 function decodeUnmarkedUtf16(bytes: Uint8Array): DecodedText | undefined {
   const [a, b, c, d] = bytes;

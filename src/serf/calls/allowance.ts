@@ -12,7 +12,7 @@ interface Amount {
   bytes: number;
 }
 
-/** Limits the number of calls and their bytes. No member can use up a limit, so a busy one cannot starve the others. */
+/** Limits the number of calls and their bytes. No member can use up a limit, so a busy member starves no other. */
 export class Allowance {
   private readonly max: Readonly<Amount>;
   private readonly timers: Timers;

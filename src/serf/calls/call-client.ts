@@ -13,7 +13,7 @@ import { LineClient } from "./line-client.ts";
  */
 const fallBackMs = 5_000;
 
-/** The limit on links to one member, for small and for large calls each. Another link opens if the others stall. */
+/** The limit on links to one member, counted separately for small and large calls. A link is added if all stall. */
 const linksMax = 8;
 const bulkNamesMax = 1_024;
 
@@ -82,7 +82,7 @@ export class CallClient {
     };
   }
 
-  /** Ends the calls that the shutdown of the node has not ended: those that wait for a channel. */
+  /** Fails the calls that still wait for a channel. The node's shutdown has already ended all other calls. */
   stop(): void {
     for (const link of [...this.links.values()].flat())
       link.fail({ code: "CALL_NOT_SENT", reason: "this node was shut down" });
@@ -140,7 +140,7 @@ export class CallClient {
 
   private sendByLine(member: string, call: Call): void {
     const done = (outcome: Uint8Array | Failure): void => {
-      // Try a link again next time. A member that serves no calls yet, or is restarting, may only look like 0.3.0.
+      // Try a link next time: a member that serves no calls yet, or is restarting, can be mistaken for serf-ts 0.3.0.
       if ("code" in outcome && outcome.code !== "CALL_FAILED") this.fallBackUntilMs.delete(member);
       call.done(outcome);
     };

@@ -20,7 +20,7 @@ const idleMs = 5_000;
 const busyMsMax = 30_000;
 /** A link with open calls sends a ping after this much silence. Silence alone may only mean slow handlers. */
 const pingMs = 300;
-/** If the ping gets no reply in this time, new calls prefer another link. A firewall may have dropped this one. */
+/** If a link's ping gets no reply in this time, new calls prefer another link. A firewall may have cut the link. */
 const stalledMs = 900;
 /**
  * Requests and answers above this size use separate links. On a slow network, they would delay the calls behind them in
@@ -31,13 +31,12 @@ const idMax = 2 ** 30;
 /** The size limit of an answer that carries an error or a refusal instead of a result. */
 const reasonBytesMax = 8 * 1024;
 
-/** A call on its way. */
 export interface Call {
   /** The encoded request. It is replaced with empty bytes once it is sent. */
   request: Uint8Array;
   readonly name: string;
   done(outcome: Uint8Array | Failure): void;
-  /** Cancels the call without calling `done`. The link or `LineClient` that carries the call sets it. */
+  /** Cancels the call without calling `done`. Set by the link or `LineClient` that carries the call. */
   giveUp: () => void;
 }
 

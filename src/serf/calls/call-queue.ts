@@ -6,8 +6,8 @@ const overloadMs = 1_000;
 /** A caller that gives up sooner than this has cancelled its call, which is no sign of overload. */
 const patienceMsMin = 10;
 /**
- * Under overload, an item moves to the back once it has waited this share of the time after which the last caller gave
- * up. Its own caller would probably give up before the call is done.
+ * Under overload, an item moves to the back once it has waited this share of the time that the last caller waited
+ * before giving up. The item's own caller would probably give up before the call is done.
  */
 const hopefulShare = 0.6;
 

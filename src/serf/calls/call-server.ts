@@ -9,7 +9,7 @@ import { ServedLink } from "./served-link.ts";
 
 const linksMax = 256;
 const linesMax = 128;
-/** With at most this many free channels, each new link retires the oldest one, so that all callers get their turn. */
+/** With at most this many free channels, each new link retires the oldest link, so all callers get their turn. */
 const roomMin = 16;
 
 /** Accepts the channels of callers. */

@@ -15,7 +15,7 @@ import { StartPace } from "./start-pace.ts";
  */
 const groupCallsMax = 16;
 const groupMsMax = 1;
-/** While a lane has more bytes of unsent answers, it starts no handler. */
+/** A lane starts no handler while its unsent answers exceed this many bytes. */
 const unsentBytesMax = 1024 * 1024;
 /** Answers up to this size skip the check of `servedBytesMax`. The limit on calls already bounds their memory. */
 const smallAnswerBytes = 1_024;
@@ -30,7 +30,7 @@ export interface Origin {
   readonly sourceNode: string;
   /** This caller's lanes, by the name of the handler. */
   readonly lanes: Map<string, Lane>;
-  /** Sends the answer, and takes ownership of its bytes. Calls `Dispatcher.release` once it is sent or discarded. */
+  /** Sends the answer, and takes ownership of its bytes. Calls `Dispatcher.release` after sending or discarding it. */
   answer(job: Job, answer: Answer): void;
 }
 
@@ -57,13 +57,13 @@ export class Job {
   readonly origin: Origin;
   readonly id: number;
   state: "arriving" | "waiting" | "running" | "answering" | "over" = "arriving";
-  /** The size that counts against the limits: first that of the request, later that of the answer. */
+  /** The size that counts against the limits: first the request's size, later the answer's. */
   bytes: number;
   payload = emptyBytes;
   lane: Lane | undefined;
   place: Place<Job> | undefined;
   gate: Gate | undefined;
-  /** Set if the caller has cancelled the call or its channel has closed. It holds the reason. */
+  /** The reason why the call was abandoned: the caller cancelled it, or the caller's channel closed. */
   givenUp: string | undefined;
   onGivenUp: (() => void) | undefined;
 
@@ -260,7 +260,7 @@ export class Dispatcher {
       this.pace.recordStart();
       handler(job);
     }
-    // The payload is a view of the received batch, and would keep all of that in memory.
+    // The payload is a view of the received batch, and would keep the whole batch in memory.
     job.payload = emptyBytes;
   }
 

@@ -25,7 +25,7 @@ interface Line {
   idleTimer?: Timer;
 }
 
-/** The lines to one member, and the calls that wait for one. */
+/** The lines to one member, and the calls that wait for a line. */
 class LinePool {
   readonly member: string;
   readonly lines = new Set<Line>();
@@ -35,7 +35,7 @@ class LinePool {
   /** `takeCall` reuses this iterator, because a new one would have to skip the set's deleted entries each time. */
   private readonly turns = this.waiting.values();
   readonly backoff = new Backoff(10, 500);
-  /** Set after a line has failed to open. No further line is opened until it fires. */
+  /** Set after a line has failed to open. No further line is opened until this timer fires. */
   retryTimer: Timer | undefined;
 
   constructor(member: string) {
@@ -105,8 +105,8 @@ export class LineClient {
   }
 
   private grow(pool: LinePool, peer: ChannelPeer): void {
-    // Open at most as many lines at once as are open already, so that a burst of calls does not flood a member with
-    // connections that it has to refuse.
+    // At most double the open lines at a time. Otherwise a burst of calls would flood the member with connections that
+    // it has to refuse.
     const openingMax = Math.min(pool.waiting.size, Math.max(1, pool.lines.size - pool.opening.size));
     while (pool.opening.size < openingMax && pool.lines.size < linesPerMemberMax) {
       // Half of `linesMax` is reserved for members without a line, so that a few slow members do not hold up the calls

@@ -1,7 +1,7 @@
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { type CallRecord, decodeRecords, type RecordKind } from "../../wire/call-records.ts";
 
-/** The limit on partly received records. The sender has at most one for each of its lanes: see `RecordOutbox`. */
+/** The limit on partly received records. A sender has at most one such record per lane: see `RecordOutbox`. */
 const begunMax = 4;
 
 export interface RecordListener {
@@ -20,7 +20,7 @@ export class RecordInbox {
     this.listener = listener;
   }
 
-  /** Passes the batch's complete records to the listener. If it returns a rejection, push no further batch. */
+  /** Passes the batch's complete records to the listener. If `push` returns a rejection, push no further batch. */
   push(batch: Uint8Array): Rejected | undefined {
     const records = decodeRecords(batch);
     if (isRejected(records)) return records;

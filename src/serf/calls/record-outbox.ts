@@ -11,7 +11,7 @@ import type { CallDeps } from "./deps.ts";
  */
 const laneBytesMax = [4 * 1024, 256 * 1024];
 
-/** The shared buffer in which batches are built. It is reused until a channel keeps it to send it later. */
+/** The shared buffer in which batches are built. If a channel keeps the buffer to send later, a new one is made. */
 let scratch: Uint8Array | undefined;
 
 export interface Outgoing {
@@ -114,7 +114,7 @@ export class RecordOutbox {
   }
 }
 
-/** Writes records of the lane from `start` on, until it is empty or the batch is full. Returns their end. */
+/** Writes records into `batch` from `start`, until the lane is empty or the batch is full. Returns the end offset. */
 function fill(batch: Uint8Array, start: number, lane: Lane): number {
   let at = start;
   while (at + recordHeadBytes < batch.length) {

@@ -17,7 +17,7 @@ export class ServedLine implements ChannelHandler, Origin {
   private readonly channel: Channel;
   private readonly released: () => void;
   private job: Job | undefined;
-  /** True once this side has ended the channel. Later requests are ignored: the caller resends them on another one. */
+  /** True once this side has ended the channel. Later requests are ignored: the caller resends them elsewhere. */
   private isDismissed = false;
 
   constructor(deps: CallDeps, dispatcher: Dispatcher, channel: Channel, released: () => void) {

@@ -69,7 +69,7 @@ export class ServedLink implements Origin {
   private receive(batch: Uint8Array): void {
     const problem = this.inbox.push(batch);
     if (problem !== undefined) this.close(problem.detail);
-    // Pause only if the channel is full. Otherwise it would never call `drained`, which ends the pause.
+    // Pause only if the channel is full. Only a full channel later calls `drained`, which ends the pause.
     else if (this.outbox.noticeCount > unsentRefusalsMax && this.channel.pendingBytes > 0) this.channel.pause();
   }
 

@@ -2,12 +2,12 @@ import type { Host, Timer } from "../../base/host.ts";
 
 const quotaMin = 32;
 const restMs = 2;
-/** A rest that lasts longer than this shows that the event loop is overloaded, so the quota shrinks. */
+/** If a pause of `restMs` takes longer than this, the event loop is overloaded, so the quota of starts shrinks. */
 const lagMsMax = 40;
 
 /**
- * Limits how fast the number of running handlers grows. A handler may do its work after an `await`. Thousands that start
- * together would then block the process, and with it the answers to pings.
+ * Limits how fast the number of running handlers grows. A handler may do its work after an `await`. Thousands of such
+ * handlers that start together would block the process, so it could not answer pings.
  */
 export class StartPace {
   private readonly host: Pick<Host, "clock" | "timers">;

@@ -5,30 +5,30 @@ import type { EventHistory } from "./event-history.ts";
 /** The shortest time between two checks. The longest is twice as long, to spread the push/pulls of many nodes. */
 const checkMs = 100;
 /**
- * This many events between two checks count as a burst. If several members send, events share Lamport times, so one can
- * be lost without leaving a gap.
+ * This many events between two checks count as a burst. If several members send, events share Lamport times, so an
+ * event can be lost without leaving a gap.
  */
 const burstEvents = 8;
 /**
- * Pulling stops after this many push/pulls in a row without a new event. One is not enough, because the member that
- * answers may lack the same events.
+ * Pulling stops after this many push/pulls in a row without a new event. One push/pull is not enough, because the
+ * member that answers may lack the same events.
  */
 const emptyPullsMax = 2;
 /** The time between two push/pulls for missing events. Each carries the whole member list. */
 const pullIntervalMs = 1_000;
-/** A member that has not answered by then may be cut off or stopped, and another one is asked. */
+/** If a member does not answer a pull within this time, it may be cut off or stopped, so another member is asked. */
 const answerMs = 2_000;
 
 export interface AntiEntropyDeps {
   readonly history: EventHistory;
-  /** Begins a push/pull with a member that answers digests. Calls `done` once, later. False if there is none. */
+  /** Begins a push/pull with a member that answers digests. Calls `done` once, later. False without such a member. */
   pull(done: () => void): boolean;
 }
 
 /**
- * Gets the user events that gossip lost. Each push/pull that this node begins carries a digest of the events it knows,
- * and the answer brings those that it lacks. After a gap in the Lamport times, and after a burst, it does not wait for
- * the next regular push/pull, but begins some at once, until they bring nothing new.
+ * Gets the user events that gossip lost. Each push/pull that this node begins carries a digest of its known events, and
+ * the answer brings the missing events. After a gap in the Lamport times, or after a burst, the node begins extra
+ * push/pulls at once, until they bring nothing new.
  */
 export class AntiEntropy {
   private readonly deps: AntiEntropyDeps;
@@ -40,10 +40,10 @@ export class AntiEntropy {
   /** The number of events that gossip brought since the last check. */
   private gossiped = 0;
   private wasBurst = false;
-  /** The number of extra push/pulls that this node will still begin, unless one brings a new event. */
+  /** The number of extra push/pulls still to begin. A push/pull that brings a new event resets the number. */
   private pullsLeft = 0;
   private timer: Timer | undefined;
-  /** Numbers the push/pulls, to ignore the end of one that took too long. */
+  /** The number of the latest push/pull, so that the late end of an earlier push/pull is ignored. */
   private pullNumber = 0;
   private stopped = false;
 

@@ -17,7 +17,7 @@ const order: readonly MemberEventKind[] = [
   "member-update",
 ];
 
-/** Merges member events into one of each kind, from the last reported state of each member to its present one. */
+/** Merges member events into one event per kind. They describe each member's net change since the last report. */
 export class CoalesceMembers implements CoalesceRule<MemberEvent> {
   private changed = new Map<string, MemberNow>();
   /** The last reported state of each member, by name. */

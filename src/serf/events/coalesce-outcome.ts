@@ -31,7 +31,7 @@ export function outcomeOf(reported: SerfMember | undefined, now: MemberNow): rea
     if (isHere(member)) return [join];
     return member.status === reported?.status ? [] : [departureOf(member)];
   }
-  // A departure carries the last reported address and tags, because the listener knows the member by those.
+  // A departure carries the last reported address and tags, because the listener knows only those values.
   if (isReaped) return [departureOf({ ...reported, status: member.status }), { kind: "member-reap", member }];
   if (!isHere(member)) return [departureOf({ ...reported, status: member.status })];
   if (!isSameEndpoint(reported, member)) return [departureOf({ ...reported, status: "failed" }), join];

@@ -2,8 +2,8 @@ import type { CoalesceRule } from "./coalescer.ts";
 import type { UserEvent } from "./events.ts";
 
 /**
- * Reports only the events of the newest Lamport time of each name. Events without the mark for coalescing, and events
- * of a push/pull, are not held back.
+ * For each event name, reports only the events with the newest Lamport time. Events without the flag `coalesce`, and
+ * events from a push/pull, are not held back.
  */
 export class CoalesceUserEvents implements CoalesceRule<UserEvent> {
   private newest = new Map<string, UserEvent[]>();

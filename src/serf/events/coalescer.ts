@@ -1,6 +1,6 @@
 /**
  * Coalescing: events in quick succession are held back, and their outcome is reported once no more arrive. Five nodes
- * that join within a second become one event. A node that fails and returns at once causes none.
+ * that join within a second become one event. A node that fails and returns at once causes no event.
  */
 
 import type { Clock, Timer, Timers } from "../../base/host.ts";
@@ -17,8 +17,8 @@ export interface CoalesceTiming {
 /** How events are merged. There is a rule for member events and one for user events. */
 export interface CoalesceRule<E> {
   /**
-   * Takes an event. Returns its subject, or undefined if the event is not held back. In "leading" mode, quiet time is
-   * measured for each subject separately.
+   * Holds an event back and returns its subject, or returns undefined if the event must not wait. The subject is the
+   * key by which "leading" mode measures quiet time.
    */
   take(event: E): string | undefined;
   /** Returns the outcome of all events taken since the last call. */

@@ -10,8 +10,8 @@ const headBytes = 8;
 const sumBytes = 4;
 
 /**
- * A checksum for each run of Lamport times. It shows in a push/pull which user events a node lacks, without a list of
- * all events. docs/dev/PROTOCOL.md describes the format, under `EventSums`.
+ * A checksum for each run of Lamport times. In a push/pull, the checksums show which user events a node lacks, without
+ * a list of all events. docs/dev/PROTOCOL.md describes the format, under `EventSums`.
  */
 export class EventDigest {
   private readonly times: number;
@@ -47,8 +47,8 @@ export class EventDigest {
   }
 
   /**
-   * Compares a received digest with this one, up to the Lamport time `to`. Returns the first time of each run that
-   * differs, or that comes after the end of the received digest. Undefined if the bytes are not a digest.
+   * Compares a received digest with this node's digest, up to the Lamport time `to`. Returns the first time of each run
+   * that differs, or that comes after the end of the received digest. Undefined if the bytes are not a digest.
    */
   compare(received: Uint8Array, to: number): number[] | undefined {
     const count = Math.floor((received.length - headBytes) / sumBytes);

@@ -7,11 +7,11 @@ import { LamportClock } from "../lamport-clock.ts";
 import type { RecentEvent } from "../push-pull-message.ts";
 import { EventDigest, timesPerRun } from "./event-digest.ts";
 
-/** Unless it answers a digest, a push/pull carries the events of this many Lamport times, as in HashiCorp Serf. */
+/** A push/pull carries the events of this many Lamport times, as in HashiCorp Serf, unless it answers a digest. */
 const recentTimes = 512;
 /** The size limit of an answer to a digest. The next push/pull asks for the rest. */
 const answerBytesMax = 4 * 1024 * 1024;
-/** The cap on event ages that this node sends. Another member can report any age, and it keeps growing here. */
+/** The cap on event ages that this node sends. A received age can be any number, and then keeps growing. */
 const ageMsMax = 2 ** 40;
 
 interface KnownEvent {
@@ -78,7 +78,7 @@ export class EventHistory {
 
   /**
    * Sets the Lamport time from which gaps count as missed events. Returns false, and changes nothing, if an event or a
-   * push/pull has set it already.
+   * push/pull has already set that time.
    */
   beginAt(time: number): boolean {
     const isFirst = this.missingFrom === undefined;
@@ -86,7 +86,7 @@ export class EventHistory {
     return isFirst;
   }
 
-  /** Whether some time in this range has no event. Such an event may have been lost. */
+  /** Whether some Lamport time in this range has no event, which suggests that an event was lost. */
   hasGap(from: number, to: number): boolean {
     const first = Math.max(from, this.missingFrom ?? 0);
     return this.buffer.between(first, to).length < to - first;
@@ -97,7 +97,7 @@ export class EventHistory {
     return this.missingFrom === undefined ? emptyBytes : this.known.encode(this.missingFrom, this.clock.time);
   }
 
-  /** The events for a push/pull, oldest first: those missing in the digest, or without a digest the recent ones. */
+  /** Returns the events that the sender of `digest` may lack, oldest first. Without a digest, returns recent events. */
   eventsFor(digest: Uint8Array): LamportSlot<RecentEvent>[] {
     const nowMs = this.host.clock.monotonicMs();
     const withAge = ({ name, payload, sentAtMs }: KnownEvent): RecentEvent => {

@@ -9,7 +9,7 @@ export interface EventOrderOptions {
 
 interface Held<T> {
   readonly sinceMs: number;
-  /** Empty if the only event of that time was this node's own, which does not wait. */
+  /** The waiting events of one Lamport time. Empty if that time has only this node's own event, which never waits. */
   readonly events: T[];
 }
 
@@ -46,7 +46,7 @@ export class EventOrder<T> {
     this.release();
   }
 
-  /** Stops waiting for events from before that time. */
+  /** Stops waiting for missing events from before the Lamport time `time`. */
   settleBefore(time: number): void {
     const earlier = [...this.held.keys()].filter((one) => one < time).sort((a, b) => a - b);
     for (const one of [...earlier, time]) {

@@ -3,9 +3,9 @@ import type { Host, Timer } from "../../base/host.ts";
 import { TokenBucket } from "../../base/limits/token-bucket.ts";
 import { mark } from "../../base/marks.ts";
 
-/** The number of events that can leave at once after a pause. They fill a few packets. */
+/** The number of events that can be sent at once after a pause. They fill a few packets. */
 const atOnceMax = 64;
-/** Events that had to wait leave together after this time, to share packets. */
+/** Events that had to wait are sent together after this time, to share packets. */
 const batchMs = 5;
 
 export interface EventPacerDeps {
@@ -17,7 +17,7 @@ export interface EventPacerDeps {
   hasRoom(bytes: number): boolean;
 }
 
-/** Called once for an event: without an error when it is on its way. */
+/** Called once for each event: without an error when the event is sent, or with the reason why it is not. */
 export type EventAccepted = (error?: SerfError) => void;
 
 interface WaitingEvent {
@@ -91,7 +91,7 @@ export class EventPacer {
   }
 }
 
-/** Returns the SerfError that `send` throws. */
+/** Calls `send`. Returns the SerfError that it throws, or undefined if it succeeds. */
 export function failureOf(send: () => void): SerfError | undefined {
   try {
     send();

@@ -12,7 +12,7 @@ export interface CoalesceOptions {
   readonly userQuiescentPeriodMs: number;
 }
 
-/** Hands events to the listener, through the coalescer of their kind if it is on. */
+/** Hands events to the listener, through a coalescer if coalescing is on for their kind. */
 export class EventPipeline {
   private readonly members: Coalescer<MemberEvent> | undefined;
   private readonly userEvents: Coalescer<UserEvent> | undefined;

@@ -28,13 +28,13 @@ export interface UserEvent {
   readonly coalesce: boolean;
 }
 
-/** A query of a member that selects this node. */
+/** A query that a member has sent, and whose filters select this node. */
 export interface QueryEvent {
   readonly kind: "query";
   readonly lamportTime: number;
   readonly name: string;
   readonly payload: Uint8Array;
-  /** The name of the member that sent it. */
+  /** The name of the member that sent the query. */
   readonly sourceNode: string;
   /** How long after its arrival the query can still be answered. */
   readonly timeoutMs: number;

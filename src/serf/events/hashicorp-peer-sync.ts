@@ -21,7 +21,7 @@ const countMs = 400;
  * lost event as too old before gossip repeats it.
  */
 const burstEvents = 256;
-/** Extra push/pulls begin when this many events arrive within `countMs`. With fewer, the regular ones suffice. */
+/** Extra push/pulls begin when this many events arrive within `countMs`. For fewer, regular push/pulls suffice. */
 const flowEvents = 16;
 /** The last events of a burst are exchanged after this pause. */
 const quietMs = 60;
@@ -29,7 +29,7 @@ const quietMs = 60;
 const tickMs = 20;
 /** The limit on push/pulls at the same time during a burst. HashiCorp agents accept 128. */
 const atOnceMax = 16;
-/** The time between two push/pulls for the events of others. Each carries the whole member list. */
+/** The time between two push/pulls for other members' events. Each push/pull carries the whole member list. */
 const pauseMs = 500;
 /** A peer that does not answer within this time may have been stopped. The burst continues without it. */
 const patienceMs = 2_000;
@@ -39,7 +39,7 @@ const ignoredMs = 15_000;
 interface Peer {
   /** The peer and this node have exchanged all their events from before this Lamport time. */
   syncedBefore: number;
-  /** A push/pull with the peer is running. After `awaitedUntilMs`, no burst waits for it. */
+  /** A push/pull with the peer is running. After `awaitedUntilMs`, a burst stops waiting for that push/pull. */
   isBusy: boolean;
   awaitedUntilMs: number;
   ignoredUntilMs: number;
@@ -62,15 +62,15 @@ export interface HashicorpPeerSyncDeps {
  * Exchanges user events with HashiCorp agents in time. HashiCorp Serf remembers the events of 512 Lamport times, and
  * refuses older ones.
  *
- * - While this node sends a burst, it begins push/pulls with all HashiCorp agents. Its next event waits while one of them
- *   lacks too many.
+ * - While this node sends a burst, it begins push/pulls with all HashiCorp agents. The next event waits while an agent
+ *   lacks too many events.
  * - While other members send many events, each serf-ts node begins push/pulls with its share of the HashiCorp agents. An
- *   event that began at one of these may have reached no serf-ts node.
+ *   event that a HashiCorp agent has sent may have reached no serf-ts node.
  */
 export class HashicorpPeerSync {
   private readonly deps: HashicorpPeerSyncDeps;
   private readonly host: Host;
-  /** The HashiCorp agents that this node takes care of, by name. */
+  /** The HashiCorp agents with which this node begins extra push/pulls, by name. */
   private peers = new Map<string, Peer>();
   /** The timer of the next check for due push/pulls. It is set only while many events are sent or received. */
   private timer: Timer | undefined;
@@ -147,7 +147,7 @@ export class HashicorpPeerSync {
     this.proceed();
   }
 
-  /** Begins the push/pulls that are due, until all is exchanged after the last event. */
+  /** Begins the push/pulls that are due. Repeats until the events have stopped and every peer has all of them. */
   private proceed(): void {
     this.timer = undefined;
     if (this.isStopped) return;
@@ -198,8 +198,8 @@ export class HashicorpPeerSync {
   }
 
   /**
-   * Returns all HashiCorp agents during a burst of this node, and otherwise its share of them. Every serf-ts node
-   * divides the sorted names in the same way.
+   * Returns all HashiCorp agents while this node sends a burst, and otherwise only this node's share of the agents.
+   * Every serf-ts node divides the sorted names in the same way.
    */
   private findPeers(): readonly string[] {
     const { peerKinds, memberlist } = this.deps;

@@ -5,9 +5,9 @@ import type { SerfDeps } from "../deps.ts";
 import type { PushPullMessage } from "../push-pull-message.ts";
 import { allHaveAges } from "./replay-cutoff.ts";
 
-/** The limit on newcomers that the seed names in its notice and sends it to. */
+/** The limit on newcomers that a restarted seed names in its notice. Only the named newcomers get the notice. */
 const namesMax = 64;
-/** The seed's push/pulls carry the notice for this time, to reach newcomers that missed the first one. */
+/** The seed's push/pulls carry the notice for this time, in case a newcomer missed the first push/pull. */
 const noticeMs = 60_000;
 
 export interface LateReturnDeps extends Pick<SerfDeps, "memberlist" | "membership" | "options"> {
@@ -17,8 +17,8 @@ export interface LateReturnDeps extends Pick<SerfDeps, "memberlist" | "membershi
 
 /**
  * Handles a restarted seed that meets newcomers before its former members find it. If the former members do not send
- * the ages of their events, their old events look like ones that a partition has hidden, and would run again. So the
- * seed detects its return, and sends the newcomers a notice: the Lamport time from which events are new for them.
+ * the ages of their events, old events look like events missed in a partition, and would run again. So the seed detects
+ * its return, and sends the newcomers a notice: the Lamport time from which events count as new.
  */
 export class LateReturn {
   private readonly deps: LateReturnDeps;
@@ -29,8 +29,8 @@ export class LateReturn {
    */
   private fellows: readonly string[] | undefined;
   /**
-   * True if the first member that this node met already listed it. No late return can follow, so the Lamport time of
-   * that meeting stays the cutoff for old events.
+   * True if the first member that this node met already listed this node. No late return can follow, so the Lamport
+   * time of that meeting stays the cutoff for old events.
    */
   private isBack = false;
   private lastNotice: PushPullMessage["lateReturn"];
@@ -47,8 +47,8 @@ export class LateReturn {
   }
 
   /**
-   * Called before the members of a push/pull are merged, to note whether it may be a return. A return brings unknown
-   * members, whereas the two sides of a healed partition know each other.
+   * Called before the members of a push/pull are merged, to note whether this node may be returning to its former
+   * cluster. A return brings unknown members, whereas the two sides of a healed partition know each other.
    */
   notePeers(peers: readonly NodeStateRecord[]): void {
     const { joining, membership, options } = this.deps;

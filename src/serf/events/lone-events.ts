@@ -18,8 +18,8 @@ const eventsMax = 512;
 
 /**
  * Keeps the user events that a node has sent before it met a member: those of the last 10 minutes, at most 512. If the
- * first members that it meets already list it, it has restarted without knowing that. Its Lamport clock was then behind
- * theirs, so it withdraws the events and sends them again with new times.
+ * first members that the node meets already list it, the node has restarted without knowing that. Its Lamport clock was
+ * then behind the cluster's, so it withdraws the events and sends them again with new times.
  */
 export class LoneEvents {
   private readonly deps: Pick<SerfDeps, "broadcasts">;
@@ -44,7 +44,7 @@ export class LoneEvents {
     this.forgetOld();
   }
 
-  /** Called when the node meets its first members. Returns the events to send again, if those members listed it. */
+  /** Called when the node meets its first members. If they already listed the node, returns the events to resend. */
   end(wasListed: boolean): readonly OwnEvent[] {
     this.forgetOld();
     const events = [...this.events];

@@ -50,8 +50,8 @@ export class ReceivedEvents {
   private readonly host: Host;
   private cutoff: ReplayCutoff = noCutoff;
   /**
-   * Gossiped events that were judged old, but arrived before the end of the period `cutoff.reserve`. They are judged
-   * again if that period becomes `cutoff.gossip`.
+   * Gossiped events that counted as old, but arrived before the end of the period `cutoff.reserve`. If that period
+   * comes into use as `cutoff.gossip`, the events are checked again and may count as new.
    */
   private readonly doubted: { readonly message: UserEventMessage; readonly arrivedMs: number }[] = [];
 
@@ -76,13 +76,13 @@ export class ReceivedEvents {
     if (event !== undefined) this.order.take(event.lamportTime, event, true);
   }
 
-  /** Reports an event of this node that is sent later, under another Lamport time. */
+  /** Reports an event of this node to the local listener only. The event is sent later, under another Lamport time. */
   reportOwn({ lamportTime, coalesce, name, payload }: UserEventMessage): void {
     this.counter.increment(name);
     this.deps.report({ kind: "user", lamportTime, name, payload: payload.slice(), coalesce });
   }
 
-  /** Remembers an event that this node sends, and has reported before. */
+  /** Remembers an event that this node sends now, but has already reported to its own listener. */
   addReported({ lamportTime, name, payload }: UserEventMessage): void {
     this.history.add(lamportTime, { name, payload, sentAtMs: this.host.clock.monotonicMs() });
     this.order.take(lamportTime, undefined, true);
@@ -100,7 +100,7 @@ export class ReceivedEvents {
     return event !== undefined;
   }
 
-  /** Updates the replay cutoff from a push/pull, and then reports its new events. */
+  /** Updates the replay cutoff from a push/pull, and then reports the push/pull's new events. */
   *merge(
     { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
     meeting: Meeting,
@@ -147,7 +147,7 @@ export class ReceivedEvents {
     return this.history.digest();
   }
 
-  /** The events for a push/pull, oldest first. `digest` is that of the member which began it, if it sent one. */
+  /** The events for a push/pull, oldest first. `digest` comes from the member that began the push/pull, if any. */
   recent(digest: Uint8Array = emptyBytes): LamportSlot<RecentEvent>[] {
     return this.history.eventsFor(digest);
   }

@@ -1,6 +1,6 @@
 /**
- * Decides which user events are old: those from before this node's time in the cluster, which must not run its
- * handlers. The best evidence is an event's age (the time since it was sent), which serf-ts adds to push/pulls.
+ * Decides which user events are old: sent before this node entered the cluster. Old events must not run handlers. The
+ * best evidence is an event's age (the time since it was sent), which serf-ts adds to push/pulls.
  *
  * A restarted agent counts as new, and skips the events between its start and its join, in four cases. It was removed
  * with `force-leave -prune`. It had left, and first meets a restarted seed that is still alone. It is listed as failed
@@ -27,31 +27,31 @@ const burstRepeatMs = 120_000;
 /** Gossip that was on its way during the first push/pull has arrived after this time. */
 const inFlightMs = 5_000;
 
-/** Where this node's time in the cluster begins. All times in milliseconds are of its monotonic clock. */
+/** The boundary between old and new events. Times in milliseconds are on this node's monotonic clock. */
 export interface ReplayCutoff {
   /** A former process of this node has reported the events up to this Lamport time. */
   readonly restoredTime: number;
   /** An event with a known age is old if it was sent before this moment. */
   readonly sinceMs: number;
   /**
-   * An event without an age is old if its Lamport time is below this one. That also hides new events of a member whose
-   * clock is behind, until a push/pull brings them with their age.
+   * An event without an age is old if its Lamport time is below this value. The rule also hides new events of a member
+   * whose clock is behind, until a push/pull brings those events with their age.
    */
   readonly sinceTime: number;
   /**
-   * The `sinceTime` from the first member that this node met, if that member knew it. Later answers to the join can
-   * raise `sinceTime`, but do not hide gossiped events from this time on.
+   * The `sinceTime` from the first member that this node met, if that member knew this node. Later answers to the join
+   * can raise `sinceTime`, but gossiped events from `listedTime` on still count as new.
    */
   readonly listedTime?: number;
   /**
-   * The Lamport time of the newest event from before this node's start, according to a member that it met later. The
-   * first member that it met may have restarted too, and not know that event.
+   * The Lamport time of the newest event from before this node's start, according to a member met later. The first
+   * member that this node met may have restarted too, and not know that event.
    */
   readonly historyTime?: number;
   /**
-   * Set while the members that this node has met know no event, so they may have restarted with it. Until this moment,
-   * a gossiped event far ahead of this node's clock counts as part of a burst from before its start. A push/pull with a
-   * cluster that has events clears it.
+   * Until this moment, a gossiped event far ahead of this node's clock counts as part of a burst from before the node's
+   * start. Set while the members met so far know no event, because they may have restarted too. A push/pull with a
+   * cluster that has events clears the field.
    */
   readonly blindUntilMs?: number;
   /**
@@ -69,14 +69,11 @@ export interface ReplayCutoff {
     /** The range of Lamport times of the old events that gossip repeated before `fromMs`. */
     readonly repeats?: { readonly oldest: number; readonly newest: number };
   };
-  /**
-   * The period for `gossip`, unused while members send ages, which are better evidence. It becomes `gossip` when a
-   * member sends events without ages.
-   */
+  /** A period that becomes `gossip` when a member sends events without ages. Until then, ages are better evidence. */
   readonly reserve?: NonNullable<ReplayCutoff["gossip"]>;
   /**
-   * Set after a join of another cluster, whose answer may lack its oldest events. An event below the Lamport time
-   * `beforeTime` is old if it was sent before `beforeMs`, the start of that join.
+   * Set after this node joins another cluster, whose answer may omit that cluster's oldest events. An event below the
+   * Lamport time `beforeTime` is old if it was sent before `beforeMs`, the start of that join.
    */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
 }
@@ -142,7 +139,7 @@ export interface Meeting {
   readonly isFirst: boolean;
   /** The user has asked for old events. */
   readonly replay: boolean;
-  /** How the other side lists this node's name. */
+  /** How the other side lists this node's name. "gone" means failed or left. */
   readonly listing: "living" | "gone" | "none";
   /**
    * True if a former process of this node was in the other side's cluster. `listing` can still be "none": the other
@@ -166,15 +163,15 @@ export interface Meeting {
 }
 
 /**
- * Whether the push/pull answers this node's join, and comes from members that did not know this node. All its events
- * are then old. Their ages alone do not prove that, because they omit the time that the answer was in transit.
+ * Whether the push/pull answers this node's join, and comes from members that did not know this node. All events in the
+ * answer are then old. Ages alone do not prove that, because an age omits the time that the answer was in transit.
  */
 export function isIntroduction(meeting: Meeting): boolean {
   const { isFirst, listing, own, replay } = meeting;
   return own !== undefined && !replay && listing === "none" && (isFirst ? entersAnew(meeting) : !own.isNewcomer);
 }
 
-/** Whether the node's time in this cluster begins with its join, and not with its start. */
+/** Whether events count as new only from the node's join of this cluster, rather than from the node's start. */
 function entersAnew({ listing, own, wasMember }: Meeting): boolean {
   return own?.isCommand ? listing !== "living" : listing === "none" && !wasMember;
 }
@@ -202,7 +199,7 @@ export function moveCutoff(
   };
   if (isFirst) return cutoff;
   if (returnTime !== undefined) return { ...cutoff, sinceTime: Math.max(cutoff.sinceTime, returnTime) };
-  // A member loses no event of its own cluster by a join.
+  // Keep the cutoff unless this node joins as a newcomer or a stranger, so that it skips no event of its own cluster.
   if (own === undefined || (listing !== "none" && !own.isNewcomer)) return cutoff;
   if (!hasAges) {
     const { listedTime = cutoff.sinceTime, ...others } = cutoff;

@@ -19,7 +19,7 @@ export interface UserEventsDeps extends SerfDeps {
   renumbered(lamportTime: number): void;
 }
 
-/** Sends the user events of this node, and connects the modules for those of others. */
+/** Sends the user events of this node, and connects the modules that handle other members' events. */
 export class UserEvents {
   readonly received: ReceivedEvents;
   readonly lone: LoneEvents;
@@ -50,8 +50,8 @@ export class UserEvents {
   }
 
   /**
-   * Sends an event when its turn has come, at once if none waits, and then calls `done`. Throws USER_EVENT_TOO_LARGE
-   * or TOO_MANY_USER_EVENTS.
+   * Sends an event after any waiting events, and then calls `done`. Throws USER_EVENT_TOO_LARGE or
+   * TOO_MANY_USER_EVENTS.
    */
   send(event: EventContent, done: EventAccepted): void {
     // An event that has to wait gets its Lamport time later.
@@ -82,7 +82,7 @@ export class UserEvents {
     this.hashicorpPeers.stop();
   }
 
-  /** Sends the event before it reports it to this node's own listener, because the network takes longer. */
+  /** Sends the event first and reports it to this node's own listener afterwards, because the network takes longer. */
   private sendNow(event: UserEventMessage, isReported: boolean): void {
     const { broadcasts, joining, renumbered } = this.deps;
     broadcasts.send(broadcasts.events, this.encode(event));

@@ -17,8 +17,8 @@ export interface HeldEventsDeps extends SerfDeps {
 }
 
 /**
- * Keeps the user events of a node that is still looking for its cluster. The node's own listener gets them at once. The
- * members get them after the join, with new Lamport times, because they would treat the earlier times as old.
+ * Keeps the user events of a node that is still looking for its cluster. The node's own listener gets the events at
+ * once. The members get them after the join, with new Lamport times, because the earlier times would count as old.
  */
 export class HeldEvents {
   private readonly deps: HeldEventsDeps;
@@ -74,14 +74,14 @@ export class HeldEvents {
   }
 
   /**
-   * Called when the node meets its first members. If they list it, it has restarted, and the events that it sent alone
-   * are queued to be sent again.
+   * Called when the node meets its first members. If they already list the node, it has restarted, so the events that
+   * it sent while alone are queued to be sent again.
    */
   recordMeeting(wasListed: boolean): void {
     this.held = new Set([...this.deps.events.lone.end(wasListed), ...this.held]);
   }
 
-  /** Sends the events or answers their callers, if the state of the join allows it. */
+  /** After the first attempt to join: sends the held events, or only calls their `done` if they must still wait. */
   review(): void {
     const joining = this.deps.joining();
     if (joining.heldCount !== undefined || this.held.size === 0) return;
@@ -94,7 +94,7 @@ export class HeldEvents {
     }
   }
 
-  /** Called when the node leaves or shuts down. Sends the held events if it has joined, and otherwise drops them. */
+  /** Called when the node leaves or shuts down. Sends the held events if the node has joined, or else drops them. */
   stop(): void {
     this.expiry?.cancel();
     if (this.deps.joining().hasJoined) this.sendHeld();
@@ -103,8 +103,8 @@ export class HeldEvents {
   }
 
   /**
-   * Whether new events must be held. Knowing members is not enough to send: gossip can bring members to a restarted
-   * node before a push/pull brings their Lamport clock.
+   * Whether new events must be held. Knowing members is not enough to send: a restarted node can learn of members by
+   * gossip before a push/pull brings the cluster's Lamport clock.
    */
   private get mustHold(): boolean {
     const { hasJoined, heldCount, isLooking } = this.deps.joining();

@@ -22,7 +22,7 @@ type Done = (error?: SerfError) => void;
 
 /**
  * Sends the application's queries, key requests and forced leaves. They wait for the first attempt to join, and a
- * warning is logged if the node is still alone then. The methods implement those of `Serf` with the same names.
+ * warning is logged if the node is still alone then. Each method implements the `Serf` method of its name.
  */
 export class HeldSends {
   private readonly deps: HeldSendsDeps;
@@ -33,7 +33,7 @@ export class HeldSends {
     this.warnings = RateLimitedLog.perMinute(host);
   }
 
-  /** The time limit of a query that has waited begins when it is sent. */
+  /** If a query waits for the join, its time limit begins only when the query is sent. */
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery {
     const { joining, queries } = this.deps;
     const send = (): SentQuery => {
@@ -74,7 +74,7 @@ export class HeldSends {
     });
   }
 
-  /** Calls `send` now, or after the first attempt to join. Its error is thrown now, or passed to `failed` later. */
+  /** Calls `send` now, or after the first attempt to join. A later call passes its error to `failed`. */
   private hold(failed: (error: SerfError) => void, send: () => void): void {
     const joining = this.deps.joining();
     const sendLater = (): void => {

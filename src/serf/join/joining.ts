@@ -23,8 +23,8 @@ import { SendGate } from "./send-gate.ts";
 /** How long an outgoing message waits at most for the first attempt to join. RPC clients give up after 10 seconds. */
 const holdMs = 5_000;
 /**
- * How long a message still waits for the other addresses after one has answered. The node at that address may have just
- * restarted, and know no member.
+ * How long an outgoing message still waits for the other join addresses after the first answer. The node that answered
+ * may have just restarted, and know no member.
  */
 const holdJoinedMs = 1_000;
 /** Members on the local network answer a discovery request within this time, even if the first request is lost. */
@@ -37,8 +37,8 @@ const seedPingsDueMs = 3_000;
  */
 const namesCountMs = 10_000;
 /**
- * The shortest time between two joins that seed pings trigger. While a slow join of the node's own is running, pings
- * with its name trigger only one at a time.
+ * The shortest time between two joins that seed pings trigger. While a slow join by this node is running, pings that
+ * name this node trigger only one join at a time.
  */
 const senderPauseMs = 500;
 
@@ -61,7 +61,7 @@ type Wish = Pick<OwnJoin, "isCommand" | "replay">;
  * the members nor their Lamport clocks, so its messages wait here.
  */
 export class Joining {
-  /** The last member that probed this node by name while it was alone. That member knew it before a restart. */
+  /** The last member that probed this node by name while the node was alone. So it knew the node before a restart. */
   private prober: PreviousMember | undefined;
   private readonly deps: JoiningDeps;
   private readonly host: Host;
@@ -73,7 +73,7 @@ export class Joining {
   private current: JoinState = "standalone";
   private sinceMs: number;
   private metMs: number | undefined;
-  /** True while the node waits for its former members to answer, because the first member it met did not know it. */
+  /** True while this node waits for its former members, because the first member met did not know this node. */
   private awaitsFormer = false;
   /** The number of running attempts to join, without retries and attempts that began after the node had joined. */
   private firstAttempts = 0;
@@ -107,17 +107,17 @@ export class Joining {
     return { state, sinceMs, seeds: this.loop.addresses, attempts, lastFailure };
   }
 
-  /** @internal The members from before the restart that this node has not heard of since. */
+  /** @internal The former members that this node has not heard of after its restart. */
   get unmet(): FormerMembers["formerAlive"] {
     return this.rejoiner?.unmet ?? [];
   }
 
-  /** @internal True if a member probed this node by name while it was alone, which shows that it has restarted. */
+  /** @internal True if this node was probed by name while it was alone, which shows that the node has restarted. */
   get wasPingedByName(): boolean {
     return this.prober !== undefined;
   }
 
-  /** @internal Whether a former process of this node was in the cluster of `members`. Merge them before the call. */
+  /** @internal Whether a former process of this node was in the cluster of `members`. Merge those members first. */
   wasAmong(members: Pick<ReadonlySet<string>, "has">): boolean {
     const isYoung = this.host.clock.monotonicMs() - this.startedMs < namesCountMs;
     const isAt = ({ name, address }: PreviousMember): boolean => {
@@ -133,7 +133,7 @@ export class Joining {
     return this.metMs !== undefined;
   }
 
-  /** True while the node has met only members that did not know it, and is still trying its former members. */
+  /** True while this node still tries its former members, because the members met so far did not know this node. */
   get isReturning(): boolean {
     return this.hasJoined && this.current !== "joined";
   }
@@ -163,7 +163,7 @@ export class Joining {
     return this.gate.isOpen ? undefined : this.gate.waitingCount;
   }
 
-  /** Runs `action` now, or when the first attempt has ended, has taken too long, or the node has stopped. */
+  /** Runs `action` now, or holds it during a first attempt to join, until that ends or times out or the node stops. */
   whenTried(action: () => void): void {
     this.gate.pass(action);
   }
@@ -184,8 +184,8 @@ export class Joining {
   }
 
   /**
-   * Tries to rejoin these former members. Does nothing if the snapshot lists members, or listed some before a leave.
-   * Call it right after the start.
+   * Tries to rejoin these former members. Call it right after the start. Does nothing if the snapshot lists members, or
+   * listed members before a leave.
    */
   recall(former: FormerMembers): void {
     if (this.rejoiner?.isEmpty === false || this.deps.snapshot?.hadLeftMembers) return;
@@ -198,8 +198,8 @@ export class Joining {
   }
 
   /**
-   * Call it if the node was in a cluster before its start. Unless it gets an address to join, it then waits briefly for
-   * seed pings from that cluster.
+   * Call it if the node was in a cluster before its start. Unless the node gets an address to join, it then waits
+   * briefly for seed pings from that cluster.
    */
   expectSeedPings(): void {
     const end = () => {
@@ -219,7 +219,7 @@ export class Joining {
     this.review();
   }
 
-  /** Tries the addresses until one answers, and keeps them as seeds in place of the former ones. */
+  /** Tries the addresses until one answers, and makes them the seeds, in place of the previous seeds. */
   keep(plan: SeedPlan): void {
     if (this.isStopped) return;
     this.loop.follow(plan);
@@ -240,13 +240,13 @@ export class Joining {
     if (!this.isStopped) this.loop.hurry();
   }
 
-  /** Tries a member of the snapshot that is still missing. */
+  /** Tries to reach former members that are still missing. */
   handleReconnect(): void {
     if (!this.isStopped) this.rejoiner?.handleRetry();
     if (!this.hasJoined) this.review();
   }
 
-  /** Joins the sender of a ping, if that may be a member from before this node's start. */
+  /** Joins the sender of a ping, if the sender may be a member from before this node's start. */
   handlePing(sender: Endpoint & { readonly name: string }, isByName: boolean): void {
     const nowMs = this.host.clock.monotonicMs();
     if (isByName && this.running.size === 0 && this.deps.membership.size === 1)
@@ -278,7 +278,7 @@ export class Joining {
   recordExchange(wasListed = false): void {
     if (this.isReturning) this.review();
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
-    // Programs that are attached to this agent are members too, but do not show that it has found its cluster.
+    // Programs that are attached to this agent are members too, but meeting them is not a join of the cluster.
     const { membership, options } = this.deps;
     if (membership.members().every((one) => one.name === options.nodeName || isProgram(one))) return;
     this.lastFailure = "";
@@ -364,7 +364,7 @@ export class Joining {
     const memberlist = this.deps.memberlist();
     const merge = (state: Uint8Array) => {
       // An attempt can go on long after its first answer. For such late answers the node is not a newcomer, because it
-      // must not skip the events that were sent since it joined.
+      // must not skip the events that were sent after its join.
       const nowMs = this.host.clock.monotonicMs();
       const isLate = nowMs - (this.metMs ?? nowMs) > memberlist.options.streamTimeoutMs;
       return this.deps.merge(state, isLate ? { ...join, isNewcomer: false } : join);

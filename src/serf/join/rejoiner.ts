@@ -13,7 +13,7 @@ import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
-/** How many failed members are tried at the start, which waits for the result. Older failures are left to retries. */
+/** The limit on failed members in the first attempt, which delays the start. Retries cover the older failures. */
 const failedAtStartMax = 32;
 
 /** The members from before a node's start. */
@@ -22,8 +22,8 @@ export interface FormerMembers {
   /** The members that had failed, the oldest failure first. */
   readonly formerFailed: readonly PreviousMember[];
   /**
-   * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists it. It expects
-   * an answer only for this time, and not from a member that has refused the connection.
+   * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists the node. It
+   * waits at most this long for an answer, and does not wait for a member that has refused the connection.
    */
   readonly patienceMs?: number;
   forget?(name: string): void;
@@ -35,8 +35,8 @@ export interface RejoinerDeps extends SerfDeps {
 }
 
 /**
- * Brings a restarted node back to its cluster. It tries its former members until one answers. Former members that are
- * unknown afterwards may be the other half of a split cluster, so it tries one of them from time to time.
+ * Brings a restarted node back to its cluster. The node tries its former members until one answers. Those still unknown
+ * afterwards may be the other half of a split cluster, so the node tries one of them from time to time.
  */
 export class Rejoiner {
   private readonly deps: RejoinerDeps;
@@ -73,7 +73,7 @@ export class Rejoiner {
     return this.missing.some((member) => this.expected.has(member) && this.isUnknown(member));
   }
 
-  /** The former members of which this node has not heard since its start. */
+  /** The former members that this node has not heard of after its start. */
   get unmet(): readonly PreviousMember[] {
     return this.missing.filter((one) => this.isUnknown(one) && !this.deps.membership.hasHeardOfLeave(one.name));
   }
@@ -84,14 +84,14 @@ export class Rejoiner {
   }
 
   /**
-   * Tries the former members. Calls `tried` once, when one has answered or all have failed, unless the node has
-   * stopped. While `needsMore` returns true, it goes on to the remaining members after an answer.
+   * Tries the former members. Calls `tried` once, when a member has answered or all have failed, unless the node has
+   * stopped. After an answer, the remaining members are still tried while `needsMore` returns true.
    */
   start(needsMore: () => boolean, tried: () => void): void {
     const { former, joining, memberlist } = this.deps;
     this.startedAtMs = this.host.clock.monotonicMs();
     const self = memberlist().localMember;
-    // A node that has got another name must not wait for its former self.
+    // A renamed node must not wait for the former member at its own address, which is the node itself.
     if (!former.formerAlive.some(({ name }) => name === self.name))
       this.missing = this.missing.filter((one) => this.isStillMissing(one, one.address === formatEndpoint(self)));
     const [first] = this.missing;
@@ -107,7 +107,7 @@ export class Rejoiner {
         this.isOnFirstTry = false;
         tried();
       });
-    // If this node has another address now, a former member may have got its old one.
+    // If this node has another address now, a former member may have taken over the old address.
     const left = former.formerAlive.find(({ name, address }) => name === self.name && address !== formatEndpoint(self));
     const likely = this.missing.slice(0, this.expected.size + failedAtStartMax);
     this.isOnFirstTry = true;

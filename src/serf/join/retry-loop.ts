@@ -29,7 +29,7 @@ export interface SeedPlan {
   readonly listener?: RetryListener;
 }
 
-/** Is notified of each attempt until an address answers. An address that leads to this node counts as an answer. */
+/** Gets a call for each attempt to join until an address answers, even an address that leads to this node itself. */
 export interface RetryListener {
   began(): void;
   answered(result: JoinResult): void;
@@ -44,8 +44,8 @@ export interface RetryLoopDeps extends Pick<SerfDeps, "memberlist" | "membership
 }
 
 /**
- * Decides when a node tries to join, for as long as it runs. It tries all seeds until one answers. Until it has met a
- * member, it continues with them and with the members of its snapshot. From then on, `Seeds` only looks for lost ones.
+ * Decides when a node tries to join, for the node's whole life. The node tries all seeds until one answers. It retries
+ * the seeds and its snapshot's members until it has met a member. From then on, `Seeds` looks only for missing seeds.
  */
 export class RetryLoop {
   private readonly deps: RetryLoopDeps;
@@ -59,7 +59,7 @@ export class RetryLoop {
   private retries = 0;
   private waitedMs = 0;
   private timer: Timer | undefined;
-  /** Numbers the turns, to ignore the end of one that a new plan has replaced. */
+  /** The number of the latest turn, so that the result of a turn for a replaced plan is ignored. */
   private turn = 0;
   private isRunning = false;
 

@@ -14,20 +14,19 @@ const turnMs = 1_000;
 const sendersMax = 5;
 /** One seed address can resolve to many endpoints. At most this many get a seed ping over a stream in a turn. */
 const streamsMax = 3;
-/**
- * How long the output of a command that lists seeds is reused. It may call a cloud's API, so it cannot run each turn.
- */
+/** How long the output of a seed command is reused. The command may call a cloud's API, so it cannot run each turn. */
 const outputAgeMsMax = 5 * 60_000;
 
 /**
  * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members ping the
- * seeds each second, and a seed that is alone joins them: see `joinsSender`. That includes seeds that are listed as
- * alive, because a restart can be faster than the detection of a failure.
+ * seeds each second, and a seed that is alone joins the senders: see `joinsSender`. Even seeds listed as alive get
+ * pings, because a restart can be faster than the detection of a failure.
  *
  * A ping is cheap. The seed begins the join, because a member would need a push/pull to see whether the seed is alone.
  *
- * A node of another cluster could answer a ping that does not name its target. So without a key or label, only seeds
- * and members that have no live seed send such pings. Other members name the member that last had the address.
+ * A node of another cluster could answer a ping that does not name its target. So unless the cluster has a key or a
+ * label, such pings come only from seeds, and from members without a live seed. Other members put the name of the last
+ * member at that address into the ping.
  */
 export class SeedPingLoop {
   private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;
@@ -43,7 +42,7 @@ export class SeedPingLoop {
     this.ticker = new Ticker({ timers, random, intervalMs: () => turnMs, handleTick: () => this.handleTurn() });
   }
 
-  /** Replaces the addresses. Without any, it stops. */
+  /** Replaces the seed addresses. An empty list stops the pings. */
   follow(addresses: readonly string[]): void {
     this.found = new Map(addresses.map((address) => [address, []]));
     if (addresses.length > 0) this.ticker.start();
@@ -58,7 +57,7 @@ export class SeedPingLoop {
     const byPlace = new Map(memberlist.members().map((member) => [formatEndpoint(member), member]));
     const find = (endpoint: Endpoint) => byPlace.get(formatEndpoint(endpoint));
     const addresses = [...this.found.keys()];
-    // Of several seeds that are alive, a restarted one finds the others by itself. So one of them is enough.
+    // Pinging one live seed is enough, because a restarted seed finds the other seeds by itself.
     const chosen = addresses[random.below(addresses.length)];
     for (const address of addresses)
       this.withEndpoints(address, find, (endpoints) => {
@@ -72,8 +71,9 @@ export class SeedPingLoop {
   }
 
   /**
-   * Pings a seed endpoint at which no member is alive. Any lone node answers a ping without a name, even one of another
-   * cluster. Without a key or label, that risk is taken only if no seed is alive or this node is a seed, as in `Seeds`.
+   * Pings a seed endpoint at which no member is alive. Any lone node, even of another cluster, answers a nameless ping.
+   * So such a ping requires that the cluster has a key or label, no seed is alive, or this node is a seed, as in
+   * `Seeds`.
    */
   private pingMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
     const memberlist = this.deps.memberlist();
@@ -93,7 +93,7 @@ export class SeedPingLoop {
 
   /**
    * Calls `use` with the endpoints of a seed address. The last lookup is reused only if all its endpoints are members.
-   * Otherwise an endpoint may have passed to another cluster since.
+   * Otherwise an endpoint may belong to another cluster by now.
    */
   private withEndpoints(
     address: string,

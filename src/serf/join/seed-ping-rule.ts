@@ -1,4 +1,4 @@
-/** When a node joins the sender of a ping. That is how a restarted node finds members of which it knows nothing. */
+/** Decides whether a node joins the sender of a ping. That is how a restarted node finds members it does not know. */
 
 import type { JoinState } from "../../base/cluster/join-state.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
@@ -9,7 +9,7 @@ import type { Memberlist } from "../../memberlist/memberlist.ts";
  */
 const youngMs = 10_000;
 
-/** Whether only nodes of this cluster can answer. Without a key or label, an address may lead to another cluster. */
+/** Whether the cluster has a key or a label. Without either, a node of another cluster may answer at an address. */
 export function hasKeyOrLabel({ keyring, options }: Pick<Memberlist, "keyring" | "options">): boolean {
   return (keyring !== undefined && options.verifyOutgoing) || options.label !== "";
 }
@@ -17,12 +17,12 @@ export function hasKeyOrLabel({ keyring, options }: Pick<Memberlist, "keyring" |
 export interface PingedNode {
   readonly state: JoinState;
   readonly ageMs: number;
-  /** True if the node's join addresses led to itself, or it has none. Others may then use it as their seed. */
+  /** True if the node has no join addresses, or they led to the node itself. It may then be other nodes' seed. */
   readonly mayBeSeed: boolean;
 }
 
 export interface ReceivedSeedPing {
-  /** The ping has this node's name, so the sender lists it. Otherwise the sender only has the address as a seed. */
+  /** The ping names this node, so the sender lists it as a member. Otherwise the sender knows only a seed address. */
   readonly isByName: boolean;
   readonly isFromMember: boolean;
 }
@@ -32,7 +32,7 @@ export function joinsSender(
   { isByName, isFromMember }: ReceivedSeedPing,
 ): boolean {
   if (state === "joined") return mayBeSeed && ageMs < youngMs && !isFromMember;
-  // A node that is still trying other seeds ignores a ping without its name. It may belong to another cluster, and only
-  // have taken over the address of a former seed.
+  // A node that is still trying other seeds ignores a nameless ping. The node may belong to another cluster than the
+  // sender, and merely have the address of the sender's former seed.
   return isByName || mayBeSeed || state === "searching";
 }

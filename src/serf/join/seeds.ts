@@ -7,7 +7,7 @@ import type { SerfDeps } from "../deps.ts";
 
 /** How long results of name lookups and joins are valid while all seeds are members. */
 const findingsHoldMs = 10 * 60_000;
-/** The average number of nodes that try seeds in a turn, and the addresses that each tries. */
+/** In each turn, `actorsMax` nodes on average try seeds. Each of these nodes tries at most `triesMax` addresses. */
 const actorsMax = 3;
 const triesMax = 3;
 
@@ -15,10 +15,10 @@ type SeedsDeps = Pick<SerfDeps, "memberlist" | "membership">;
 
 /**
  * Looks for members at the seed addresses after the node has joined. So two halves of a cluster that forgot each other
- * join again, and a node that was alone for long finds its cluster, also if seeds have moved.
+ * join again, and a node that was alone for long finds its cluster, even if seeds have moved.
  *
- * Most nodes need one seed as a member. A seed looks for every other seed, because only seeds can notice that each half
- * of a cluster has some of them.
+ * A node that is not a seed stops looking once one seed is a member. A seed looks for every other seed, because only
+ * seeds can notice a split in which each half has seeds.
  */
 export class Seeds {
   private readonly deps: SeedsDeps;
@@ -60,7 +60,7 @@ export class Seeds {
     else this.lookUp(addresses, () => this.joinNext(this.drawMissing(), done));
   }
 
-  /** Returns the addresses without a known member, whether none is missing, and how many nodes look for them. */
+  /** Returns the seed addresses to try, whether the search is done, and how many nodes take part in the search. */
   private survey(): { readonly missing: string[]; readonly isDone: boolean; readonly lookers: number } {
     const others = this.others();
     const self = formatEndpoint(this.deps.memberlist().localMember);

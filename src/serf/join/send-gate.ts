@@ -22,7 +22,7 @@ export class SendGate {
     return this.waiting.length;
   }
 
-  /** Replaces an earlier time limit. */
+  /** Closes the gate for at most `limitMs`, in place of any earlier time limit. */
   closeFor(limitMs: number): void {
     this.timer?.cancel();
     this.timer = this.host.timers.after(limitMs, () => {

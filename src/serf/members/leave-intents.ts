@@ -16,7 +16,7 @@ export interface LeaveIntentsDeps {
 
 /**
  * The number of gossip intervals between this node's leave intent and memberlist's own leave message. A HashiCorp agent
- * handles the newest message in its queue first, so with both in the queue it would report a failure.
+ * handles its newest queued message first, so it would report a failure if both messages were queued.
  */
 const headStartIntervals = 2;
 
@@ -92,7 +92,6 @@ export class LeaveIntents {
     broadcasts.intents.queue({ message: encodeSerfMessage(intent), finished });
   }
 
-  /** Ends all waits. */
   stop(): void {
     this.isStopped = true;
     for (const end of this.waits) end();

@@ -22,8 +22,8 @@ export class LocalTags {
   }
 
   /**
-   * The tags that members see. An unreachable node adds `serf.unreachable`, and `check=down`, which older versions
-   * understand. If these markers do not fit, the tags of its services are left out.
+   * The tags that members see. An unreachable node adds `serf.unreachable`, plus `check=down` for older versions. If
+   * these markers do not fit, the node's service tags are left out.
    */
   get announced(): Tags {
     const { own, protocolVersion } = this;

@@ -2,7 +2,7 @@ import type { VersionVector } from "../../wire/messages.ts";
 
 /** "none" appears only while nothing but an intent is known about a member. */
 export const memberStatuses = ["none", "alive", "leaving", "left", "failed"] as const;
-/** One of `memberStatuses`. "leaving": it has announced its leave, and is still there. */
+/** One of `memberStatuses`. "leaving": the member has announced its leave, but still runs. */
 export type MemberStatus = (typeof memberStatuses)[number];
 
 /** Keys and values that a member shows to all others, at most 512 bytes encoded. */

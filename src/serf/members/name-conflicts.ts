@@ -7,13 +7,13 @@ import type { Member } from "../../memberlist/members/member.ts";
 /** The limit on conflicts that the rate-limited log tracks separately. Gossip reports each conflict many times. */
 const subjectsMax = 1_024;
 
-/** Handles two nodes with the same name. The first one keeps it. If it is this node's name, the members vote. */
+/** Handles two nodes with the same name. The earlier node keeps the name. On this node's own name, the members vote. */
 export class NameConflicts implements ConflictDelegate {
   private readonly localName: string;
   private readonly limitedLog: RateLimitedLog;
   private readonly resolve: (() => void) | false;
 
-  /** `resolve` starts a vote on this node's name. With false, both nodes keep it. */
+  /** `resolve` starts a vote on this node's name. If `resolve` is false, both nodes keep the name. */
   constructor(localName: string, host: Host, resolve: (() => void) | false) {
     this.resolve = resolve;
     this.localName = localName;

@@ -9,7 +9,7 @@ import type { QueryListener } from "../queries/open-query.ts";
 import { conflictingMember } from "../queries/query-messages.ts";
 import { memberStatuses, type SerfMember } from "./member.ts";
 
-/** The first byte of an answer. The member with that name follows, or nil. */
+/** The first byte of an answer to a vote. The member with the disputed name follows, or nil. */
 const conflictResponseType = 6;
 
 export interface VotingNode {
@@ -24,9 +24,9 @@ export interface VotingNode {
 }
 
 /**
- * Decides which of two nodes keeps a name. Each asks the members for the address that they know under it. A node whose
- * address the majority does not know shuts down. An answer without an address counts against the node, as in HashiCorp
- * Serf. Without any answer, only a latecomer shuts down.
+ * Decides which of two nodes keeps a name. Each node asks the members which address they list under the name, and shuts
+ * down unless a majority answers with its address. An answer without an address counts against the node, as in
+ * HashiCorp Serf. Without any answer, only a latecomer shuts down.
  */
 export class NameVote {
   private readonly node: VotingNode;
@@ -58,7 +58,7 @@ export class NameVote {
     }
   }
 
-  /** Answers another node's vote, unless this node has the name itself. */
+  /** Answers another node's vote, unless the vote is about this node's own name. */
   answer(query: QueryEvent): void {
     const name = utf8Decode(query.payload);
     if (name === this.node.name) return;

@@ -25,7 +25,7 @@ export function checkNodeName({
   if (problem !== undefined) throw new SerfError("INVALID_OPTION", problem);
 }
 
-/** Refuse members with invalid names. */
+/** Delegates that make memberlist refuse members with invalid names. */
 export const nodeNameDelegates: { readonly merge: MergeDelegate; readonly alive: AliveDelegate } = {
   merge: {
     refuseMerge: (peers) => peers.map(({ name }) => nodeNameProblem(name)).find((problem) => problem !== undefined),

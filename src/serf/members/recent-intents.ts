@@ -8,12 +8,12 @@ interface RecentIntent {
 
 /** The limit on kept intents. It is enough for ten thousand members that join and leave within five minutes. */
 const intentsMax = 65_536;
-/** A full map loses this many intents at once, because finding its first entry after many deletions is slow. */
+/** A full map drops this many intents at once, because finding a Map's first entry after many deletions is slow. */
 const forgottenAtOnce = 4_096;
 
 /**
- * Intents about unknown members. A node's intent can arrive before memberlist reports the node. Without this buffer it
- * would be lost, and every copy of it would be passed on again.
+ * Intents about unknown members. A node's intent can arrive before memberlist reports the node. Without this buffer the
+ * intent would be lost, and every copy would be gossiped again.
  */
 export class RecentIntents {
   /** In the order of `seenAtMs`, oldest first. */
@@ -23,7 +23,7 @@ export class RecentIntents {
     return this.intents.size;
   }
 
-  /** Keeps the intent if it is newer than the one kept for this name. Returns whether it was. */
+  /** Keeps the intent and returns true, unless the intent already kept for this name is at least as new. */
   keep(name: string, kind: IntentKind, lamportTime: number, nowMs: number): boolean {
     const kept = this.intents.get(name);
     if (kept !== undefined && lamportTime <= kept.lamportTime) return false;
@@ -33,12 +33,10 @@ export class RecentIntents {
     return true;
   }
 
-  /** The newest intent kept for this name. */
   find(name: string): { readonly kind: IntentKind; readonly lamportTime: number } | undefined {
     return this.intents.get(name);
   }
 
-  /** Removes intents older than `maxAgeMs`. */
   reap(nowMs: number, maxAgeMs: number): void {
     for (const [name, intent] of this.intents) {
       if (nowMs - intent.seenAtMs <= maxAgeMs) return;

@@ -14,8 +14,8 @@ import { decideDeparture, decideJoin, decideLeave } from "./status-rules.ts";
 import { decodeTags } from "./tags.ts";
 
 /**
- * How long an attached program stays in the list after it has failed or left. Its agent normally removes it sooner, but
- * the agent can be down too, as after a reboot.
+ * How long an attached program stays in the list after it has failed or left. The program's agent normally removes it
+ * sooner, but can be down too, as after a reboot.
  */
 const programMsMax = 60_000;
 
@@ -23,9 +23,9 @@ const programMsMax = 60_000;
 interface MemberRecord {
   flapsAtMs?: readonly number[];
   view: SerfMember;
-  /** Lamport time of the newest intent about it. */
+  /** Lamport time of the newest intent about the member. */
   statusTime: number;
-  /** Monotonic time at which memberlist reported that it failed or left. */
+  /** Monotonic time at which memberlist reported that the member failed or left. */
   goneAtMs: number | undefined;
   /** Monotonic time by which a leaving member should have left: see `overdueLeaves`. */
   leaveDueMs: number;
@@ -67,8 +67,8 @@ export interface MembershipNode {
 }
 
 /**
- * The members of the cluster with Serf's statuses. Memberlist reports which members are up (the delegate's three
- * methods), and intents which ones meant to leave. `status-rules` decides the status from both.
+ * The members of the cluster with Serf's statuses. Memberlist reports which members are up, through the delegate's
+ * three methods. Intents show which members meant to leave. `status-rules` decides the status from both.
  */
 export class SerfMembership implements MemberDelegate {
   readonly clock = new LamportClock();
@@ -101,12 +101,12 @@ export class SerfMembership implements MemberDelegate {
     return this.records.get(name)?.view;
   }
 
-  /** Calls `listener` after every change of a member or its status, and after its removal, before the event. */
+  /** Calls `listener` when a member or its status has changed, or it was removed. The member event comes afterwards. */
   onChange(listener: (name: string) => void): void {
     this.changeListeners.push(listener);
   }
 
-  /** How often the member failed and soon came back, within this time before now. At most `retainedFlapsMax`. */
+  /** How often the member failed and soon came back, within the last `withinMs`. At most `retainedFlapsMax`. */
   countFlaps(name: string, withinMs: number): number {
     const sinceMs = this.host.clock.monotonicMs() - withinMs;
     return this.records.get(name)?.flapsAtMs?.filter((atMs) => atMs >= sinceMs).length ?? 0;
@@ -136,9 +136,9 @@ export class SerfMembership implements MemberDelegate {
   }
 
   /**
-   * Returns the leave intents to gossip again, because their members should have left by now. The member may never have
-   * received the intent, or its refutation was lost. It now refutes the intent or leaves. A HashiCorp agent may do
-   * neither, so a member that is still there later is shown as alive again.
+   * Returns the leave intents to gossip again, because their members should have left by now. Such a member may have
+   * missed the intent, or its refutation was lost. The repeat makes the member refute the intent or leave. A HashiCorp
+   * agent may do neither, so a member that still runs later is shown as alive again.
    */
   overdueLeaves(): LeaveIntent[] {
     const nowMs = this.host.clock.monotonicMs();
@@ -255,9 +255,9 @@ export class SerfMembership implements MemberDelegate {
   }
 
   /**
-   * Merges the status time that a push/pull has for a member that has not left. If the time is about this node and
-   * later than its own last intent, some member has a leave intent that never arrived here. This node refutes it, or
-   * that member would keep listing it as "leaving".
+   * Merges the status time that a push/pull has for a member that has not left. A time for this node that is later than
+   * the node's last intent means that some member has a leave intent that never arrived here. This node refutes that
+   * intent, or the member would keep listing this node as "leaving".
    */
   receiveStatusTime(node: string, lamportTime: number): void {
     const own = node === this.node.name ? this.records.get(node) : undefined;
@@ -270,7 +270,7 @@ export class SerfMembership implements MemberDelegate {
 
   // Removal.
 
-  /** Removes intents about unknown members, failed members and members that left, each after its time. */
+  /** Removes intents about unknown members, failed members and members that left, each after its own timeout. */
   reap(timeouts: ReapTimeouts): void {
     const nowMs = this.host.clock.monotonicMs();
     for (const record of this.records.values()) {
@@ -337,7 +337,7 @@ export class SerfMembership implements MemberDelegate {
     record.flapsAtMs = [...(record.flapsAtMs ?? []), this.host.clock.monotonicMs()].slice(-retainedFlapsMax);
   }
 
-  /** A failed member becomes "left". No node tries to reach it again. */
+  /** Marks a failed member as "left", so that no node tries to reach it again. */
   private applyForcedLeave(record: MemberRecord): void {
     this.show(record, { ...record.view, status: "left" });
     this.log("INFO", `EventMemberLeave (forced): ${record.view.name} ${record.view.address}`);

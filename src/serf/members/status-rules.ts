@@ -1,12 +1,12 @@
 /**
- * How a member's status changes, as pure functions. Memberlist reports whether a member is up, and intents whether it
- * meant to leave. Together they distinguish a leave from a failure.
+ * How a member's status changes, as pure functions. Memberlist reports whether a member is up, and intents show whether
+ * it meant to leave. Together they distinguish a leave from a failure.
  *
  * A push/pull carries the Lamport time of a leave intent, but not the intent. A live member that learns the time of a
- * `force-leave` in this way later ignores the intent as old. It then never refutes it, and stays listed as `leaving`.
- * So in serf-ts, a member also refutes an intent whose time equals its own. A node that lists a member as `leaving` for
- * 30 seconds gossips the intent once more. 15 seconds later, it lists the member as alive again if it has neither left
- * nor answered.
+ * `force-leave` in this way later ignores the intent as old. The member then never refutes the intent, and stays listed
+ * as `leaving`. So in serf-ts, a member also refutes an intent whose time equals the member's status time. A node that
+ * lists a member as `leaving` for 30 seconds gossips the intent once more. If the member has neither left nor answered
+ * 15 seconds later, the node lists it as alive again.
  */
 
 import type { MemberStatus } from "./member.ts";
@@ -18,14 +18,14 @@ export interface KnownStatus {
 }
 
 /**
- * What to do with a leave intent. "refute": it is about this node, which stays. "leaving", "left": take its time and
- * change to that status. "witness": only take its time. All but "ignore" and "refute" are passed on.
+ * What to do with a leave intent. "refute": the intent is about this node, which stays. "witness": record its time.
+ * "leaving", "left": record its time and change to that status. The intent is gossiped in the last three cases.
  */
 export type LeaveVerdict = "ignore" | "refute" | "leaving" | "left" | "witness";
 
 export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhileAlive: boolean): LeaveVerdict {
   // Refute at an equal time too. Members that received the leave intent first ignore this node's own intent of the same
-  // time, so only a later one can overrule it.
+  // time, so only a later intent can overrule the leave.
   if (aboutUsWhileAlive) return lamportTime >= known.statusTime ? "refute" : "ignore";
   if (lamportTime <= known.statusTime) return "ignore";
   switch (known.status) {
@@ -39,7 +39,7 @@ export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhil
   }
 }
 
-/** What to do with a join intent. "alive": it is newer than the leave that was under way, and cancels it. */
+/** What to do with a join intent. "alive": the intent is newer than a leave under way, and cancels that leave. */
 export type JoinVerdict = "ignore" | "alive" | "witness";
 
 export function decideJoin(known: KnownStatus, lamportTime: number): JoinVerdict {
@@ -49,8 +49,8 @@ export function decideJoin(known: KnownStatus, lamportTime: number): JoinVerdict
 
 /**
  * The new status of a member that memberlist reports as down, or undefined if it had already failed or left. `bySelf`:
- * the member announced its departure itself. Then it has left, even if its leave intent is late or lost. HashiCorp Serf
- * reports a failure in that case.
+ * the member announced its departure itself. It then counts as left, even if its leave intent is late or lost.
+ * HashiCorp Serf reports a failure in that case.
  */
 export function decideDeparture(status: MemberStatus, bySelf: boolean): "left" | "failed" | undefined {
   switch (status) {

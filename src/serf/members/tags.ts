@@ -5,10 +5,9 @@ import { isRejected, type Rejected } from "../../base/rejected.ts";
 import { looseText, map } from "../../wire/schema.ts";
 import type { Tags } from "./member.ts";
 
-/** The limit on a member's encoded tags. */
 export const encodedTagsBytesMax = 512;
 
-/** The first byte of encoded tags. A role of protocol 2 is plain text and cannot begin with it. */
+/** The first byte of encoded tags. Protocol 2 sends a role as plain text, which cannot begin with this byte. */
 const magic = 255;
 
 const tagMap = map(looseText);
@@ -40,9 +39,7 @@ export function decodeTags(meta: Uint8Array): { readonly tags: Tags } | Rejected
 
 const programMetas = new WeakMap<Uint8Array, boolean>();
 
-/**
- * Whether encoded tags mark an attached program. The result is cached, because each probing round checks all members.
- */
+/** Whether encoded tags mark an attached program. Cached, because each probing round checks all members. */
 export function hasProgramTag(meta: Uint8Array): boolean {
   if (!programMetas.has(meta)) {
     const decoded = decodeTags(meta);

@@ -1,10 +1,10 @@
 import type { Logger } from "../../base/host.ts";
 import type { QueryEvent } from "../events/events.ts";
 
-/** The names of Serf's internal queries begin with it. Serf answers them itself and does not report them. */
+/** The prefix of the names of internal queries. Serf answers these queries itself and does not report them. */
 export const internalQueryPrefix = "_serf_";
 
-/** The name of the query that finds out which members can be reached. They answer it only with an ack. */
+/** The name of the query that finds out which members can be reached. Members answer it with just an ack. */
 export const pingQueryName = `${internalQueryPrefix}ping`;
 
 export function isInternalQuery(name: string): boolean {

@@ -13,7 +13,7 @@ import { encodeKeyResponse, type KeyResponse, keyRequest } from "./key-messages.
 const keyBytesMin = 25;
 
 export interface KeyAnswersDeps extends SerfDeps {
-  /** The function that stores the keys and returns what went wrong, if the node has one. */
+  /** Returns the node's function for storing keys, if there is one. That function returns a problem if it fails. */
   keyStore(): ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
   /** The reason why the node neither changes nor lists its keys now. */
   keysRefusal(): string | undefined;

@@ -25,7 +25,7 @@ interface Tally {
   readonly messages: Map<string, string>;
   readonly keys: Map<string, number>;
   readonly primaryKeys: Map<string, number>;
-  /** The members whose list does not have the key of the operation. */
+  /** The members whose keyring lacks the key that the operation is about. */
   readonly lacking: string[];
 }
 
@@ -89,7 +89,7 @@ export class KeyManager {
     const ended = (): void => {
       for (const name of tally.lacking) tally.messages.set(name, keyIsUnknown);
       // A member that cannot list its keys cannot change them either, so it counts as an error. If all members fail,
-      // the change is sent anyway, so that the report has their own error messages for it.
+      // the change is sent anyway, so that the report has the members' own errors for the change.
       const refusals = tally.errorCount < tally.responseCount ? tally.errorCount : 0;
       tally.errorCount = tally.lacking.length + refusals;
       const report = conclude(tally);
@@ -106,7 +106,7 @@ export class KeyManager {
     if (problem !== undefined) done(conclude(tally, problem));
   }
 
-  /** Sends the query. If that fails, returns why and never calls `ended`. */
+  /** Sends the key query. If sending fails, returns the reason and never calls `ended`. */
   private ask(operation: KeyOperation, key: Uint8Array, tally: Tally, ended: () => void): string | undefined {
     const asked = base64Encode(key);
     const payload = keyRequest.encode({ key }, keyMessageTypes.request);

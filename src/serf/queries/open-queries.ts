@@ -22,7 +22,7 @@ import type { ReceivedQueries } from "./received-queries.ts";
 export interface QueryParams {
   /** Only members of these names answer. */
   readonly filterNodes?: readonly string[];
-  /** Only members whose tags match these regular expressions (RE2, anywhere in the value), by tag. */
+  /** Regular expressions (RE2, matching anywhere in the value) by tag name. Only members whose tags match answer. */
   readonly filterTags?: Readonly<Record<string, string>>;
   /** Asks every selected member for an ack when it has received the query. Default false. */
   readonly requestAck?: boolean;
@@ -49,9 +49,7 @@ const queryProtocolMin = 4;
  * when the limit is reached.
  */
 export const openQueriesMax = 4096;
-/**
- * A query accepts answers from at least this many members, because a node that has just joined does not know them all.
- */
+/** A query accepts answers from at least this many members, because a node that just joined may know only a few. */
 const answerersMin = 1024;
 /** Serf's ids are 31 bits wide. */
 const idsCount = 2 ** 31;
@@ -112,7 +110,6 @@ export class OpenQueries {
     }
   }
 
-  /** Ends all queries. */
   stop(): void {
     for (const query of this.queries.values()) {
       query.timer?.cancel();
@@ -172,7 +169,7 @@ export class OpenQueries {
     throw new SerfError("TOO_MANY_QUERIES", `${openQueriesMax} queries are open already`);
   }
 
-  /** Sends the query again to members that did not answer. They do not pass it on. */
+  /** Sends the query again to members that did not answer. The receivers do not gossip this copy. */
   private repeat(query: QueryMessage, timeoutMs: number, open: OpenQuery): QueryRepeats {
     const { nodeName } = this.deps.options;
     const findSilent = (): SerfMember[] =>

@@ -22,7 +22,7 @@ export interface OpenQueryOptions {
   readonly responsesWanted: boolean;
   /** True if every selected member is sure to respond, as with Serf's internal queries. */
   readonly allRespond: boolean;
-  /** The limit on members whose answers are accepted. Answers beyond it can only be forged. */
+  /** The limit on members whose answers are accepted. Further answers must be forgeries. */
   readonly answerersMax: number;
   /** Whether the query ends when all selected members have sent what is wanted. Otherwise only time ends it. */
   readonly endsEarly: boolean;
@@ -101,10 +101,7 @@ export class OpenQuery {
     return true;
   }
 
-  /**
-   * Ends the query if no answer is missing. When the last expected member has answered, it checks the member list again
-   * for new members.
-   */
+  /** Ends the query after the last expected answer, unless the member list has new members that must answer too. */
   private considerEnd(from: string): void {
     if (this.missing === undefined || this.hasEnded || !this.hasAnswered(from)) return;
     if (!this.missing.delete(from) || this.missing.size > 0) return;

@@ -14,7 +14,7 @@ import { ReceivedQueries } from "./received-queries.ts";
 
 export interface QueriesDeps extends KeyAnswersDeps {
   tags(): Tags;
-  /** Called when this node lost its name to another. */
+  /** Called when this node has lost its name to another node. */
   shutdown(): void;
 }
 
@@ -22,7 +22,7 @@ export interface QueriesDeps extends KeyAnswersDeps {
  * Connects the modules for queries: received queries and their answers, sent queries, keys and name votes.
  *
  * A member that has restarted with a snapshot ignores queries whose Lamport time is not newer than the snapshot's. So
- * if the asker has missed earlier queries, it can lack that member's response until its next push/pull.
+ * if the asker has missed earlier queries, that member may not respond until the asker's next push/pull.
  */
 export class Queries {
   readonly received: ReceivedQueries;
@@ -75,7 +75,6 @@ export class Queries {
     if (!this.deps.memberlist().names.own.isWaiting) this.vote.begin();
   }
 
-  /** Ends the queries of this node. */
   stop(): void {
     this.keys.stop();
     this.open.stop();

@@ -17,9 +17,7 @@ import {
   queryTimeoutMsMax,
 } from "./query-messages.ts";
 
-/**
- * How many responses are kept in case their query is repeated. It is large, because packets are mostly lost in bursts.
- */
+/** How many responses are kept in case their query is repeated. Many, because packets are mostly lost in bursts. */
 const retainedMax = 2048;
 
 /** Sends the acks and responses of this node. The application can respond to each query once. */
@@ -42,7 +40,7 @@ export class QueryAnswers {
     this.attempt("ack", () => this.send(query, ack));
   }
 
-  /** Sends the ack and the response again, if there is one. The application does not see the query again. */
+  /** Sends the ack and any kept response again. The application does not see the query again. */
   answerAgain(query: QueryMessage): void {
     if ((query.flags & queryFlags.ack) !== 0) this.acknowledge(query);
     const response = this.retained.get(keyOf(query));
@@ -59,7 +57,7 @@ export class QueryAnswers {
       kind: "query",
       lamportTime,
       name,
-      // Copy the payload. It shares memory with a whole packet, and an answer can take a while.
+      // Copy the payload. A view would keep its whole packet in memory while the application works on its answer.
       payload: query.payload.slice(),
       sourceNode,
       timeoutMs,
@@ -110,7 +108,7 @@ export class QueryAnswers {
     this.sendToAsker(query, encodeSerfMessage(response));
   }
 
-  /** Throws RESPONSE_TOO_LARGE if the relayed copies are too large. The answer itself was sent. */
+  /** Throws RESPONSE_TOO_LARGE if the relayed copies are too large. The direct answer was sent even then. */
   private sendToAsker(query: QueryMessage, message: Uint8Array): void {
     const asker = { address: query.address, port: query.port };
     if (asker.address === "") return;

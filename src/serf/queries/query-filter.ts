@@ -1,7 +1,7 @@
 /**
- * Decides which members a query selects. Its regular expressions are RE2 and come from other nodes. JavaScript's RegExp
- * reads some of them differently, and can hang on thirty characters. So they run on `re2js`, which takes linear time
- * and has no I/O and no state. The total cost of a query's filters is limited here.
+ * Decides which members a query selects. A query's regular expressions are RE2 and come from other nodes. JavaScript's
+ * RegExp reads some of them differently, and can hang on thirty characters. So the expressions run on `re2js`, which
+ * takes linear time and has no I/O and no state. The total cost of a query's filters is limited here.
  */
 
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
@@ -12,7 +12,7 @@ import { filterTypes, nodeFilter, tagFilter } from "./query-messages.ts";
 
 /** The conditions for members that answer a query. All must match. */
 export interface QueryFilter {
-  /** Only members of these names; none means any. */
+  /** The names of the members that answer. An empty list selects every member. */
   readonly nodes: readonly string[];
   /** Regular expressions (RE2, matching anywhere) by tag. A tag that a member does not have is matched as "". */
   readonly tags: Readonly<Record<string, string>>;

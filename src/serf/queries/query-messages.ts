@@ -1,4 +1,4 @@
-/** The messages of queries on the wire: the query with its filters, the response, and the header of a relayed one. */
+/** The messages of queries on the wire: the query with its filters, the response, and the header for relaying. */
 
 import { ip } from "../../wire/ip-schema.ts";
 import {
@@ -74,7 +74,7 @@ export const filterTypes = { nodes: 0, tag: 1 } as const;
 export const nodeFilter = list(text);
 export const tagFilter = struct({ tag: field("Tag", text), expression: field("Expr", looseText) });
 
-/** The answer to a vote on a name: the member that the node knows by it, or nil. */
+/** The answer to a vote on a name: the member that the answering node lists under that name, or nil. */
 export const conflictingMember = nullable(
   struct({
     name: field("Name", text),

@@ -1,7 +1,7 @@
 import type { Host, Timer } from "../../base/host.ts";
 import type { SerfMember } from "../members/member.ts";
 
-/** The query is repeated after each eighth of its timeout, from the second on. Quick answers have arrived by then. */
+/** A query is repeated after 2/8 of its timeout, when quick answers have arrived, and after each further eighth. */
 const eighths = 8;
 const firstRound = 2;
 /** Members per batch, with a pause between two batches, so that their acks fit into the receive buffer of this node. */

@@ -18,8 +18,8 @@ export interface QueryReceiver {
 }
 
 /**
- * The queries that gossip brings, and those of this node. Each is handled once at the nodes that it selects, and passed
- * on by all.
+ * The queries that gossip brings, and those of this node. Every node gossips a query, and each node that the query
+ * selects handles it once.
  */
 export class ReceivedQueries {
   readonly clock = new LamportClock();
@@ -48,8 +48,8 @@ export class ReceivedQueries {
       const times = `from time ${query.lamportTime} (current: ${this.clock.time})`;
       this.complain("too-old", `received old query ${query.name} ${times}`);
     }
-    // Duplicates from gossip are not answered again. A copy with `noBroadcast` is: it comes straight from the asker,
-    // which got no ack or answer from this node.
+    // Duplicates from gossip are not answered again. A copy with `noBroadcast` is answered, because it comes straight
+    // from the asker, which got no ack or answer from this node.
     const isRepeated = admission === "seen" && (query.flags & queryFlags.noBroadcast) !== 0;
     if (isRepeated && this.isForUs(query)) this.receiver.answerAgain(query);
     if (admission !== "new") return false;

@@ -18,7 +18,7 @@ const servicePortsMax = 8;
  */
 const slowShare = 1 / 4;
 
-/** Asks members to connect to this node, and does the same for them. */
+/** Asks members to connect to this node, and connects to members that ask. */
 export class DialBack {
   private readonly deps: SerfDeps;
   private readonly host: Host;
@@ -58,7 +58,7 @@ export class DialBack {
     });
   }
 
-  /** Connects only to the listed address of a member, and to the ports in its tags. */
+  /** Serves a dial-back request. Connects only to the asker's listed address and port, and to the ports in its tags. */
   private accept(channel: Channel): ChannelHandler | string {
     const member = this.deps.membership.member(channel.peer.name);
     if (member === undefined || !isSameEndpoint(member, channel.peer)) return "no member has this name and address";
@@ -71,9 +71,9 @@ export class DialBack {
   }
 
   /**
-   * Tries the member's gossip port and the ports of its services. `isAtAddress`: its request came from the address that
-   * it advertises, so that address is right. A firewall may then block only the gossip port, so the answer is "failed"
-   * only if the member has services and they fail too.
+   * Tries the member's gossip port and the ports of its services. `isAtAddress`: the member's request came from its
+   * advertised address, so that address is right. A firewall may then block only the gossip port, so the answer is
+   * "failed" only if the member has services and they fail too.
    */
   private dial(member: SerfMember, isAtAddress: boolean, done: (answer: Answer) => void): void {
     const { clock } = this.host;
@@ -93,7 +93,7 @@ export class DialBack {
       if (outcome.kind === "reply") note("reached");
       else if (isAtAddress && ports.length === 0) note("unclear");
       else if (outcome.kind === "failed" && !outcome.opened) note("failed");
-      // A busy member answers late or closes the stream. Another node at that address also closes it.
+      // A busy member answers late or closes the stream. A different node at that address also closes the stream.
       else note(isAtAddress || isSlow(outcome) ? "unclear" : "failed");
     });
     for (const port of ports) this.connect(member.address, port, limitMs, note);

@@ -1,12 +1,12 @@
-/** Whether members can connect to a node, from their answers to its requests for a dial-back. */
+/** Decides whether members can connect to a node, from the answers to the node's dial-back requests. */
 
 /**
  * - `reached`: the member has connected to the gossip port or to a service.
- * - `failed`: it could connect to none of them.
+ * - `failed`: the member could connect to none of these ports.
  * - `unclear`: either side was too slow or too busy, or the address is right and the node has no service to try.
  * - `probes`: HashiCorp Serf, or serf-ts before 0.3.0. It has no dial-back, but each of its probes tries UDP and TCP.
- * - `unable`: it has no dial-back, and may probe over a stream that this node has opened. Or this node cannot connect
- *   to it, as when many members have the same wrong set-up.
+ * - `unable`: the member has no dial-back, and may probe over a stream that this node opened. Or this node cannot
+ *   connect to the member, as when many members have the same wrong set-up.
  */
 export type Answer = "reached" | "failed" | "unclear" | "probes" | "unable";
 
@@ -15,8 +15,8 @@ export type Round = ReadonlyMap<string, Answer>;
 
 /**
  * True if two rounds in a row had failures, and no member reached the node. A single member may be behind a firewall of
- * its own. So two must fail, unless the rest of the members, or of a full round, answered "probes": their probes would
- * have arrived if the node were reachable.
+ * its own. So two members must fail, unless all other members, or the rest of a full round, answered "probes". The
+ * probes of those members would have arrived if the node were reachable.
  */
 export function isUnreachable(before: Round, last: Round, otherMembers: number): boolean {
   const namesWith = (wanted: Answer) =>
@@ -31,5 +31,5 @@ export function hasFailure(round: Round): boolean {
   return [...round.values()].includes("failed");
 }
 
-/** The number of members that a node asks at once, after a first one has not reached it. */
+/** The number of members that a node asks at once, after the first member asked has failed to connect. */
 export const roundWidth = 5;

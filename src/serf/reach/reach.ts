@@ -26,15 +26,15 @@ const intervals = {
 const informantsMax = 2;
 
 /**
- * Finds out whether members can connect to this node. If they cannot, its outgoing streams can still keep it a member.
- * The check sends nothing while traffic arrives. After some seconds of silence, the node asks members to connect to it
- * (a "dial-back").
+ * Finds out whether members can connect to this node. An unreachable node can still stay a member through its outgoing
+ * streams. The check sends nothing while traffic arrives. After some seconds of silence, the node asks members to
+ * connect to it (a "dial-back").
  *
- * An unreachable node sets a tag that takes it out of load balancer pools, so all members agree, older versions
- * included. The node decides this itself, because a single member cannot distinguish its own firewall from the node's.
+ * An unreachable node sets a tag that takes it out of load balancer pools, so that all members agree, even older
+ * versions. The node decides this itself, because a single member cannot distinguish its own firewall from the node's.
  */
 export class Reach {
-  /** Members have tried to connect to this node, and have failed. Any traffic from a member ends this. */
+  /** Members have tried to connect to this node, and have failed. Any traffic from a member resets the flag. */
   isUnreachable = false;
   private readonly deps: SerfDeps;
   private readonly host: Host;
@@ -42,19 +42,19 @@ export class Reach {
   private readonly dialBack: DialBack;
   private timer: Timer | undefined;
   private arrivalCount = 0;
-  /** The ack count when the node got its present address, and the number of checks since it first had members there. */
+  /** The ack count when the node got its present address, and the number of checks after it first had members there. */
   private formerAckCount = 0;
   private looksAsMember = 0;
   /** The number of checks until the next dial-back request. Only checks that find no new traffic count. */
   private waits = intervals.silent;
-  /** The round that is under way, and the one before it, if no member has reached this node since. */
+  /** The running round of dial-back requests, and the previous round. Both are cleared when this node is reached. */
   private round: Round | undefined;
   private lastRound: Round | undefined;
   /** The member that has last reached this node. It is asked first. */
   private witness: string | undefined;
   /**
-   * Members that have failed to connect since this node was last reached. They are asked after `witness`, because they
-   * do answer, while most other members may be unreachable themselves.
+   * Members that failed to connect after this node was last reached. They are asked right after `witness`, because they
+   * do answer, whereas most other members may be unreachable themselves.
    */
   private readonly informants = new Set<string>();
 
@@ -65,7 +65,7 @@ export class Reach {
     this.dialBack = new DialBack(deps, host);
   }
 
-  /** True if no ack has arrived at this node's address, although it has had members for some probes. */
+  /** True if no ack has arrived at this node's address, although the node has known members for several probes. */
   get isUnanswered(): boolean {
     return this.looksAsMember > intervals.probation && !this.hasAck;
   }

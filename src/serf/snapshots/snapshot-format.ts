@@ -17,7 +17,6 @@ import { decodeText } from "../../base/text/text-encoding.ts";
 /** Where members were last reachable, as "10.0.0.1:7946", by name. */
 type Addresses = Map<string, string>;
 
-/** The data of a snapshot. */
 export interface SnapshotState {
   readonly alive: Addresses;
   readonly failed: Addresses;
@@ -35,7 +34,7 @@ export interface ReadSnapshot {
   readonly isTorn: boolean;
   /** The last line, if it has no line feed. */
   readonly cutLine?: string;
-  /** A leave has removed other members from the state. */
+  /** True if the file records this node's leave, and that leave removed other members from `state`. */
   readonly hadLeftMembers?: true;
   /** The problems in the file, each as one line for the log. */
   readonly warnings: readonly string[];
@@ -138,7 +137,7 @@ function afterZeros(line: string): string | undefined {
   return rest.startsWith("alive: ") ? rest : undefined;
 }
 
-/** Applies a "leave" line, which clears the state. Returns true if that removed members besides the node itself. */
+/** Applies a "leave" line, which clears the state. Returns true if that removed members other than the node itself. */
 function readLeave(state: SnapshotState, keepsOnLeave: boolean): boolean {
   if (keepsOnLeave) return false;
   const hadMembers = state.alive.size > 1;
@@ -167,7 +166,7 @@ function readLine(state: SnapshotState, line: string): string | undefined {
         state.failed.delete(name);
       });
     case "# failed":
-      // HashiCorp Serf treats these lines as comments. Ignore a comment that only looks like one of serf-ts.
+      // HashiCorp Serf treats these lines as comments. One that does not parse may be a real comment, so do not warn.
       readAddress(value, line, (name, address) => {
         state.failed.set(name, address);
         state.alive.delete(name);

@@ -12,7 +12,7 @@ const recoveryIntervalMs = 30_000;
 /** A file is never compacted below this size. */
 const compactAboveBytes = 128 * 1024;
 const bytesPerNode = 128;
-/** The limit on lines that wait for the disk. Beyond it they are dropped, and the whole file is written again later. */
+/** The limit on lines that wait for the disk. Beyond it, the lines are dropped and the file is rewritten later. */
 const pendingCharactersMax = 1024 * 1024;
 
 export interface SnapshotWriterDeps {
@@ -26,15 +26,15 @@ export interface SnapshotWriterDeps {
 }
 
 /**
- * Appends lines to a snapshot file, up to fifty times a second, and writes the whole file again when it has become too
- * long. It also does so after a failed append, because the content is unknown then, and tries until it succeeds.
+ * Appends lines to a snapshot file, up to fifty times a second, and rewrites the file when it has become too long. A
+ * failed append leaves the content unknown, so the file is then rewritten too, with retries until that succeeds.
  */
 export class SnapshotWriter {
   private readonly deps: SnapshotWriterDeps;
   private readonly host: Host;
   private pending = "";
   private sizeBytes: number;
-  /** The size after the last compaction. The next one comes when it has doubled. */
+  /** The file's size after the last compaction. The next compaction waits until the size has doubled. */
   private compactedBytes = 0;
   private needsRewrite: boolean;
   private isRecovering = false;
@@ -68,7 +68,7 @@ export class SnapshotWriter {
   flushNow(): void {
     this.timer?.cancel();
     this.timer = undefined;
-    // A file runs its operations in order, so this comes after a write that is under way.
+    // A file runs its operations in order, so the following write comes after any write under way.
     if (this.needsRewrite) this.rewrite();
     else if (this.pending !== "") this.appendPending();
     this.deps.file.sync((error) => {

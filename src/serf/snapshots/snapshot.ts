@@ -105,7 +105,7 @@ export class Snapshot {
     this.ticker.start();
   }
 
-  /** Stores the change that an event reports. It gets events before they are coalesced. Does nothing after a leave. */
+  /** Stores the change that an event reports. Pass events before they are coalesced. Does nothing after a leave. */
   record(event: SerfEvent): void {
     if (this.hasLeft) return;
     switch (event.kind) {
@@ -168,7 +168,7 @@ export class Snapshot {
     this.writer.append(snapshotLine.failed(name, address));
   }
 
-  /** Stores the Lamport time of a user event that the node has reported, so that a restart does not repeat it. */
+  /** Stores the Lamport time of a reported user event, so that a restart does not repeat the event. */
   recordEventTime(lamportTime: number): void {
     if (this.hasLeft || lamportTime <= this.state.eventClock) return;
     this.state.eventClock = lamportTime;

@@ -37,8 +37,8 @@ export async function resolveNetwork(config: {
 }
 
 /**
- * Returns the address and port to advertise to other members. Chooses an address of this machine if none is configured,
- * or if the configured one means "all addresses", because other members cannot connect to that.
+ * Returns the address and port to advertise to other members. Chooses an address of this machine if none is configured.
+ * Does the same for a wildcard address such as 0.0.0.0, because other members cannot connect to a wildcard.
  */
 export function decideAdvertised(
   { bind, advertise }: AgentNetwork,

@@ -20,7 +20,7 @@ export interface AgentDeps {
 
 /** The objects that an agent shares with other agents in its process. */
 export interface SharedParts {
-  /** One directory of member descriptions for all agents in the process. */
+  /** The in-memory store of member names and descriptors. */
   readonly directory: Directory;
   readonly telemetry: Telemetry;
   /** Takes the host that has the agent's sockets, and returns the host that the agent should use. */

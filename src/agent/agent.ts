@@ -65,7 +65,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly ended: NodeEnded;
   /** The health checks of the agent's services and of the plugin `check`. */
   readonly health: AgentHealth;
-  /** Set after the start if the agent runs plugins. */
+  /** The agent's plugins. Undefined until the agent has started, and in an agent that runs none. */
   plugins: AgentPlugins | undefined;
   /** @internal */
   readonly runs: AgentRuns;
@@ -172,7 +172,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
-    // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
+    // `watch` measures the memory and files of the whole process, so agents that share a process would all react.
     if (this.shared !== undefined) return;
     this.watch.start();
     this.stopGauges = measureHealth(this, this.host);
@@ -183,7 +183,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     return this.host.transport.bound;
   }
 
-  /** The address that other members use. If the agent has chosen it, it changes when the machine's address does. */
+  /** The address at which other members reach the agent. An automatically chosen address follows the machine's. */
   get advertised(): Endpoint {
     return { address: this.serf.localMember.address, port: this.serf.localMember.port };
   }
@@ -237,8 +237,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   }
 
   /**
-   * Sends a user event to every member, including this one. In a burst, it resolves when the cluster can take the
-   * event. With `coalesce` (the default, or a boolean for the options), members may report only the last of several
+   * Sends a user event to every member, including this one. In a burst of events, it waits until the cluster can take
+   * this one. With `coalesce` (the default, or a boolean for the options), members may report only the last of several
    * events with this name. Rejects with INVALID_OPTION, USER_EVENT_TOO_LARGE, NOT_JOINED,
    * TOO_MANY_USER_EVENTS or NOT_RUNNING.
    */
@@ -290,7 +290,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     await this.ownTags.update(set, remove, "plugin");
   }
 
-  /** @internal Sets the part of the tag `serf.balancer` that belongs to one instance of a plugin. */
+  /** @internal Sets the part of the tag `serf.balancer` that belongs to one plugin instance. */
   announceBalancer(instance: string, balancer: AnnouncedBalancer | undefined): void {
     const { instances } = this.ownTags;
     if (balancer === undefined) instances.balancers.delete(instance);
@@ -329,7 +329,7 @@ export class Agent extends ClusterNode implements ServedAgent {
 
   /**
    * @internal Asks members whether their consumers send requests to the question's endpoints. Without `names`, it asks
-   * all members. In that case, or in a survey, the result also has the balancers known only from the data directory.
+   * all members. Without `names` or with `isSurvey`, the result includes balancers known only from the data directory.
    */
   async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly SurveyAnswer[]> {
     const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
@@ -440,7 +440,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.notify("ended", { reason });
   }
 
-  /** Serf shuts down by itself if this node loses its name to another one. */
+  /** Closes the agent if Serf has shut down by itself, which happens when this node loses a name conflict. */
   private receiveShutdown(): void {
     if (this.isClosing) return;
     const advice = adviseOnNeighbour(this.serf);

@@ -23,7 +23,7 @@ export interface CreateAgentOptions extends Partial<Omit<AgentOptions, "services
 
 /** Sets how the program that embeds the agent receives the agent's log. */
 export interface CreateAgentSurroundings {
-  /** Receives each log line of `logLevel` and above. Without it, lines are only kept for monitors. */
+  /** Receives each log line of `logLevel` and above. By default, lines are kept only for `serf monitor`. */
   readonly printLine?: (line: string) => void;
 }
 

@@ -1,4 +1,4 @@
-/** Opens the sockets that an agent has besides those for gossip. */
+/** Opens an agent's sockets for RPC and for mDNS discovery. */
 
 import type { AgentConfig } from "./config/config.ts";
 import type { CreateDiscoveryDeps } from "./discovery/discovery.ts";

@@ -1,9 +1,6 @@
 import { SerfError } from "../base/errors.ts";
 
-/**
- * Waits for `work`. If it fails with a SerfError, adds `what` to the beginning of the message. Code and hint stay the
- * same.
- */
+/** Waits for `work`. If it fails with a SerfError, puts `what` before the message, and keeps the code and hint. */
 export async function prefixErrors<T>(what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -10,8 +10,8 @@ import type { RestoredState } from "./state-files.ts";
 /** Enough for the largest message that a stream can contain. */
 const oneMessageBytes = 21 * 1024 * 1024;
 /**
- * An agent merges member events and user events that arrive close together. The library reports each event at once by
- * default.
+ * The periods within which an agent coalesces member events, and likewise user events. A node without an agent reports
+ * each event at once by default.
  */
 const coalescePeriodMs = 3000;
 const quiescentPeriodMs = 1000;

@@ -85,7 +85,7 @@ export function restoreKeys(config: AgentConfig, logger: Logger): RestoredKeys {
   }
   const keys = readKeys(readJson(path, "keyring"));
   logger.log("INFO", `agent: Restored keyring with ${keys.length} keys from ${path}`);
-  // A keyring file that only an earlier start has configured may belong to another agent by now, so it is not written.
+  // A keyring file known only from an earlier start is not written, because it may belong to another agent by now.
   return path === config.keyringFile ? { keys, saveKeys: (changed) => writeKeyringFile(path, changed) } : { keys };
 }
 

@@ -10,8 +10,8 @@ export interface Census {
   /** The number of running nodes. */
   readonly nodes: number;
   /**
-   * The number of nodes whose member list is complete: it shows all nodes that they can reach as alive, no other node
-   * of this cluster as alive, and no member as suspect.
+   * The number of nodes whose member list is complete. A complete list shows every reachable node as alive, no other
+   * node of this cluster as alive, and no member as suspect.
    */
   readonly complete: number;
   /** The share of all expected member entries that exist, from 0 to 1. */
@@ -30,7 +30,7 @@ interface Count {
   changes: number;
   group: readonly CountedNode[];
   right: number;
-  /** The live members that do not belong to this cluster, such as an agent that has joined it. */
+  /** The number of live members that this process did not start, such as an outside agent that has joined. */
   guests: number;
 }
 
@@ -85,8 +85,8 @@ export class CensusTaker {
     const { table } = count;
     if (count.changes === table.changeCount && count.group === group) return count;
     const alive = table.countIn("alive");
-    // `right` is how many nodes of the group the table shows as alive. Looking up each name is slow, so the cheap count
-    // `alive` serves as an estimate while it is too low for the list to be complete.
+    // `right` is how many nodes of the group the table shows as alive. Looking up each name is slow. While fewer
+    // members are alive than the group has nodes, the list cannot be complete, so `alive` suffices as an estimate.
     count.right = alive < group.length ? alive : group.filter(({ name }) => isAlive(table, name)).length;
     count.guests = alive > count.right ? alive - [...this.names].filter((name) => isAlive(table, name)).length : 0;
     count.changes = table.changeCount;

@@ -112,8 +112,8 @@ export class LocalCluster {
    * Joins all nodes. Each node joins one of the first nodes (hubs) and later synchronizes with a hub once more. The
    * hubs synchronize with each other in between, so they know every node.
    *
-   * Broadcasts stay off until these steps are done. If all member lists are then complete, the queued ones are dropped.
-   * Otherwise 1,000 nodes would each announce 1,000 joins to all others, which keeps one process busy for minutes.
+   * Broadcasts stay off until these steps are done. If all member lists are then complete, the queued broadcasts are
+   * dropped. With broadcasts, 1,000 nodes would each announce 1,000 joins, which keeps one process busy for minutes.
    *
    * Rejects with JOIN_FAILED.
    */
@@ -239,7 +239,7 @@ export class LocalCluster {
         profile,
         tags,
         encryptKey,
-        // Loopback has enough bandwidth.
+        // Loopback has enough bandwidth without compression.
         compression: false,
         fastFailure: this.options.nodes <= closelyWatchedMax,
       },

@@ -4,9 +4,7 @@ import type { Stream, StreamHandler, Transport, TransportReceiver } from "../bas
 
 /** Decides which nodes can reach each other: all, or only those on the same side of a partition. */
 export class Partition {
-  /**
-   * The side of each node by address and port. Unlisted nodes are on side 0, and the map is empty without a partition.
-   */
+  /** The side of each node by address and port. Unlisted nodes are on side 0. The map is empty without a partition. */
   private sides: ReadonlyMap<string, number> = new Map();
 
   get isWhole(): boolean {

@@ -1,7 +1,4 @@
-/**
- * Reads configuration files, JSON objects whose keys are defined by the option declarations, and directories of such
- * files.
- */
+/** Reads configuration files, and directories of them. Each file is a JSON object with the keys of `agentOptions`. */
 
 import { realpathSync, statSync } from "node:fs";
 import { messageOf, SerfError } from "../../base/errors.ts";
@@ -32,8 +29,8 @@ interface ConfigFile {
  * Reads files and directories in the given order. In a directory, it reads the files that end in ".json" in
  * alphabetical order, but no subdirectories.
  *
- * It skips the agent's own files in a directory: the keyring, tags and snapshot files that these files or the
- * `stronger` source name. Throws INVALID_CONFIG_FILE with the file, the problem and its position.
+ * In a directory, it skips the agent's keyring, tags and snapshot files. Their paths come from the configuration files
+ * or from `stronger`, which overrides those. Throws INVALID_CONFIG_FILE with the file, the problem and its position.
  */
 export function readConfigPaths(paths: readonly string[], stronger: OptionSource = {}): ConfigSources {
   const files = paths.flatMap(listFiles).map(({ path, isListed }) => readConfigFile(path, isListed));
@@ -65,7 +62,7 @@ function realPathOf(path: string): string {
   }
 }
 
-/** Returns an error instead of throwing it, because a file in a directory may turn out to be one of the agent's own. */
+/** Returns an error instead of throwing it, because the file may turn out to be a keyring, tags or snapshot file. */
 function readConfigFile(path: string, isListed: boolean): ConfigFile {
   const source: OptionSource = {};
   try {

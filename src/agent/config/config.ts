@@ -24,7 +24,7 @@ export interface LoadedConfig {
   readonly config: AgentConfig;
   /** Messages for the operator, one per line. They do not stop the agent. */
   readonly notices: readonly string[];
-  /** Advice for the operator, one per line. It is separate, so that the notices keep HashiCorp Serf's exact text. */
+  /** Lines of advice for the operator. They are separate, so that `notices` keeps HashiCorp Serf's exact text. */
   readonly hints: readonly string[];
 }
 
@@ -33,9 +33,9 @@ const retryIntervalMsMin = 1000;
 const broadcastTimeoutMsMin = 1000;
 
 /**
- * Merges the defaults, the configuration files, the environment and the flags. Later sources override earlier ones. The
- * environment and the flags can both name files, in this order. Throws a SerfError with one line that names the problem
- * and its place.
+ * Merges the defaults, the configuration files, the environment and the flags. Later sources override earlier ones.
+ * Files named in the environment are read before files named in flags. Throws a SerfError with one line that names the
+ * problem and its place.
  */
 export function loadConfig(flags: OptionSource, hostName: string, environment: Environment = {}): LoadedConfig {
   const { source, notices } = readEnvironment(environment);

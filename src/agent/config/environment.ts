@@ -9,7 +9,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface EnvironmentOptions {
   readonly source: OptionSource;
-  /** The variables in use, and those that are probably misspelled, one message per line. */
+  /** Messages for the operator: which variables are used, and which are probably misspelled. */
   readonly notices: readonly string[];
 }
 
@@ -46,8 +46,8 @@ export function readEnvironment(environment: Environment): EnvironmentOptions {
 }
 
 /**
- * A misspelled flag or key is an error, but a variable may belong to another program. So there is only a warning, and
- * only if its name is similar to an option.
+ * Returns a warning if an unknown variable's name resembles that of an option. Unlike a misspelled flag or key, this is
+ * not an error, because the variable may belong to another program.
  */
 function suspectTypingError(variable: string): string[] {
   if (!variable.startsWith(prefix) || handlerVariables.test(variable) || variables.has(variable)) return [];

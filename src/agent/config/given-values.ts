@@ -28,7 +28,7 @@ export function isNotBlank(text: string): boolean {
 
 /**
  * Treats blank values and entries as absent. Names, paths and tags keep their spaces and control characters, but cause
- * a notice. Throws INVALID_OPTION if characters of a name or tag were lost.
+ * a notice. Throws INVALID_OPTION if a name or tag has invalid UTF-8 (see `checkReadable`).
  */
 export function tidyValues(given: AgentOptions): {
   readonly options: AgentOptions;

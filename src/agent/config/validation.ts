@@ -130,8 +130,8 @@ async function checkRpcAddress(config: AgentConfig, network: AgentNetwork | unde
 }
 
 /**
- * Tests that this machine has the address, by binding port 0 on it, which is always free. A look at the list of
- * interfaces would miss other addresses that the system lets programs bind.
+ * Tests that this machine has the address, by binding a socket to that address with any free port. The list of
+ * interfaces is not enough, because the system also lets programs bind some addresses that are not listed.
  */
 function checkOwnAddress(address: string, override: string): Promise<void> {
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");

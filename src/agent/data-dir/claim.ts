@@ -9,7 +9,7 @@ import { type DirectoryLock, tryLockDirectory } from "../../host/files/directory
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { makePrivateDirectory } from "../../host/files/replace-file.ts";
 
-/** Longer than an agent needs to leave and to stop its plugins. */
+/** How long to wait for the lock. The agent that holds it needs less time to leave and to stop its plugins. */
 const waitMsDefault = 20_000;
 const retryMs = 100;
 const noLock: DirectoryLock = { release: async () => undefined };
@@ -39,9 +39,9 @@ export async function claimDataDir(
 }
 
 /**
- * Drops `data_dir` from the configuration if this user cannot enter it and the snapshot is elsewhere. The Docker image
- * sets `data_dir` even for such a user. Any other agent that cannot enter the directory fails when it reads its state,
- * because the directory may hold its keys.
+ * Drops `data_dir` from the configuration if this user cannot enter that directory and the snapshot is elsewhere. The
+ * Docker image sets `data_dir` even for such a user. Without a snapshot elsewhere, `data_dir` stays, because it may
+ * hold the agent's keys. The agent then fails when it reads its state.
  */
 export function withoutClosedDataDir<C extends { readonly dataDir: string; readonly snapshotPath: string }>(
   config: C,

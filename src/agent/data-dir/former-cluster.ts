@@ -14,7 +14,7 @@ import { readStateFile, writeStateFile } from "./state-file.ts";
 const fileName = "joined";
 /** The most members that are saved. One member that answers is enough to rejoin. */
 const membersMax = 8;
-/** If no former member answers within this time, a seed runs as a cluster of one. They may all be switched off. */
+/** If no former member answers within this time, a seed runs alone: the others may all be switched off. */
 const patienceMs = 60_000;
 /** The shortest time between two looks at the member list, which can be long and change often. */
 const pauseMs = 1_000;
@@ -36,8 +36,8 @@ type Saved = v.InferOutput<typeof file.schema>;
  * restart, only this file shows the agent that members may be looking for it.
  *
  * An agent that is a seed also saves a few members, because its own seeds may lead only to itself, and not all members
- * ping it. It rejoins them only if its address and seeds are unchanged: a copy of the directory, or new seeds, may
- * stand for another cluster.
+ * ping it. The agent rejoins the saved members only if its own address and seeds are unchanged. A copied directory, or
+ * new seeds, may be meant for another cluster.
  */
 export class FormerCluster {
   private readonly path: string;
@@ -113,7 +113,7 @@ export class FormerCluster {
         .map((member) => ({ name: member.name, address: formatEndpoint(member) }));
     const keptFirst = (a: SerfMember, b: SerfMember) => Number(kept.has(b.name)) - Number(kept.has(a.name));
     const alive = choose(membership.withStatus("alive").sort(keptFirst));
-    // Former members that the agent has not heard of since its start stay in the file: they may be behind a partition.
+    // Saved members that this process has not heard of yet stay in the file, because they may be behind a partition.
     const failed = [...joining.unmet, ...choose(membership.latestFailed())].slice(0, membersMax - alive.length);
     return {
       version: 1,

@@ -39,7 +39,7 @@ export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig)
   return former !== undefined && mayExist(resolve(dataDir, former)) ? resolve(dataDir, former) : "";
 }
 
-/** Saves the paths of this start, and returns a warning for all state that it leaves unused. */
+/** Saves the paths that the agent uses now. Returns a warning for each file or directory of state that goes unused. */
 export function reviewPaths(config: AgentConfig): readonly string[] {
   const { dataDir } = config;
   if (dataDir === "") return [];
@@ -50,7 +50,7 @@ export function reviewPaths(config: AgentConfig): readonly string[] {
   try {
     former = readPaths(dataDir);
   } catch (error) {
-    // A warning is enough: only an agent without a configured key needs the list, to find its keyring file.
+    // A warning is enough: the former paths are needed only to find the keyring file if no key is configured.
     warnings.push(messageOf(error));
   }
   const { paths, left } = comparePaths(former, { ...config, keyringFile });

@@ -1,7 +1,4 @@
-/**
- * Saves the node's maintenance in the data directory, so that it survives a restart, even one that adds or removes
- * `tags_file`.
- */
+/** Keeps the node's maintenance in the data directory across restarts, even if `tags_file` is added or removed. */
 
 import { join, resolve } from "node:path";
 import * as v from "valibot";
@@ -25,8 +22,8 @@ const maintenanceFile = {
  */
 export function readMaintenance({ dataDir, tagsFile }: Places): string | undefined {
   const saved = readStateFile(join(dataDir, fileName), maintenanceFile);
-  // The tags file wins over its copy: an operator, or serf-ts 0.3.0 after a rollback, may have ended the maintenance
-  // only there.
+  // The tags file overrides the maintenance file. An operator, or serf-ts 0.3.0 after a rollback, may have ended the
+  // maintenance in the tags file alone.
   return tagsFile !== "" && saved?.tags_file === resolve(tagsFile) ? undefined : saved?.reason;
 }
 
@@ -38,8 +35,8 @@ export function saveMaintenance(places: Places, reason: string | undefined): voi
 }
 
 /**
- * Copies the reason from the tags file, which others may have changed, to the maintenance file. Errors are ignored,
- * because they lose only the copy.
+ * Copies the reason for the maintenance to the maintenance file from the tags file, which an operator may have edited.
+ * Errors are ignored, because the tags file still has the reason.
  */
 export function copyMaintenance(places: Places, reason: string | undefined): void {
   if (places.dataDir !== "" && places.tagsFile !== "") write(places, reason);

@@ -13,7 +13,7 @@ const file = {
   hint: "",
 };
 
-/** The programs report their instances again in a moment, so a damaged file counts as empty. */
+/** A damaged file counts as empty, because attached programs report their instances again soon after a restart. */
 export function readPrograms(dataDir: string): readonly AnnouncedInstance[] {
   try {
     const read = readList(dataDir === "" ? [] : readStateFile(join(dataDir, fileName), file)?.instances);

@@ -1,5 +1,5 @@
 /**
- * Saves the members that have a balancer in the data directory. The member list drops a failed or left member after a
+ * Records in the data directory which members have a balancer. The member list drops a failed or left member after a
  * day, or at a restart of this agent, but that member's balancer can still be running.
  */
 
@@ -13,10 +13,7 @@ import type { Serf } from "../../serf/serf.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const membersMax = 256;
-/**
- * A balancer that is off is forgotten once its member has been down for this time. Until then, it may only be
- * rebooting.
- */
+/** A stopped balancer is forgotten once its member has been down this long. Until then, the member may be rebooting. */
 const offMsMax = 24 * 3600 * 1000;
 /** The delay before a write, so that the many changes of one join are saved together. */
 const gatherMs = 100;

@@ -1,8 +1,8 @@
 /**
  * The keyring in an agent's data directory. It begins with the key of `encrypt_key`, and `serf keys` changes it.
  *
- * After a rotation, the configuration may still have any former primary key. An operator may also have put a new key
- * there, which must take effect. To tell these apart, the file has a hash of each key that was ever the primary one.
+ * After a rotation, `encrypt_key` may still be any former primary key. It may also be a new key from the operator,
+ * which must take effect. To tell the two cases apart, the file has a hash of each key that was ever the primary key.
  */
 
 import { createHash } from "node:crypto";
@@ -42,8 +42,8 @@ export function savedKeyringPath(dataDir: string): string {
 }
 
 /**
- * `given` is the key of the configuration, if it has one. Writes nothing before the first change, so a start with a
- * wrong key destroys nothing. Throws STATE_FILE_FAILED.
+ * Returns the keys to start with. `given` is the configured key, if any. The file is not written until the keys change,
+ * so a start with a wrong key destroys nothing. Throws STATE_FILE_FAILED.
  */
 export function openSavedKeyring(dataDir: string, given: Uint8Array | undefined, logger: Logger): RestoredKeys {
   const path = savedKeyringPath(dataDir);

@@ -55,7 +55,7 @@ export async function createDiscovery(
 
 const groups: Readonly<Record<IpFamily, string>> = { ipv4: "224.0.0.251", ipv6: "ff02::fb" };
 
-/** Rejects only if neither family can be used, because many machines have no IPv6. */
+/** Rejects only if neither IPv4 nor IPv6 can be used, because many machines have no IPv6. */
 async function openLinks(
   options: DiscoveryOptions,
   interfaceName: string,

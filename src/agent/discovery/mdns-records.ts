@@ -26,8 +26,8 @@ const ttlSeconds = 120;
 /** The size of every DNS header. */
 const headerBytes = 12;
 /**
- * The smallest sizes of a question and a record, which have the shortest name, the root. A question adds type and class
- * to the name. A record also adds its time to live and length.
+ * The smallest sizes of a question and a record. A question has a name (1 byte for the root), a type and a class. A
+ * record also has a time to live and a length.
  */
 const questionBytesMin = 5;
 const recordBytesMin = 11;
@@ -60,7 +60,7 @@ export function encodeQuestion(serviceName: string): Uint8Array {
 /** Decodes a message from the network, which may be invalid. */
 export function decodeMessage(bytes: Uint8Array): MdnsMessage | Rejected {
   if (bytes.length > messageBytesMax) return rejected("too-large", `a message of ${bytes.length} bytes`);
-  // The library trusts the counts in the header, and would read as many empty records as they announce.
+  // `decode` trusts the record counts in the header, and would read that many empty records from a short message.
   if (bytes.length < bytesAnnounced(bytes)) return rejected("truncated", `${bytes.length} bytes for all its records`);
   try {
     const message = decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
@@ -98,8 +98,7 @@ export class ServiceRecords {
       .slice(0, 16);
     this.serviceName = serviceNameOf(clusterName);
     this.instanceName = nameInstance(nodeName, this.serviceName) ?? `serf-${digest}.${this.serviceName}`;
-    // The agent does not use the host's name, which belongs to the host's own responder. Several agents can share a
-    // host.
+    // The host name is not used: it belongs to the host's own mDNS responder, and several agents can share a host.
     this.targetName = `serf-${digest}.local`;
     const common = { ttl: ttlSeconds, class: "IN" } as const;
     this.enumeration = { ...common, name: enumerationName, type: "PTR", data: this.serviceName };
@@ -150,8 +149,8 @@ export class ServiceRecords {
   }
 
   /**
-   * Whether the sender already knows this agent, with at least half of the record's lifetime left. It then needs no
-   * answer: RFC 6762, 7.1.
+   * Whether this known answer in a query is this agent's PTR record, with at least half of its lifetime left. The
+   * query's sender then does not need that record again: RFC 6762, 7.1.
    */
   private isOurPointer(record: Answer): boolean {
     return (

@@ -24,10 +24,7 @@ import {
   serviceNameOf,
 } from "./mdns-records.ts";
 
-/**
- * The interval between questions if other members are known. Otherwise the intervals are 1 s, 2 s, 4 s and so on, up to
- * this.
- */
+/** The interval between mDNS questions. While the agent is alone, the interval starts at 1 s and doubles up to this. */
 const pollIntervalMs = 60_000;
 const firstPollIntervalMs = 1_000;
 /** Answers arrive within milliseconds of each other. All addresses that arrive within this time are joined together. */

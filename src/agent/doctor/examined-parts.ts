@@ -5,7 +5,6 @@ import type { AgentPlugins } from "../rpc/served-agent.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { AgentHealth } from "../services/health.ts";
 
-/** The parts of an agent that an examination reads. */
 export interface ExaminedParts {
   readonly agent: {
     readonly serf: Serf;

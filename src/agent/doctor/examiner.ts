@@ -20,11 +20,11 @@ const answersMax = 16;
 /** Enough for the names of 50,000 members. */
 const answerBytesMax = 4 * 1024 * 1024;
 /**
- * The time limit of an answer, in network steps. The examined member may need a DNS lookup, a connection and an answer,
- * and the asking agent needs a connection.
+ * The time limit of an examined member's answer, in multiples of `stepLimitMs`. The asking agent needs one step to
+ * connect. For its own tests, the member may need three: a DNS lookup, a connection and a reply.
  */
 const stepsPerAnswer = 4;
-/** Lists that differ are compared again after this time, because an update may have been on its way. */
+/** Member lists that differ are compared again after this time, because an update may have been on its way. */
 const settleMs = 1_000;
 /**
  * The delay between the starts of two members' examinations. Each member connects back, and Node accepts one connection
@@ -42,7 +42,7 @@ const declined: Partial<Record<ChannelFailure["kind"], Failure>> = {
   busy: { kind: "declined", detail: "at its limit of open streams" },
 };
 
-/** Collects facts about members for `serf doctor`, and answers other agents that do so. It judges nothing. */
+/** Collects facts about members for `serf doctor`, which draws the conclusions. Also answers other examiners. */
 export class Examiner {
   private readonly parts: ExaminedParts;
   private readonly serf: Serf;
@@ -104,7 +104,7 @@ export class Examiner {
       isAnswered = true;
     });
     let udp = await testUdp(this.memberlist, member, tcp);
-    // Keep pinging until the member answers. It can only report that pings are lost if some are sent while it listens.
+    // Keep pinging until the member's report arrives. The member can notice lost pings only while it listens for them.
     while (!udp.udp && !isAnswered)
       udp = await Promise.race([testUdp(this.memberlist, member, tcp), asked.then(() => udp)]);
     const [answer, loss] = await Promise.all([asked, testLoss(this.memberlist, member, udp, pathCount)]);
@@ -234,7 +234,7 @@ export class Examiner {
     };
   }
 
-  /** Finds an alive or failed member. Requests contain names and no addresses, so tests can reach only members. */
+  /** Finds an alive or failed member. Requests name their peers, so an asker cannot have other addresses tested. */
   private find(name: string): SerfMember | undefined {
     const member = this.serf.member(name);
     return member?.status === "alive" || member?.status === "failed" ? member : undefined;

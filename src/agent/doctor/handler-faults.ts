@@ -43,7 +43,7 @@ export async function findHandlerFaults(
   return faults;
 }
 
-/** Finds the signed handlers of this node that refuse every run. */
+/** Finds this node's handlers that demand a signature (`signers`) and would refuse every run. */
 export async function findRefusingHandlers(scripts: readonly EventScript[], self: SerfMember): Promise<Fault[]> {
   const ofFiles = new Map<string, string | undefined>();
   const details = new Set<string>();
@@ -89,7 +89,7 @@ async function checkFile(path: string, isProgram: boolean): Promise<Fault | unde
   }
 }
 
-/** Asks the shell whether the command exists, because only it knows its built-ins. Rejects if no shell starts. */
+/** Asks the shell whether the command exists, because it may be a shell built-in. Rejects if no shell starts. */
 function checkCommand(name: string): Promise<Fault | undefined> {
   return new Promise((resolve, reject) => {
     execFile("/bin/sh", ["-c", 'command -v -- "$1"', "sh", name], (error) => {

@@ -6,7 +6,7 @@ import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
 
-/** The pings that each member sends, divided among the paths that it tests. It receives about the same number. */
+/** The pings that each member sends in total, divided among its tested paths. A member receives about as many. */
 const pingsPerMember = 30;
 const pingGapMs = 10;
 /** How long to wait for answers that arrive out of order. */

@@ -7,9 +7,9 @@ import { type Checked, listOf, peersMax, seedList, seedsMax, selfReport } from "
 const request = v.object({
   /** The digest of the names that the asker lists as alive. */
   digest: v.string(),
-  /** The members to test besides the asking agent. Without `peers`, only the member lists are compared. */
+  /** The members to test in addition to the asking agent. Without `peers`, only the member lists are compared. */
   peers: v.exactOptional(listOf(v.string(), peersMax)),
-  /** Asks for the lists of these seeds. The member ignores addresses that are not among its own seeds. */
+  /** Asks for the member lists of these seeds. The examined member ignores addresses that are not its own seeds. */
   seeds: v.exactOptional(listOf(v.string(), seedsMax)),
 });
 const answer = v.object({

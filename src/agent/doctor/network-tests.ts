@@ -44,7 +44,7 @@ export function describePing(outcome: StreamOutcome): TcpFacts {
  * that pauses for a moment would seem to answer only over TCP.
  *
  * Packets for a machine that is switched off fill the gossip socket while they wait for ARP. So if TCP does not reach
- * the machine, it first gets only small pings, and just one if it is listed as failed.
+ * the member, the test begins with small pings. A member that is listed as failed gets just one small ping.
  */
 export async function testUdp(
   memberlist: Memberlist,

@@ -1,4 +1,4 @@
-/** Finds out what listens at an address. No message names this node, so a test cannot make the other side join it. */
+/** Finds out what listens at an address. No message names this node, so the other side cannot join this cluster. */
 
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import { emptyBytes } from "../../base/bytes.ts";
@@ -17,16 +17,14 @@ import { describePing, stepLimitMs, type TcpFacts, testTcp } from "./network-tes
 /** How long `hangsUp` keeps a silent connection open. An agent waits at least twice as long for the first byte. */
 const idleMs = 500;
 
-/** Sends a TCP ping without a node name, which any node with the same keys and label answers. */
+/** Sends a TCP ping without a node name. Any node that has this cluster's keys and label answers such a ping. */
 export async function pingAnyNode(memberlist: Memberlist, to: Endpoint): Promise<TcpFacts> {
   const noSource = { sourceAddress: "", sourcePort: 0, sourceNode: "" };
   const ping = encodeMessage({ kind: "ping", sequence: streamSequence, node: "", ...noSource });
   return describePing(await ask(memberlist, to, ping));
 }
 
-/**
- * Returns the live members that the node at this address lists. The push/pull is empty, so that node learns nothing.
- */
+/** Returns the live members that the node at `to` lists. It sends an empty push/pull, so the node learns nothing. */
 export async function readList(memberlist: Memberlist, to: Endpoint): Promise<NodeStateRecord[] | undefined> {
   const outcome = await ask(memberlist, to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }));
   if (outcome.kind !== "reply" || outcome.message.kind !== "push-pull") return undefined;

@@ -61,8 +61,8 @@ async function findBetter(parts: ExaminedParts, machine: Machine): Promise<Surro
   const isConfigured = !isChosenByAgent(parts);
   const choice = chooseAddress(machine, situation);
   const isElsewhere = locate(choice.address, machine.interfaces)?.interfaceName !== place.interfaceName;
-  // A floating address is a network of its own (/32), so it is never the source of a route. Another source address on
-  // the same interface is therefore no reason to replace a floating one.
+  // A floating address is a network of its own (/32), so it is never the source of a route. If the agent advertises a
+  // floating address, suggest the route's source address only if that is on another interface.
   if (choice.reason === "route" && (isElsewhere || isStable(place, machine)))
     return { address: choice.address, reason: "route", isConfigured };
   if (isStable(place, machine)) return undefined;

@@ -37,9 +37,7 @@ export function hasProblem({ state, problem }: Instance): boolean {
   return state === "failed" || (state !== "disabled" && problem !== "");
 }
 
-/**
- * Whether this is a running plugin `check`. Its `problem` then describes a failing check, not a fault of the plugin.
- */
+/** Whether this is a running plugin `check`, whose `problem` describes a failing check, not a fault of the plugin. */
 export function reportsCheck({ plugin, state }: Pick<Instance, "plugin" | "state">): boolean {
   return plugin === "check" && state === "running";
 }

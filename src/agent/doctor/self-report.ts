@@ -22,7 +22,7 @@ import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
-/** The most instances that a report names for each check state. The rest are only counted, to keep it small. */
+/** The most instances that a report names for each check state. The rest are counted, to keep reports small. */
 const namedInstancesMax = 32;
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
@@ -84,7 +84,7 @@ function encryptionNotes({ demandsKey, encrypted, memberlist }: Serf): Fault[] {
   return [{ kind: "encryption-unfinished", detail }];
 }
 
-/** Loads the keys as a restart would. This also finds a file that could not be written, or was replaced. */
+/** Returns a fault if a restart would lose keys or change the primary key, as with an unwritable or replaced file. */
 function keyFaults(keys: readonly string[], config: AgentConfig): Fault[] {
   const fault = (detail: string) => [{ kind: "keys-unsaved", detail }];
   try {

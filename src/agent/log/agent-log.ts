@@ -69,7 +69,7 @@ export class AgentLog implements Logger {
     for (const line of held) this.print(line);
   }
 
-  /** Resolves when syslog has received all lines, or does not accept them. */
+  /** Resolves when syslog has received all lines, or after a short time limit. */
   async close(): Promise<void> {
     await this.syslog?.close();
   }

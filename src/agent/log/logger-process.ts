@@ -3,12 +3,12 @@ import { createInterface } from "node:readline";
 import { Backoff } from "../../base/limits/backoff.ts";
 import { hasPipes } from "../../host/processes/process-limits.ts";
 
-/** The number of bytes that can wait for a program that does not read. */
+/** The most bytes that are buffered while the logger program does not read its input. */
 const pendingBytesMax = 256 * 1024;
-/** The delay before a restart. It doubles each time, and returns to the minimum after a run longer than the maximum. */
+/** The delay before the program is restarted. It doubles each time, and resets if the program ran for over 30 s. */
 const restartMsMin = 1_000;
 const restartMsMax = 30_000;
-/** How long a closing agent waits for the program to exit before it is killed. */
+/** How long a closing agent waits for the program to exit. Then it kills the program. */
 const closeTimeoutMs = 500;
 
 /**
@@ -66,7 +66,7 @@ export class LoggerProcess {
 
   private start(): void {
     const startedMs = performance.now();
-    // Starts a new session. Ctrl-C must only stop the agent, because its last lines are still to be logged.
+    // `detached` keeps Ctrl-C from reaching the program, which must still log the agent's last lines.
     const child = spawn(this.program, this.args, { stdio: ["pipe", "ignore", "pipe"], detached: true });
     let problem = "";
     const ended = (): void => {

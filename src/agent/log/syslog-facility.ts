@@ -1,7 +1,4 @@
-/**
- * The facilities of syslog with their numbers (RFC 5424, table 1). The names are those in the configuration of
- * HashiCorp Serf.
- */
+/** Syslog's facilities and their numbers (RFC 5424, table 1), named as in HashiCorp Serf's configuration. */
 export const syslogFacilities = {
   KERN: 0,
   USER: 1,

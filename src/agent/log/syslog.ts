@@ -76,8 +76,8 @@ function openByOneProcess(opening: Opening & { readonly socketPath: string }): S
 }
 
 /**
- * The loggers of BSD, macOS and Busybox have one priority per process. Lines of different levels that are logged at the
- * same moment may change their order.
+ * Starts one logger(1) for each log level, because on BSD, macOS and Busybox a logger process has a fixed priority.
+ * Lines of different levels that are logged at the same moment may change their order.
  */
 function openByOneProcessEach({ program, facility, complain }: Opening): Syslog {
   const loggers = new Map<LogLevel, LoggerProcess>();

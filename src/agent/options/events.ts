@@ -65,9 +65,7 @@ function handlers(): OptionType<readonly string[]> {
   return { ...textsOrObjects(), splitText: splitHandlers };
 }
 
-/**
- * An entry in a configuration file can be an object. It is converted to its JSON text, which is also the form in flags.
- */
+/** A list whose entries can be objects in a configuration file. An object becomes JSON text, as given in a flag. */
 export function textsOrObjects(): OptionType<readonly string[]> {
   return {
     ...texts(undefined),

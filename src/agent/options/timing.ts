@@ -35,8 +35,7 @@ export function resolveTiming(given: Timing): Partial<MemberlistOptions> {
   const entries = (Object.keys(keys) as Setting[]).map((name) => [name, given[name] ?? valueIn(given.profile, name)]);
   const settings: Record<Setting, number> = Object.fromEntries(entries);
   const { probeIntervalMs, probeTimeoutMs } = settings;
-  // Such a timeout leaves no time for indirect probes through other members, so each lost packet would cause a
-  // suspicion.
+  // A timeout that fills the interval leaves no time for indirect probes, so each lost packet would cause a suspicion.
   if (probeIntervalMs > 0 && probeTimeoutMs >= probeIntervalMs) {
     const [timeout, interval] = [probeTimeoutMs, probeIntervalMs].map((ms) => formatDuration(ms));
     const problem = `probe_timeout (${timeout}) must be less than probe_interval (${interval})`;

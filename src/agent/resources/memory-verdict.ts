@@ -2,21 +2,18 @@ import type { Usage } from "../../host/processes/process-limits.ts";
 
 /** The memory usage as the kernel counts it, and the part of it that holds objects. */
 export interface MemoryUsage extends Usage {
-  /**
-   * The bytes of objects that are referenced or not yet collected. Free memory that the allocator keeps is not
-   * included.
-   */
+  /** The bytes of objects that are referenced or not yet collected, without free memory that the allocator keeps. */
   readonly held: number;
 }
 
 /** Memory counts as short from the share `shortFrom` of its limit, until the usage falls below `enoughBelow`. */
 const shortFrom = 0.85;
 const enoughBelow = 0.75;
-/** At this share, the process may be killed at any moment, even if most of its memory is free. */
+/** At this share of the limit, the process may be killed at any time, even if little of its memory holds objects. */
 const full = 0.95;
 /**
- * If the allocator keeps much free memory, these shares apply to `held` instead. They are lower, because fragmented
- * memory cannot be reused completely.
+ * While the allocator keeps much free memory, `held` is compared with these shares of the limit. They are lower than
+ * `shortFrom` and `enoughBelow`, because fragmented memory cannot be reused completely.
  */
 const heldShortFrom = 0.6;
 const heldEnoughBelow = 0.4;

@@ -1,7 +1,4 @@
-/**
- * Detects that memory or open files run short. It must act early, because without them the agent could neither answer
- * nor log.
- */
+/** Detects early that memory or open files run short. Once they are used up, the agent can neither answer nor log. */
 
 import type { Logger } from "../../base/host.ts";
 import {
@@ -18,7 +15,7 @@ import { type MemoryUsage, MemoryVerdict } from "./memory-verdict.ts";
 
 export type Resource = "memory" | "files";
 
-/** Reads the usage of resources. Memory can have several limits, and the one closest to its limit counts. */
+/** Reads the usage of resources. Memory can have several limits. The limit that is nearest to being hit counts. */
 export interface ResourceReadings {
   memory(): readonly MemoryUsage[];
   files(): Usage | undefined;
@@ -39,14 +36,11 @@ export interface ResourceWatchOptions {
 /** The time between two checks. Counting open files reads a directory of the kernel, which is cheap but not free. */
 const intervalMs = 5_000;
 /**
- * The delay from a check that finds memory short to the collection, and from there to the next check. Closing
+ * The pause before a forced garbage collection, and again between that collection and the next check. Closing
  * connections and freeing memory take a moment.
  */
 const settleMs = 500;
-/**
- * A garbage collection stops all other work. So collections are 2 seconds or more apart, and take at most 1% of the
- * time.
- */
+/** A garbage collection stops all other work. So collections are 2 s or more apart, and use at most 1% of the time. */
 const collectionRestMs = 2_000;
 const collectionShare = 0.01;
 /** Open files count as short from the share `shortFrom` of their limit, until the usage falls below `enoughBelow`. */

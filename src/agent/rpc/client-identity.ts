@@ -1,4 +1,4 @@
-/** Decides whether an RPC client is the agent's owner. Without a key, that is root or the agent's user on this machine. */
+/** Decides whether an RPC client is the agent's owner: without `rpc_auth`, root or the agent's user on this machine. */
 
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -8,7 +8,7 @@ import { isLoopback } from "../../host/network/advertised-address.ts";
 import { findSocketUser } from "../../host/network/socket-user.ts";
 import type { AgentConfig } from "../config/config.ts";
 
-/** Whether every client is the owner. That is so if clients need the key, or must open the Unix socket. */
+/** Whether every client counts as the agent's owner, because it needs `rpc_auth` or access to the Unix socket. */
 export function admitsOnlyOwner(rpcAddress: string, authKey: string): boolean {
   return authKey !== "" || rpcAddress.startsWith("unix://");
 }

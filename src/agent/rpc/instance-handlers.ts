@@ -1,4 +1,4 @@
-/** The RPC commands that change the instances of this node. `apply` checks permissions, logs and answers for all. */
+/** The RPC commands that change this node's instances. Each uses `apply` to check permissions, log and answer. */
 
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
@@ -78,7 +78,7 @@ export const instanceHandlers = {
   },
 };
 
-/** @internal Describes a change of maintenance for the log. An undefined `reason` means that it has ended. */
+/** @internal Describes a change of maintenance for the log. Without a `reason`, the maintenance has ended. */
 export function describeMaintenance(subject: string, reason: string | undefined): string {
   if (reason === undefined) return `ended the maintenance of ${subject}`;
   return `began the maintenance of ${subject}${reason && `: ${reason}`}`;

@@ -1,8 +1,6 @@
 import type { QueryEvent } from "../../serf/events/events.ts";
 
-/**
- * Beyond this number, the oldest query is removed, so that a client that never answers cannot fill the agent's memory.
- */
+/** Beyond this number, the oldest query is removed, so a client that never answers cannot fill the agent's memory. */
 const pendingMax = 4096;
 
 interface PendingQuery {
@@ -10,12 +8,12 @@ interface PendingQuery {
   readonly timer: NodeJS.Timeout;
 }
 
-/** The queries that one client has received and can still answer, by the ID that was sent to the client with each. */
+/** The queries that one client has received and can still answer. The client refers to each query by an ID. */
 export class PendingQueries {
   private readonly pending = new Map<number, PendingQuery>();
   private lastId = 0;
 
-  /** Returns a number for the query, which is valid until the query's timeout. */
+  /** Returns an ID for the query. The ID is valid until the query's timeout. */
   register(query: QueryEvent): number {
     this.lastId += 1;
     const id = this.lastId;

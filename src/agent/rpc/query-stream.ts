@@ -9,8 +9,8 @@ const waitingMax = 65_536;
 
 /**
  * The delay of the "done" record after a query that ended early. On this record, HashiCorp Serf's client closes its
- * channels. `serf query` then chooses at random between unprinted answers and the end, and could lose answers that
- * arrived just before.
+ * Go channels. Its `serf query` then picks at random between printing a waiting answer and exiting. Without the delay,
+ * the last answers could be lost.
  */
 const doneLagMs = 100;
 

@@ -1,7 +1,4 @@
-/**
- * Implements the RPC commands. The session has already checked the handshake, the authentication and the request's
- * fields.
- */
+/** Implements the RPC commands. The session has already checked handshake, authentication and the request's fields. */
 
 import type { KeyOperation, KeyReport } from "../../base/cluster/key-report.ts";
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
@@ -37,7 +34,7 @@ export interface Answer {
   readonly error: string;
   /** The response body, which can also follow an error. A `Uint8Array` is a body that is already encoded. */
   readonly body?: Body | Uint8Array;
-  /** Called after the answer is written, so that it arrives before the records of a stream. */
+  /** Called after the answer is written. A stream starts here, so that its records arrive after the answer. */
   readonly afterwards?: () => void;
 }
 

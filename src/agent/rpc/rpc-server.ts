@@ -29,7 +29,7 @@ export interface RpcLimits {
   readonly clientsMax: number;
   /** The limit on connections that have not authenticated yet. Further ones are closed at once. */
   readonly unauthenticatedMax: number;
-  /** The time limit for the handshake, and for authentication if a key is set. The connection is closed afterwards. */
+  /** The time limit for the handshake, and for authentication if a key is set. A slower client is disconnected. */
   readonly authTimeoutMs: number;
   readonly frameBytesMaxBeforeAuth: number;
   readonly frameBytesMax: number;
@@ -55,7 +55,7 @@ const closeTimeoutMs = 1_000;
 export interface RpcServer {
   /** The address on which it listens, such as "127.0.0.1:7373" or "unix:///run/serf.sock". */
   readonly address: string;
-  /** Rejects new clients until it is called with false. With `costly`, it also closes clients that use much memory. */
+  /** Rejects new clients while `wanted` is true. With `costly`, also closes clients that use much memory. */
   shedLoad(wanted: boolean, costly?: boolean): void;
   /** Stops listening, waits up to a second for pending answers, and closes every connection. */
   close(): Promise<void>;

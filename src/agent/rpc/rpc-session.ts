@@ -48,7 +48,7 @@ interface PendingRequest {
   readonly sequence: Sequence;
 }
 
-/** A session that buffers more than this counts as costly. Usual requests are far smaller. */
+/** A session that buffers more than this is closed when memory is short. Usual requests are far smaller. */
 const costlyBytes = 64 * 1024;
 /** How long a client can take to read its last answers before the connection is destroyed. */
 const lingerMs = 1_000;
@@ -205,8 +205,7 @@ export class RpcSession implements RpcClient {
       return;
     }
     this.answering = true;
-    // `commandHandlers` gives each command its own request type. The schema of the same command has checked this
-    // request.
+    // The cast is safe: each handler has its own request type, and the command's schema has checked this request.
     const handler = commandHandlers[command] as Handler<unknown>;
     const answer = await handler(this, request, sequence);
     this.send(sequence, answer.error, answer.body);

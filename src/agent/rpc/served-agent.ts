@@ -45,11 +45,11 @@ export interface AgentPlugins {
   perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown>;
   /** Returns the log of one plugin instance. Throws PLUGIN_UNKNOWN. */
   logs(instance: string): LogBuffer;
-  /** Returns one line for each instance, by name. */
+  /** Returns one line for each plugin instance, by name. */
   summary(): Readonly<Record<string, string>>;
 }
 
-/** @internal Returns the names of the enabled instances of a built-in plugin. */
+/** @internal Returns the names of the enabled plugin instances that run the built-in plugin `name`. */
 export async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<string[]> {
   const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
   return listed.plugins.flatMap((one) =>
@@ -98,7 +98,7 @@ export interface ServedAgent {
   onEvent(listener: (event: SerfEvent) => void): () => void;
   /** Returns the checks of a member, or for an empty name those of this node. */
   readonly health?: { checks(node: string): Promise<readonly CheckView[]> };
-  /** Undefined if the agent runs no plugins, as in a program. */
+  /** Undefined if the agent runs no plugins, as when it is embedded in a program. */
   readonly plugins?: AgentPlugins | undefined;
   /** Returns the sections "agent", "runtime", "serf", "tags" and "event_handlers". */
   stats(): AgentStats;

@@ -13,15 +13,14 @@ import type { PendingQueries } from "./pending-queries.ts";
 import { eventBody } from "./rpc-records.ts";
 import type { ServedAgent } from "./served-agent.ts";
 
-/** The number of records that HashiCorp Serf keeps for a slow client. */
+/** The most records that are kept for a slow client by default, as in HashiCorp Serf. */
 export const queuedRecordsMax = 512;
 /**
- * The number of events that are kept for a slow client. It is higher, because a burst that the cluster has accepted
- * must reach a client that pauses for a moment.
+ * The most events that are kept for a slow client. The limit is higher than for other records, because a burst that the
+ * cluster has accepted must reach a client that pauses for a moment.
  */
 export const queuedEventsMax = 16_384;
 
-/** Sends records to a client. */
 export interface RecordSink {
   /** True while the client has unread data. Records then have to wait. */
   readonly blocked: boolean;
@@ -35,8 +34,8 @@ export class RecordQueue<T> {
   private readonly lengthMax: number;
   private readonly waiting: T[] = [];
   /**
-   * The number of records in `waiting` that were already sent. Removing each one separately would move all others,
-   * which may be tens of thousands.
+   * The number of records in `waiting` that were already sent. `flush` removes them together, because each removal
+   * moves all remaining records, which may be tens of thousands.
    */
   private sent = 0;
 
@@ -92,8 +91,8 @@ export interface EventStreamTarget {
 }
 
 /**
- * Streams the events that match any of the filters. The client can answer its queries. `dropped` is called for each
- * lost event.
+ * Streams the events that match any of the filters. The client can answer the queries among them. `dropped` is called
+ * for each lost event.
  */
 export function streamEvents(
   agent: ServedAgent,
@@ -126,8 +125,8 @@ export function streamEvents(
 /**
  * Streams the stored log lines and then new ones, from `level` upwards.
  *
- * `dropped` is called for the first lost line, and again only after another line was sent. It logs a warning itself, so
- * a call for every lost line would never end.
+ * `dropped` is called for the first lost line, and again only after another line was sent. `dropped` itself logs a
+ * line, so calling it for every lost line would recurse forever.
  */
 export function streamLogs(logs: LogBuffer, level: LogLevel, sink: RecordSink, dropped: () => void): ClientStream {
   const queue = new RecordQueue<string>(sink, (line) => ({ Log: line }));

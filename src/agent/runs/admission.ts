@@ -44,7 +44,7 @@ export interface Claim {
   readonly nowMs: number;
 }
 
-/** Returns the reason for a refusal if other runs have the handler, or another deploy has the service. */
+/** Returns the reason for a refusal if other runs occupy the handler, or another deploy occupies the service. */
 export function whyTaken(
   claim: Claim,
   runs: readonly StoredRun[],
@@ -70,8 +70,8 @@ function findRival(claim: Claim, runs: readonly StoredRun[], reservations: reado
     if (busy.length > 0 || first === undefined) return `busy with run ${named.join(", ")}`;
     return `held by the rolling run ${first.id} of ${describeCaller({ From: first.from, Signer: first.signer, User: first.user })}`;
   }
-  // Another run may have started its script while this run's reservation had lapsed. To go on would then put an older
-  // version over a newer one.
+  // Another run may have started its script while this run's reservation had lapsed. Continuing this run would then
+  // replace a newer version with an older one.
   const later = runs.find((run) => run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
   return later === undefined || claim.concurrency > 1 ? undefined : `overtaken by run ${later.id}`;
 }

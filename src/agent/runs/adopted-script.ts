@@ -1,4 +1,4 @@
-/** Follows a script that was started before the agent restarted, and has outlived it. See `lasting-script`. */
+/** Waits for a script that the agent started before its restart, and that has kept running. See `lasting-script`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { endSession, isRunning, type ProcessFacts } from "../../host/processes/processes.ts";
@@ -6,7 +6,7 @@ import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
 import { describeExit, type ScriptResult, stopGraceMsDefault } from "../scripts/script-process.ts";
 
 const pollMs = 100;
-/** How long to wait for the keeper (see `lasting-script`). It writes its file when the script's output has closed. */
+/** The time that the keeper shell (see `lasting-script`) gets to save the last output of an ended script. */
 const keeperMs = 200;
 
 export type ScriptEnding = Pick<ScriptResult, "exitCode" | "problem" | "survives" | "session">;
@@ -20,7 +20,7 @@ export interface FollowedScript {
   unref(): void;
 }
 
-/** Polls until the script has ended. `leader` is the script's parent shell, or undefined if that cannot be running. */
+/** Polls until the script has ended. `leader` is its parent shell: undefined if unknown, or after a reboot. */
 export function adoptScript(files: LastingFiles | undefined, leader: ProcessFacts | undefined): FollowedScript {
   const left = new AbortController();
   const runs = (): boolean => leader !== undefined && isRunning(leader);

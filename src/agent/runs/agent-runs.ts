@@ -41,9 +41,7 @@ interface Served {
 const changing: readonly RunRequest["Action"][] = ["run", "drain", "release", "cancel", "stop"];
 const pingMs = 2_000;
 
-/**
- * Restores the records and drains of runs. Call it before the tags are announced, so that a drained node stays drained.
- */
+/** Restores the records and drains of runs. Call it before the tags are announced, so a drained node stays drained. */
 export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Logger): RunRecords {
   const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
   for (const { id, cutover, deploy, plan } of records.all().filter(({ phase }) => phase !== "done")) {
@@ -97,7 +95,7 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
 function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: () => AgentConfig): RunTargetDeps {
   const { health, ownTags, serf } = agent;
   const { instances } = ownTags;
-  // A reload does not change the key that the RPC server demands.
+  // Read the key once, because the RPC server keeps its first key after a reload.
   const { rpcAuthKey } = config();
   const scripts = () => config().eventScripts;
   const versions = new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined);

@@ -1,6 +1,4 @@
-/**
- * The steps that a target is asked for, and its answers. `wire-answers` translates them to and from the wire format.
- */
+/** The steps that a caller asks of a target, and the target's answers. `wire-answers` has their wire format. */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
@@ -12,8 +10,8 @@ import type { StoredRun } from "./run-records.ts";
 export type ReceivedRequest = RunRequest & { readonly from: string };
 
 /**
- * The steps of a run in their order. From "stop" on, they are requests that others than the caller can send too. "try"
- * is a dry run, and changes nothing.
+ * The steps of a run in their order. Any member, not just the run's caller, can send "stop" and the steps after it.
+ * "try" is a dry run, and changes nothing.
  */
 export type Step =
   | "try"
@@ -50,10 +48,10 @@ export type Rejection = Refusal | { readonly kind: "cancelled"; readonly by: str
  */
 export interface FormerVersion {
   readonly version: string;
-  /** The pools that are not known to have taken the member back after its last deploy. See `Deployed`. */
+  /** The pools that the member left for its last deploy, and is not yet known to have rejoined. See `Deployed`. */
   readonly formerPools: readonly FormerPool[];
   readonly isSaved: boolean;
-  /** The deploy needs no drain before its script. */
+  /** True for a start-first deploy, which needs no drain before its script. */
   readonly startsFirst: boolean;
 }
 

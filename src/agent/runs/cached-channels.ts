@@ -1,4 +1,4 @@
-/** Keeps a channel to each target between the renewals of its reservation, because a new connection costs much more. */
+/** Keeps the channel to each target open between renewals of a reservation, because reconnecting costs much more. */
 
 import type { Channel, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import { runReservationMs } from "../../rpc/runs.ts";

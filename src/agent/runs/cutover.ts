@@ -32,10 +32,7 @@ export interface CutoverDeps {
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
   readonly urls: Pick<DeployUrls, "visitFormer">;
-  /**
-   * Reads the containers anew. Resolves to the problems of containers and programs that may affect the service, or to
-   * "".
-   */
+  /** Rereads the containers. Resolves to the problems of containers and programs that may affect the service, or "". */
   readSources(service: string): Promise<string>;
 }
 
@@ -47,9 +44,7 @@ const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: Cutov
 const remarkLengthMax = 1_000;
 const frontendsMax = 64;
 
-/**
- * Returns the first state of a cutover. A caller before 0.6.0 sends only `DrainMs`, which then counts as the minimum.
- */
+/** Returns the first state of a cutover. A caller before 0.6.0 sends only `DrainMs`, which then sets `minimumMs`. */
 export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
   const usual = planDrain("start-first", {});
   return {
@@ -93,14 +88,12 @@ export class Cutover {
   /** True if the cutover began before the agent restarted. */
   private readonly isTakenOver: boolean;
   private hasRead = false;
-  /**
-   * The caller has asked to go back to the old instances. That is not saved, because the caller repeats its request.
-   */
+  /** True if the caller asked to go back to the old instances. Not saved, because the caller repeats its request. */
   private isRecalled = false;
 
   /**
-   * A deploy that replaces its instances in place has no cutover state. It gets a stand-in that is not saved, with
-   * which its script can only query the instances that it names.
+   * A deploy that replaces its instances in place has no cutover state. Such a deploy gets a placeholder state that is
+   * not saved. Its script can then ask for the status of named instances, but cannot cut over.
    */
   constructor(record: StoredRun, deps: CutoverDeps) {
     this.record = record;
@@ -127,8 +120,8 @@ export class Cutover {
   }
 
   /**
-   * Performs one step of the cutover. Each step can be repeated, because the script cannot know whether the agent
-   * performed it before a restart.
+   * Performs one step of the cutover. Each step is safe to repeat, because after a restart of the agent, the script
+   * cannot know whether its last step was performed.
    */
   async take(request: RequestOf<"cutover">): Promise<CutoverStatus> {
     const { record, service, state } = this;
@@ -173,7 +166,7 @@ export class Cutover {
     };
   }
 
-  /** Checks the instances that are out of their pools anew, because the script may have stopped them. */
+  /** Rechecks the instances that the cutover keeps out of their pools, because the script may have stopped them. */
   checkPickedAnew(): void {
     const { picks } = scopeOfCutover(this.state);
     for (const one of this.instances)
@@ -230,7 +223,7 @@ export class Cutover {
       : undefined;
   }
 
-  /** Whether a new instance has failed. One failed check is enough, whatever its option `fall` says. */
+  /** Whether a new instance has failed. One failed check is enough, even if the check's option `fall` is higher. */
   private hasFailed(one: AnnouncedInstance): boolean {
     const check = this.deps.checks.checkOf(one);
     return one.verdict === "down" || (check !== undefined && check.result !== "" && check.passedMs === undefined);

@@ -68,7 +68,7 @@ export class DeployUrls {
     return Promise.all(instances.map(async (one) => ({ url: one.url!, result: await this.deps.urls.visit(one) })));
   }
 
-  /** Returns one instance for each URL. A program that is down may be frozen, so it is the last choice. */
+  /** Returns one instance for each URL. An instance that is down is the last choice: its program may be frozen. */
   private withUrls(service: string, isChosen: (id: string) => boolean = () => true): Declaration[] {
     const byUrl = new Map<string, Declaration>();
     for (const one of this.deps.instances.judged(service)) {

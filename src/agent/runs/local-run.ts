@@ -31,7 +31,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
   readonly urls: Pick<DeployUrls, keyof DeployUrls>;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
-    /** Counts only checks that begin after the call. */
+    /** Waits until the checks pass. Only checks that begin after the call count. */
     untilPassed(
       signal: AbortSignal,
       allowsMaintenance: boolean,
@@ -100,7 +100,7 @@ export class LocalRun {
     // After the script, also if it has failed: the instances must prove their health.
     if (hasStarted(outcome) && record.cutover) outcome = await this.concludeCutover(outcome);
     if (hasStarted(outcome)) outcome = await this.checkAnew(outcome);
-    // Checks alone would miss a crash loop, because the program passes them after each of its restarts.
+    // Checks alone would miss a crash loop, because a crashing instance passes its checks after each restart.
     if (outcome === ok && record.cutover?.crashedId)
       outcome = {
         status: "failed",
@@ -144,7 +144,7 @@ export class LocalRun {
     const { host, records } = this.deps;
     record.boot = records.hasFolder ? bootIdentity() : "";
     record.scriptMs = host.clock.wallMs();
-    // The script starts even if the record cannot be saved: it may be the one that frees a full disk.
+    // The script starts even if the record cannot be saved: the script may be meant to free a full disk.
     const isOnDisk = await records.saveFirst(record);
     if (!isOnDisk && record.plan.restartMs > 0)
       return { status: "refused", reason: "-wait-restart needs a record in data_dir, which cannot be written" };
@@ -184,9 +184,7 @@ export class LocalRun {
     return this.script.judge(ending);
   }
 
-  /**
-   * Waits for the restart of the agent. It resolves only if that does not come, because a restart ends this process.
-   */
+  /** Waits for the agent's restart. A restart ends this process, so this resolves only after a timeout or a cancel. */
   private async awaitRestart(ofScript: Outcome): Promise<Outcome> {
     const { restartMs } = this.record.plan;
     this.record.phase = "restarting";
@@ -201,8 +199,8 @@ export class LocalRun {
   }
 
   /**
-   * Fails a successful script unless it has cut over and removed the old instances. Old instances that remain would be
-   * labelled with the new version.
+   * Turns a script's success into a failure unless the script has cut over and removed the old instances. Old instances
+   * that remain would be reported as running the new version.
    */
   private async concludeCutover(ofScript: Outcome): Promise<Outcome> {
     const { record } = this;
@@ -236,7 +234,7 @@ export class LocalRun {
     return waits ? this.awaitHealth(ofScript) : ofScript;
   }
 
-  /** Enters the phase "checking". After a failed script, this is not reported, because the result follows soon. */
+  /** Enters the phase "checking". After a failed script, the caller gets no report of it: the result follows soon. */
   private beginChecking(ofScript: Outcome): void {
     this.record.phase = "checking";
     if (ofScript === ok) this.tell("checking");
@@ -347,9 +345,7 @@ export class LocalRun {
   }
 }
 
-/**
- * Whether the script was stopped. It then had no time to clean up, and instances that it has started can still appear.
- */
+/** Whether the script was stopped. It then had no time to clean up, so instances that it started can still appear. */
 function wasInterrupted({ cancelledBy, exitCode, isLate }: StoredRun, outcome: Outcome): boolean {
   return hasStarted(outcome) && (cancelledBy !== "" || isLate || exitCode < 0 || exitCode > 128);
 }

@@ -47,8 +47,7 @@ export class RequestCheck {
     if (lack !== undefined) return refused(lack);
     const step = stepOf(request);
     const { signers } = found.handler;
-    // A first "try" or "reserve" may be unsigned, because the caller needs the nonces of all targets before it can
-    // sign.
+    // A first "try" or "reserve" may be unsigned, because the caller can sign only once it has every target's nonce.
     const willBeSigned = (step === "try" || step === "reserve") && request.Signs && request.Signature === "";
     if (signers === undefined || willBeSigned) return { kind: "admitted", signer: "" };
     const verified = await verifySignature(signers, signedText(request), request.Signature);
@@ -85,7 +84,7 @@ export class RequestCheck {
     return isAsSigned ? found : refused("the payload or the order is not the signed one");
   }
 
-  /** Cancelling needs a signature if the run has one, or if its handler has signers. */
+  /** A request to cancel must be signed if the run was signed, or if the run's handler has signers. */
   async admitCancel(request: ReceivedRequest, run: Reservation | StoredRun): Promise<Admitted | Refusal> {
     const signers = signersOf(this.deps.scripts(), run.name);
     const verified =
@@ -96,7 +95,7 @@ export class RequestCheck {
     return { kind: "admitted", signer: verified.signer };
   }
 
-  /** Whether the request comes from the run's caller, who alone knows its nonce. Always true for an unknown run. */
+  /** Whether the request comes from the run's caller, who alone knows the nonce. Always true for an unknown run. */
   isOfCaller({ ID, Name, Nonce }: ReceivedRequest): boolean {
     const known = this.deps.records.get(ID) ?? this.reservations.get(ID);
     return known === undefined || (known.nonce === Nonce && known.name === Name);

@@ -6,7 +6,7 @@
 import { runReservationMs } from "../../rpc/runs.ts";
 import type { StoredRun } from "./run-records.ts";
 
-/** Lapsed reservations stay for a caller that comes back, until there are this many reservations. */
+/** The most reservations that are kept. Below this number, lapsed ones stay too, because their caller may return. */
 const reservationsMax = 256;
 
 export interface Reservation {
@@ -16,7 +16,7 @@ export interface Reservation {
   readonly from: string;
   readonly targets: number;
   readonly deploy?: StoredRun["deploy"];
-  /** The secret that proves the caller of the run. */
+  /** The secret with which a request proves that it comes from the run's caller. */
   readonly nonce: string;
   /** When the reservation was made, in milliseconds since 1970. */
   readonly sinceMs: number;
@@ -26,7 +26,7 @@ export interface Reservation {
    * otherwise any member could block the handler.
    */
   blocks: boolean;
-  /** Whether a signed request may use the nonce: this process has made it, and no signed request has used it yet. */
+  /** Whether a signed request may use `nonce`. True if this process generated the nonce, until a script starts. */
   takesSignedRequest: boolean;
   /** The URLs that passed at the start of the deploy. Later, the deploy's script on another member may break them. */
   passingUrls?: readonly string[];

@@ -1,4 +1,4 @@
-/** The caller's end of a run on one member. */
+/** The caller's side of a run: sends a request to one target, and receives its records. */
 
 import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
 import { commands, type RequestOf } from "../../rpc/commands.ts";
@@ -23,19 +23,19 @@ export interface AgentRuns {
   ): RunCall | undefined;
   /** Whether the request proves that it comes from the script of its deploy. */
   isFromScript(request: RequestOf<"cutover">): boolean;
-  /** Takes a step for the script of a deploy on this node. Resolves to undefined if that script does not run. */
+  /** Performs the cutover step that a deploy's script asks for. Resolves to undefined if the script is not running. */
   cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStatus | undefined>;
   /** Releases the reservations of a client. Call it when the client's connection has ended. */
   release(client: object): void;
-  /** Call it when the agent has all its checks, also those of plugins. Runs from before a restart wait for that. */
+  /** Call it once all health checks are set up, including those of plugins. Runs from before a restart wait for it. */
   markReady(): void;
   /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
   stop(): Promise<void>;
 }
 
 /**
- * Sends the request to its member, once. `receive` gets the records, and exactly one result as the last. If the member
- * is not alive, the result comes at once and there is no call.
+ * Sends the request to the member `request.Node`, without retries. `receive` gets the records. The last record, and no
+ * other, is the result. If the member is not alive, `receive` gets the result at once, and this returns undefined.
  */
 export function callRun(
   channels: CachedChannels,

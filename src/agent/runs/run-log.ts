@@ -1,5 +1,3 @@
-/** The lines that a target logs about its runs. */
-
 import type { Logger, LogLevel } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeCaller } from "../../rpc/runs.ts";

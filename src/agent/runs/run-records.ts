@@ -2,7 +2,7 @@
  * A target's records of its runs. With a data directory, each run has up to four files in the folder `runs`: the
  * record, the end of the output, and the two files of `LastingFiles`. The payload can be a secret, and is not kept.
  *
- * On a full disk, a script still runs and is taken over, but a restart makes its result "unknown".
+ * On a full disk, a script still runs. A restarted agent then takes the run over, but reports the result "unknown".
  */
 
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -35,7 +35,7 @@ const schema = v.object({
   user: text,
   from: text,
   signer: text,
-  /** The secret that proves the caller of the run. Empty if the run held no handler. */
+  /** The secret with which a request proves that it comes from the run's caller. Empty without a reservation. */
   nonce: text,
   /** The hash of the script's token, only for a deploy. See `run-token`. */
   tokenHash: v.optional(text),
@@ -44,11 +44,11 @@ const schema = v.object({
   /** When the run and its script began, in milliseconds since 1970. `scriptMs` is 0 until the script starts. */
   startedMs: number,
   scriptMs: number,
-  /** The times that the caller has asked for. 0 means none. */
+  /** The drain time and the time limits that the caller has asked for. 0 means none. */
   plan: v.object({ drainMs: number, timeoutMs: number, restartMs: number, healthMs: number }),
   boot: text,
   wasInMaintenance: v.boolean(),
-  /** The services of containers and programs that must be back after a restart. They may start later than the agent. */
+  /** The services that must be back after a restart. Their containers or programs may start later than the agent. */
   returning: v.optional(texts),
   /** True if the agent has shut down gracefully since the script's start. */
   wasHandedOver: v.boolean(),
@@ -90,7 +90,7 @@ const schema = v.object({
       newIds: v.optional(texts),
       /** A remark about the drain, which is added to the result of a successful deploy. */
       remark: text,
-      /** The last new instance, if it has crashed when the old ones could no longer take over. */
+      /** The ID of the last remaining new instance, if it crashed after the cutover was done. */
       crashedId: v.optional(text),
       fronts: v.optional(v.array(v.object({ member: text, port: number }))),
     }),
@@ -185,19 +185,19 @@ export class RunRecords {
     });
   }
 
-  /** Like `save`, but first reserves disk space for the file in which the script's process and exit code are noted. */
+  /** Like `save`, but first reserves disk space for the notes file, which gets the script's process and exit code. */
   async saveFirst(run: StoredRun): Promise<boolean> {
     return (await this.write(() => writeFile(this.path(run.id, "notes"), emptyNotes, { mode }))) && this.save(run);
   }
 
-  /** Returns the files that let a run's script outlive the agent. Undefined without a data directory, or off Linux. */
+  /** Returns the files that let a run's script outlive the agent. They need Linux and a data directory. */
   lastingFiles(run: StoredRun): LastingFiles | undefined {
     if (!this.hasFolder || process.platform !== "linux") return undefined;
     const label = JSON.stringify({ folder: this.identity(), run });
     return { notes: this.path(run.id, "notes"), rest: this.path(run.id, "rest"), label };
   }
 
-  /** Returns the parent shell of the run's script, if that was already running when this process started. */
+  /** Returns the parent shell of the run's script, if the shell was already running when this process started. */
   leaderOf(id: string): ProcessFacts | undefined {
     return this.leaders.get(id);
   }
@@ -270,7 +270,7 @@ export class RunRecords {
 
   /**
    * Finds the scripts that still run, and adds their runs if a full disk or a damaged file has lost the record.
-   * Otherwise a second script could start beside one of them.
+   * Without a record, the handler would seem free, and a second script could start.
    */
   private addUnsaved(): void {
     const labelled = v.pipe(v.string(), v.parseJson(), v.object({ folder: v.literal(this.identity()), run: schema }));

@@ -80,9 +80,7 @@ export class RunScript {
     return this.follow(this.deps.startScript(command, trigger, serf.localMember, options));
   }
 
-  /**
-   * Waits for a script from before the agent's restart. Resolves to how it ended, or to undefined if that is unknown.
-   */
+  /** Waits for a script from before the agent's restart. Resolves to how the script ended, or undefined if unknown. */
   async adopt(): Promise<ScriptEnding | undefined> {
     const { record } = this;
     const { records } = this.deps;
@@ -91,7 +89,7 @@ export class RunScript {
     const hasBooted = record.boot !== bootIdentity();
     this.output.append(records.output(record.id));
     const noted = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
-    // Without the script's notes, as on other systems than Linux, the record may still have its exit code.
+    // If there is no notes file, as on systems other than Linux, the record may still have the script's exit code.
     const ending = noted ?? (record.exitCode === 0 ? { exitCode: 0, problem: undefined } : undefined);
     const hasRebootedAsPlanned = record.plan.restartMs > 0 && leader !== undefined && hasBooted && record.wasHandedOver;
     // A script that reboots its machine or container is ended by that reboot, and has succeeded.
@@ -111,7 +109,7 @@ export class RunScript {
     }
   }
 
-  /** Returns what the end of the script means for the run. Notes its exit code, or its surviving processes. */
+  /** Returns the run's outcome for an ended script. Records the script's exit code or surviving processes. */
   judge(ending: ScriptEnding | undefined): Outcome {
     const { record } = this;
     if (record.isLate || record.cancelledBy !== "") return this.judgeStopped(ending);

@@ -36,7 +36,7 @@ export class RunServer implements ChannelService {
      * once, in the first record after the request other than "ready".
      */
     let replaced: string[] = [];
-    // Without a caller, the output is discarded and the script continues.
+    // If the caller has disconnected, the output is discarded and the script continues.
     const send = (record: RunRecord): boolean => {
       const Replaces = record.Type === "ready" ? [] : replaced.splice(0).slice(0, replacedMax);
       return !isOpen || channel.send(encodeFrame(Replaces.length > 0 ? { ...record, Replaces } : record));

@@ -1,5 +1,5 @@
 /**
- * The target's end of runs, with one method for each step that a caller can ask for.
+ * The target's side of runs, with one method for each step that a caller can ask for.
  *
  *     reserve ──► waiting ── drain ──► draining ── run ──► running … done ── release
  *                    ▲                    │                (see LocalRun)
@@ -82,7 +82,7 @@ export class RunTarget {
     return this.deps.records.flush();
   }
 
-  /** Says whether the script would run, and changes nothing. */
+  /** Answers whether the script would run, and changes nothing. */
   async try(request: ReceivedRequest): Promise<Answer> {
     const admitted = await this.check.admit(request);
     const found = admitted.kind === "admitted" ? this.check.handlerFor(request) : admitted;
@@ -90,7 +90,7 @@ export class RunTarget {
     return { kind: "tried", hasVersion: this.hasVersion(request), former: this.formerVersion(request) };
   }
 
-  /** Keeps the handler for this run. A signed run asks twice: for the nonce, and then with its signature. */
+  /** Reserves the handler. The caller of a signed run asks twice: first for the nonce, then with its signature. */
   async reserve(request: ReceivedRequest): Promise<Answer> {
     const admitted = await this.admit(request);
     if (admitted.kind !== "admitted") return admitted;
@@ -125,7 +125,7 @@ export class RunTarget {
     return { kind: "renewed" };
   }
 
-  /** Begins the drain, or says how long it has lasted. The caller watches the cluster meanwhile, and can undo it. */
+  /** Begins the drain, or reports how long it has lasted. The caller watches the cluster, and can undo the drain. */
   async drain(request: ReceivedRequest): Promise<Answer> {
     const { drains } = this.deps;
     const admitted = await this.admit(request);
@@ -163,7 +163,7 @@ export class RunTarget {
     const { drains, host, instances, records, restarts } = this.deps;
     const found = this.check.handlerToStart(request, signer, payload);
     if (found.kind !== "usable") return this.reject(request, found);
-    // A reload can add the service to `start_first` while it drains.
+    // A reload may have added the service to `start_first` during the drain, which is then not needed.
     const startsFirst = this.startsFirst(request);
     if (startsFirst) drains.undo(request.ID);
     const drainMs = startsFirst ? 0 : request.DrainMs;
@@ -195,7 +195,7 @@ export class RunTarget {
     return { kind: "started", run, result: ended.then(() => ({ kind: "run", run: record, isHeld: false })) };
   }
 
-  /** Requests this node's own URLs of the deployed service: with "visit" all, and with "revisit" those that worked before. */
+  /** Requests the deployed service's URLs on this node: all for "visit", and those that worked before for "revisit". */
   async visit(request: ReceivedRequest): Promise<Answer> {
     const { records, urls } = this.deps;
     const { deploy, status } = records.get(request.ID) ?? {};
@@ -259,7 +259,7 @@ export class RunTarget {
     return { kind: "run", run: record, isHeld: false };
   }
 
-  /** Takes a step for the script of a deploy. Resolves to undefined if that script does not run here. */
+  /** Performs the cutover step that a deploy's script asks for. Resolves to undefined if the script is not running. */
   async cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStatus | undefined> {
     await this.isReady;
     const run = this.running.get(request.ID)?.run;
@@ -313,7 +313,7 @@ export class RunTarget {
     return { version, formerPools, isSaved: records.hasFolder, startsFirst: this.startsFirst(request) };
   }
 
-  /** Finds the service's URLs that pass now. Just after the agent's start, it must first read the containers. */
+  /** Finds the service's URLs that pass now. A newly started agent must first read the containers. */
   private async findPassingUrls(service: string): Promise<string[]> {
     const { instances, readSources, urls } = this.deps;
     const isMissing = instances.of(service).length > 0 && instances.declaredOf(service).length === 0;
@@ -401,8 +401,8 @@ function cut(text: string): string {
 
 /**
  * Keeps `record.survivors` up to date: the processes that a stopped script has left, such as those behind `sudo`. They
- * keep the script's handler busy. The system reuses the ID of an empty session, so this polls, and cannot wait until a
- * caller asks.
+ * keep the script's handler busy. This polls, because the system reuses the ID of an empty session. A look only on
+ * request could find unrelated processes.
  */
 function watchSurvivors(record: StoredRun, records: RunRecords, stopped: AbortSignal): void {
   const { boot, survivors } = record;

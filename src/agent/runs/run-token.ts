@@ -1,6 +1,6 @@
 /**
  * The token with which a deploy's script authenticates itself, even after it has changed to another user. Only the
- * script's environment has the token. The run's record has its hash, so that it stays valid if the agent restarts.
+ * script's environment has the token. The run's record has a hash, so the token stays valid if the agent restarts.
  */
 
 import { randomBytes } from "node:crypto";
@@ -20,8 +20,8 @@ export function issueToken(record: StoredRun): string {
 }
 
 /**
- * Whether the token is that of the run's script. A script that serf-ts 0.6.0 has started has none. Any token is
- * accepted while such a script runs, so that an upgrade of the agent does not fail its deploy.
+ * Whether the token is that of the run's script. A script started by serf-ts 0.6.0 has no token. Any token is
+ * accepted while such a script runs, so that an upgrade of the agent does not fail the deploy.
  */
 export function acceptsToken({ phase, tokenHash }: StoredRun, token: string): boolean {
   return tokenHash === undefined ? phase === "running" : tokenHash === hashOf(utf8Encode(token));

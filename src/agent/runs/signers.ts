@@ -20,7 +20,7 @@ const keygenMs = 10_000;
 /** Matches a line in the format of authorized_keys, which lacks the signer's name before the key. */
 const bareKey = /^[ \t]*(ssh-|ecdsa-|sk-)\S+[ \t]+AAAA/m;
 const noMatch = /(\. )?No principal matched\.?/;
-/** A key and its signature of the empty text, which is not a request. Its private half was discarded. */
+/** A public key, and its signature of the empty string, which is not a request. The private key was discarded. */
 const sampleKey =
   "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBAEvdgRv+KhGyfG5hdOLSdkPIigBSMlrQmEMQwFCGR3M0G4p8QFeL7V+vHWnNatkhe+a2Fax6AbZOxG8ypHhzCI=";
 const sampleSignature =
@@ -47,8 +47,8 @@ export async function verifySignature(
 }
 
 /**
- * Returns why this file of signers would refuse every signature, or undefined if it is usable. ssh-keygen itself judges
- * the file, with the sample key in the place of each key in turn.
+ * Returns why this file of signers would refuse every signature, or undefined if it is usable. It replaces each key
+ * in turn with `sampleKey`, and tests whether ssh-keygen then accepts `sampleSignature`.
  */
 export async function whyNoSigner(path: string): Promise<string | undefined> {
   const problemWith = (text: string) =>

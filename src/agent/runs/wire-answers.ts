@@ -1,7 +1,7 @@
 /**
- * Translates a target's steps and answers to and from the wire format, which released versions depend on. It has one
- * status for several states: "skipped" also means reserved, renewed, draining and released. Callers of every version
- * tell them apart by the reason.
+ * Translates a target's steps and answers to and from the wire format, which released versions depend on. On the wire,
+ * the status "skipped" also means reserved, renewed, draining and released. Callers of every version tell these states
+ * apart by the reason.
  */
 
 import { encodeFormerPools } from "../../rpc/former-pools.ts";

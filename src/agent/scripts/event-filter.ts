@@ -57,7 +57,7 @@ function readFilter(text: string): EventFilter {
   return event === undefined ? { event: text, name: "" } : { event, name };
 }
 
-/** Returns the next step after an unknown kind of event. */
+/** Returns advice for the operator whose filter has an unknown kind of event. */
 export function adviseEvent({ event }: EventFilter): string {
   if (event === "run") return "Use run:NAME, such as run:deploy.";
   const [kind = "", ...name] = event.split(":");

@@ -21,13 +21,11 @@ export interface EventScript {
   readonly filter: EventFilter;
   /** The command line for the shell. */
   readonly script: string;
-  /**
-   * The handler's limits. Without them, the script has no time limit, and waits in the queue that all scripts share.
-   */
+  /** The handler's limits. Without them, the script has no time limit, and waits in the scripts' shared queue. */
   readonly limits?: ScriptLimits;
-  /** The path of OpenSSH's file of allowed signers. Runs must be signed by one of them. */
+  /** The path of OpenSSH's file of allowed signers. Runs must be signed with a key from that file. */
   readonly signers?: string;
-  /** The services whose new instances a deploy starts beside the old ones. */
+  /** The services that are deployed start-first: their new instances start while the old instances still run. */
   readonly startFirst?: readonly string[];
   /**
    * Selects members by their tags. A member event must be about a selected member. For user events, queries and runs,
@@ -43,15 +41,13 @@ export interface EventScript {
 export interface ScriptLimits {
   /** The number of scripts that run at the same time. They start in the order of the events. */
   readonly concurrency: number;
-  /**
-   * True if the operator has set `concurrency`. The handler then has its own queue and does not wait for other scripts.
-   */
+  /** True if the operator has set `concurrency`. The handler then has its own queue, and waits for no other handler. */
   readonly ownQueue?: true;
-  /** The time limit of a script. It is stopped afterwards. */
+  /** The time limit of a script. A script that runs longer is stopped. */
   readonly timeoutMs?: number;
 }
 
-/** HashiCorp Serf's message for an invalid event handler, and the next step. */
+/** HashiCorp Serf's message for an invalid event handler, and advice on how to correct the handler. */
 export interface InvalidScript {
   readonly problem: string;
   readonly hint?: string | undefined;
@@ -70,8 +66,8 @@ export function parseEventHandler(text: string): readonly EventScript[] | Invali
 }
 
 /**
- * Whether the script has a command. It has none if it is empty, as after `run:deploy=$UNSET`, or only has comments. The
- * shell would then do nothing and exit with 0.
+ * Whether the script has a command. False for an empty script, as after `run:deploy=$UNSET`, and for one with nothing
+ * but comments. The shell would then do nothing and exit with 0.
  */
 export function hasCommand({ script }: EventScript): boolean {
   return script.split("\n").some((line) => /^\s*[^\s#]/.test(line));
@@ -126,8 +122,8 @@ export function startsFirst({ startFirst = [] }: Pick<EventScript, "startFirst">
 }
 
 /**
- * Whether the entry is a prefix such as "site-*". A lone "*" is refused, because it would also start a second copy of a
- * database. The "x" makes the prefix a valid service name, which cannot end in a dash.
+ * Whether the entry is a prefix such as "site-*". A lone "*" is refused: it would match a database too, and a deploy
+ * would start a second copy of that. The "x" is added because a valid service name cannot end in a dash.
  */
 function isServicePrefix(entry: string): boolean {
   return entry.length > 1 && entry.endsWith("*") && isServiceName(`${entry.slice(0, -1)}x`);

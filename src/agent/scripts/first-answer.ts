@@ -1,6 +1,6 @@
 /**
- * Chooses the answer to a query that several scripts handle. The first configured script with an answer wins, whichever
- * finishes first.
+ * Chooses the answer to a query that several scripts handle. The first script in the configured order that has an
+ * answer wins, even if a later script finishes sooner.
  */
 export class FirstAnswer {
   private readonly respond: (answer: Uint8Array) => boolean;

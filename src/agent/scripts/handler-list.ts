@@ -6,8 +6,8 @@ import { parseEventFilters } from "./event-filter.ts";
 const commas = /\\.|'[^']*'|"(?:\\.|[^"\\])*"|,/g;
 
 /**
- * Splits at line feeds. A text of one line is split at a comma only if the comma follows a script without arguments, or
- * if `filters=` or the same program again follows the comma.
+ * Splits at line feeds. A single line is split at commas, but only at these: a comma after a script without arguments,
+ * a comma before `filters=`, and a comma before a repeat of the same program.
  */
 export function splitHandlers(text: string): readonly string[] {
   const parts = text.includes("\n") || /^\s*\{\s*"/.test(text) ? text.split("\n") : splitAtCommas(text);

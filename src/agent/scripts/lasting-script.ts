@@ -3,7 +3,7 @@
  * process data and the script's exit code to a file, the notes. The second, the keeper, holds the output's pipe open,
  * and reads it once the agent has exited.
  *
- * The script's parent is a shell, and not the agent. SIGINT and SIGPIPE show as the exit codes 130 and 141.
+ * Because the script's parent is a shell, an end by SIGINT or SIGPIPE shows as the exit code 130 or 141.
  */
 
 import { spawn } from "node:child_process";
@@ -14,13 +14,11 @@ import type { OpenableStdio } from "../../host/processes/openable-stdio.ts";
 import { listProcesses, type ProcessFacts, parseProcess, readOfProcess } from "../../host/processes/processes.ts";
 
 export interface LastingFiles {
-  /**
-   * The path of the file for the parent's process data and the exit code. It must contain `emptyNotes` at the start.
-   */
+  /** The path of the file for the parent shell's process data and the exit code. Fill it with `emptyNotes` first. */
   readonly notes: string;
-  /** The path of the file that gets the end of the output that no agent has read. */
+  /** The path of the file for output that no agent has read. Only the end of that output is kept. */
   readonly rest: string;
-  /** Identifies the script without any file. It is in the environment of the parent, where `findLasting` reads it. */
+  /** Identifies the script even without files: `findLasting` reads this string from the parent shell's environment. */
   readonly label: string;
 }
 
@@ -39,8 +37,8 @@ const parentScript = [
   'echo "exit $code" >&2; exit $code',
 ].join("\n");
 /**
- * The keeper waits for a line that the agent sends when it has read all output. If its input ends without one, it saves
- * the end of the remaining output in the file $1. If that fails, it discards the output.
+ * The agent sends the keeper a line after reading all of the script's output. If the keeper's input ends without that
+ * line, the keeper saves the end of the remaining output in the file $1. If saving fails, it discards the output.
  */
 const keeperScript = `exec 4</dev/fd/3 3>&-; read -r _ || tail -c ${lastingOutputBytesMax} <&4 >"$1" || cat <&4`;
 
@@ -51,7 +49,7 @@ export function lastingArguments(command: string, { notes }: LastingFiles): stri
   return ["-c", parentScript, "serf-run", line, notes];
 }
 
-/** Starts the keeper, which reads the script's output if this process exits, or closes the output before its end. */
+/** Starts the keeper shell. It takes over reading the script's output if this process exits or stops reading early. */
 export function startKeeper(
   { descriptors, output }: OpenableStdio,
   { rest }: LastingFiles,
@@ -77,8 +75,8 @@ export interface ScriptNotes {
 }
 
 /**
- * Parses the notes file. A shell reports the signal N as the exit code 128 + N, and also prints a line with its name.
- * That line tells a signal from a plain exit code. It is not printed for SIGINT and SIGPIPE.
+ * Parses the notes file. A shell reports the signal N as the exit code 128 + N, and also prints the signal's name.
+ * That line distinguishes a signal from a plain exit code. It is not printed for SIGINT and SIGPIPE.
  */
 export function parseNotes(text: string): ScriptNotes {
   const [stat = "", ...lines] = text.split("\n").slice(0, -1);

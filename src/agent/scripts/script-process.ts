@@ -29,7 +29,7 @@ export interface ScriptResult {
   readonly exitCode: number | undefined;
   /** Why the script failed, such as "exit status 3" or "signal: killed". Undefined if it succeeded. */
   readonly problem: string | undefined;
-  /** Set if `stop` could not end all its processes. */
+  /** Set if `stop` could not end all of the script's processes. */
   readonly survives?: true;
   /** The session ID of the processes that survive. */
   readonly session?: number | undefined;
@@ -46,7 +46,7 @@ export interface StartedScript {
   readonly ended: Promise<ScriptResult>;
   /** Reads output again after `onOutput` has returned false. */
   resume(): void;
-  /** Allows this process to exit before the script, which then continues. After `stop`, it is killed at once. */
+  /** Allows this process to exit while the script continues. A script that `stop` is ending is killed at once. */
   unref(): void;
   /**
    * Stops a `detached` script and the processes that it started: with SIGTERM, then with SIGKILL. `ended` waits for all
@@ -81,8 +81,8 @@ export interface ScriptOptions {
  */
 const outputGraceMs = 100;
 /**
- * After the script's exit, this many more bytes are read even if `onOutput` asks for a pause. It is more than the
- * script can have left in its pipe.
+ * After the script's exit, this many more bytes are read even if `onOutput` asks for a pause. The script's pipe cannot
+ * hold that many.
  */
 const unreadBytesMax = 2 * 1024 * 1024;
 /** The limit on ended scripts whose output is still open. Each uses a file descriptor. */
@@ -192,8 +192,8 @@ function once(emitter: EventEmitter, event: string): Promise<void> {
 }
 
 /**
- * Reads and discards the output of background processes, because a closed pipe would end them. If there are too many,
- * the oldest is closed.
+ * Reads and discards the output of background processes, because a closed pipe would end them. If too many scripts
+ * have left their output open, the oldest output is closed.
  */
 function leaveOpen(shell: ShellProcess, closed: Promise<unknown>): void {
   for (const stream of shell.outputs) stream.removeAllListeners("data").resume();

@@ -1,9 +1,4 @@
-/**
- * A bounded queue of tasks, in the order of the events.
- *
- * A member event is dropped only if a later one repeats it for the same script and member. After a reload, waiting
- * events keep the old handlers.
- */
+/** A bounded queue of tasks, in the order of the events. After a reload, waiting events keep the old handlers. */
 
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { EventScript } from "./event-handler.ts";
@@ -61,10 +56,7 @@ export class ScriptQueue<T extends Task> {
     return this.tasks.splice(0);
   }
 
-  /**
-   * Removes the members of the new event from earlier events of the same kind. Returns the tasks without remaining
-   * members.
-   */
+  /** Removes the new event's members from earlier events of the same kind. Drops and returns the emptied tasks. */
   private removeRepeated({ handler, event }: T): readonly T[] {
     if (!("members" in event)) return [];
     const names = new Set(event.members.map(({ name }) => name));

@@ -55,10 +55,9 @@ interface TimedTask extends Task {
   readonly settle: (output: Uint8Array) => void;
 }
 
-/** A queue of tasks, and those that have started. */
+/** A queue of waiting tasks, and the scripts that are running from that queue. */
 interface Lane {
   readonly key: string;
-  /** The number of simultaneous tasks. */
   readonly concurrency: number;
   readonly waiting: ScriptQueue<TimedTask>;
   readonly running: Set<StartedScript>;
@@ -66,7 +65,7 @@ interface Lane {
 }
 
 /**
- * The output that is kept for a query's answer. It exceeds the largest limit for a response, so output that was cut is
+ * The most output that is kept for a query's answer. No response may be this large, so truncated output is always
  * refused, and never sent as the answer.
  */
 const answerBytesMax = 64 * 1024;
@@ -80,7 +79,7 @@ const stopCheckMs = 20;
  * All scripts for events share one lane. They run one at a time, in the order of the events, and for each event in the
  * configured order. So a script that adds a member to a list never overtakes one that removes it.
  *
- * Queries do not wait for events: each script has its own lane for them. A handler with the option `concurrency` also
+ * Queries do not wait for events: each script has its own query lane. A handler with the option `concurrency` also
  * has its own lane.
  */
 export class ScriptRunner {

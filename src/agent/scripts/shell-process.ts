@@ -18,16 +18,13 @@ export interface ShellOptions {
 }
 
 export interface ShellProcess {
-  /** Emits "error" if it could not be started. */
+  /** Emits "error" if the shell could not be started. */
   readonly child: ChildProcess;
   /** The command's output. A second stream, if there is one, only has the shell's own errors about invalid syntax. */
   readonly outputs: readonly Readable[];
 }
 
-/**
- * Redirects standard error to standard output, so that the order of the output is kept. Throws the same errors as
- * `spawn`.
- */
+/** Redirects standard error to standard output, so that the output keeps its order. Throws as `spawn` does. */
 export function startShell(command: string, input: Uint8Array | string, options: ShellOptions): ShellProcess {
   const { detached, lasting, memoryFolder } = options;
   const env = lasting === undefined ? options.env : { ...options.env, [labelVariable]: lasting.label };
@@ -52,7 +49,7 @@ export function startShell(command: string, input: Uint8Array | string, options:
   }
 }
 
-/** Every pipe holds this much without a reader. */
+/** Every pipe buffers at least this many bytes, so writing them does not block. */
 const pipeBytesMin = 4_096;
 
 /**

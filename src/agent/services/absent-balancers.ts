@@ -13,7 +13,7 @@ type Cluster = Pick<Serf, "localMember" | "member" | "members">;
 
 /** The time limit of a probe's connection. It is long enough for TCP to repeat one lost packet. */
 const connectMsMax = 1_500;
-/** How long a dead machine is not probed again. A deploy asks many times, and must not wait for it each time. */
+/** How long a dead machine is not probed again. A deploy asks many times, and must not wait for each probe to fail. */
 const deadMsMin = 15_000;
 /**
  * When each member's machine was last found dead. The key is the member's object, which is replaced at each change of
@@ -22,9 +22,8 @@ const deadMsMin = 15_000;
 const foundDeadMs = new WeakMap<Endpoint, number>();
 
 /**
- * Probes the balancer of each absent member that announces one, and adds its state to that member's answer as
- * `balancer`. `unlisted` are saved members that the member list lacks, and that only this agent may know. Never
- * rejects.
+ * Probes the balancers of absent members, and adds the result to each such member's answer as `balancer`. `unlisted`
+ * are saved members that the member list lacks. Other agents may not know them. Never rejects.
  */
 export function probeAbsentBalancers(
   answers: readonly MemberRoutes[],
@@ -99,7 +98,7 @@ function frontendOf({ frontend }: AnnouncedBalancer, { address }: Endpoint): End
 
 /**
  * Returns the address that identifies a balancer: its frontend, or its member's address if the frontend is local or
- * unknown. Two members get the same result if they share a floating address, or if one is the other under a new name.
+ * unknown. Two members get the same result if they share a floating address, or if they are one node that was renamed.
  */
 function placeOf(balancer: AnnouncedBalancer, member: Endpoint): string {
   const frontend = frontendOf(balancer, member);

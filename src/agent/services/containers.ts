@@ -20,8 +20,8 @@ interface ListedContainer {
 }
 
 /**
- * Makes the plugin read the containers anew, because Docker's events can lag behind a script. If it does not answer,
- * the known containers stay in use. Resolves to the problems that can concern the service, or to "". Never rejects.
+ * Makes the plugin read the containers anew, because Docker's events can lag behind a script. Without an answer, the
+ * known containers stay in use. Resolves to the problems that can concern the service, or to "". Never rejects.
  */
 export async function readContainers(
   plugins: AgentPlugins | undefined,
@@ -36,7 +36,7 @@ export async function readContainers(
   return [...named, ...failures].slice(0, namedMax).join("; ");
 }
 
-/** Asks each instance of the plugin. `failures` names those that have not answered. */
+/** Asks each `docker` plugin instance for its containers. `failures` names the plugin instances without an answer. */
 export async function listContainers(plugins: AgentPlugins | undefined, signal: AbortSignal) {
   const containers: ListedContainer[] = [];
   const failures: string[] = [];

@@ -11,7 +11,7 @@ interface Measured {
   readonly plugins: AgentPlugins | undefined;
 }
 
-/** Keeps the gauges of checks, plugins and pools current, once the agent has any. Returns a function that stops it. */
+/** Updates the gauges of checks, plugins and pools, once the agent has checks or plugins. Returns a stop function. */
 export function measureHealth(agent: Measured, { metrics }: Pick<Host, "metrics">): () => void {
   let hasChecks = false;
   let hasPlugins = false;

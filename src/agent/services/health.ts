@@ -25,9 +25,9 @@ export interface HealthVerdict {
 }
 
 interface Check extends CheckView {
-  /** When the latest execution of the check began, if it has passed. Otherwise undefined. */
+  /** When the latest execution of the check began. Undefined unless that execution passed. */
   readonly passedMs: number | undefined;
-  /** The instance of the plugin `check` that runs it. */
+  /** If the plugin `check` runs this check: the name of the plugin instance. */
   readonly instance?: string;
   /** Only for the check of a service: its passes in a row since the run's script, and how many it needs. */
   readonly passes?: { readonly inRow: number; readonly needed: number };
@@ -43,14 +43,14 @@ const pollMs = 100;
 /** The poll interval when waiting for one service. It is shorter, because such a poll asks no plugin. */
 const pollServiceMs = 20;
 /**
- * While a check has not passed, programs and the plugin `check` are asked at this interval to run it again. So a long
- * check interval delays no run.
+ * How often programs and the plugin `check` are asked to repeat a check that has not passed yet. So a check with a long
+ * interval of its own does not delay a run.
  */
 const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
 const resultLengthMax = 1_000;
 
-/** The checks of an agent: those of its services, and those of all instances of the plugin `check`. */
+/** The checks of an agent: those of its services, and those that the plugin `check` runs. */
 export class AgentHealth {
   private readonly agent: CheckedAgent;
   private readonly instances: OwnInstances;
@@ -73,9 +73,9 @@ export class AgentHealth {
 
   /**
    * Resolves when every check has passed again, and the tags put the node into its pools. An instance needs `rise`
-   * passes in a row. Checks that began before the call do not count. If the signal fires first, it resolves with what
-   * is missing. With `allowsMaintenance`, the checks are enough for a node in maintenance. With `service`, only its
-   * instances count. Each of the `returning` services must have instances again.
+   * passes in a row. Checks that began before the call do not count. If the signal fires first, the result names what
+   * is missing. With `allowsMaintenance`, a node in maintenance needs only to pass its checks. With `service`, only
+   * that service's instances count. Each of the `returning` services must have instances again.
    */
   async untilPassed(
     signal: AbortSignal,
@@ -111,7 +111,7 @@ export class AgentHealth {
     }
   }
 
-  /** Asks the plugin `check` to run these checks now. A plugin that does not answer shows up in `collect`. */
+  /** Asks the plugin `check` to run these checks now. Errors are ignored: `collect` reports a silent plugin. */
   private askPlugins(checks: readonly Check[]): void {
     for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
@@ -164,7 +164,7 @@ function problemOf(check: Check, sinceMs: number): string | undefined {
   return undefined;
 }
 
-/** An instance of the plugin `check` that does not answer counts as one check without a verdict. */
+/** Asks the plugin `check` for its checks. A plugin instance that does not answer counts as one "starting" check. */
 async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
   const asked = (await instancesOfPlugin(plugins, "check")).map(async (name): Promise<readonly Check[]> => {
     try {

@@ -15,7 +15,7 @@ type Part = "tags" | "instances";
 const savedSources = ["registered", "maintenance", "deployed", "crashed"] as const;
 
 export class OwnFiles {
-  /** For each part whose file lacks the latest change: the reason. */
+  /** The error message for each part whose latest change could not be written to its file. */
   readonly unsaved = new Map<Part, string>();
   /** The configuration at the agent's start. A reload does not change which files are written. */
   private readonly config: AgentConfig;

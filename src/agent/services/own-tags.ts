@@ -108,8 +108,8 @@ export class OwnTags {
   }
 
   /**
-   * Returns whether the change survives a restart. If it throws, nothing has changed. Only a new instance is refused if
-   * it cannot be saved, because a full disk must not keep an instance in its pools.
+   * Returns whether the change survives a restart. If this throws, nothing has changed. If saving fails, a new instance
+   * is refused, but other changes apply: a full disk must not keep an instance in its pools.
    */
   changeInstances(edit: (sources: Sources) => Sources): boolean {
     const before = this.instances.state.sources;
@@ -119,7 +119,7 @@ export class OwnTags {
     return this.files.isSaved("instances");
   }
 
-  /** Replaces the instances of a plugin. Returns a problem for each, or "" if it is accepted. Throws TAGS_TOO_LARGE. */
+  /** Replaces the instances that a plugin reports. Returns each instance's problem, or "". Throws TAGS_TOO_LARGE. */
   setPluginInstances(plugin: string, given: readonly PluginInstance[]): readonly string[] {
     const { sources, problems, renames } = withPlugin(this.instances.state.sources, plugin, given);
     this.instances.change({ sources }, { renames });
@@ -132,7 +132,7 @@ export class OwnTags {
     const { tags, sources } = this.instances.state;
     const touchedServices = serviceNamesIn(touched);
     const servicesByHand = serviceNamesIn(tags);
-    // A service tag that was set by hand is an instance of its own. It stays editable beside instances with other IDs.
+    // A service tag set by hand is an instance whose ID is the service's name. Instances with other IDs do not own it.
     const ownsTag = ({ service, id }: Declaration) => id === service || !servicesByHand.includes(service);
     const owner = declaredIn(sources).find((one) => touchedServices.includes(one.service) && ownsTag(one));
     if (owner !== undefined) {

@@ -26,7 +26,7 @@ interface OwnBalancers {
   readonly self: Endpoint;
   /** The balancers that this node announces, by the name of their plugin instance. */
   readonly balancers: ReadonlyMap<string, AnnouncedBalancer>;
-  /** The instances of plugins that are neither disabled nor failed. */
+  /** The names of the plugin instances that are neither disabled nor failed. */
   readonly running: readonly string[];
 }
 
@@ -49,8 +49,8 @@ export async function findPluginConsumers(
     const { frontend = "" } = own.balancers.get(one.instance) ?? {};
     const identity = { name: one.instance, isBalancer: balancerPlugins.includes(one.plugin) };
     const consumer = { ...answer, ...identity, ...(isElsewhere(frontend) && { standbyAt: frontend }) };
-    // A balancer's file that differs from what the running balancer has counts as a second consumer, like a template's
-    // file. A reload would bring its servers back.
+    // A balancer's file may list other servers than the running balancer uses. A reload would bring those servers back,
+    // so the file counts as a second consumer, like a template's file.
     return staleFile
       ? [consumer, { ...identity, state: "known", problem: answer.problem, routes: [], files: staleFile }]
       : [consumer];
@@ -64,15 +64,13 @@ function isElsewhere(frontend: string): boolean {
   return address !== undefined && !isLocalAddress(address) && !ownAddresses().includes(address);
 }
 
-/**
- * Whether a plugin instance is a consumer. The `template` that a balancer starts for itself is not: it writes no file.
- */
+/** Whether a plugin instance is a consumer. A `template` that a balancer starts is not, because it writes no file. */
 function isConsumer({ from, plugin, startedFor }: PluginInstanceView): boolean {
   const isBuiltInConsumer = from === "" && consumingPlugins.includes(plugin);
   return isBuiltInConsumer && startedFor.length === 0;
 }
 
-/** Whether the balancer of a plugin that does not run still takes clients. Another plugin may have taken its address. */
+/** Whether a stopped plugin's balancer may still accept clients. False if a running plugin uses the same frontend. */
 async function hasLeftServers(own: OwnBalancers, name: string, { services }: RouteQuestion) {
   const announced = own.balancers.get(name);
   if (announced === undefined || !mayHaveService(announced, services)) return false;
@@ -94,8 +92,8 @@ function frontendsInUse({ balancers, running }: OwnBalancers): string[] {
 }
 
 /**
- * Asks one plugin for its routes. A plugin without an answer is reported as "silent", which stops a deploy. Only if it
- * cannot lose requests is it reported as "blind", which does not.
+ * Asks one plugin for its routes. A plugin that gives no answer is reported as "silent", which stops a deploy. If such
+ * a plugin cannot lose requests, it is reported as "blind" instead, which lets the deploy continue.
  */
 async function askPlugin(
   plugins: AgentPlugins,

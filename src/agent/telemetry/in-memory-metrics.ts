@@ -10,10 +10,7 @@ export interface InMemoryMetricsOptions {
   readonly intervalMs?: number;
   /** The number of intervals that are kept, including the current one. */
   readonly intervalsMax?: number;
-  /**
-   * The limit on names for each kind and interval. Further names are ignored, because some names come from other
-   * members.
-   */
+  /** The most metric names for each kind and interval. Further ones are ignored, because other members supply some. */
   readonly namesMax?: number;
   /** Returns the key under which a name is printed. */
   readonly keyOf?: (kind: MetricKind, name: string) => string;
@@ -38,8 +35,8 @@ interface Interval {
 /**
  * Adds up measurements in intervals of 10 seconds and keeps those of the last minute.
  *
- * Measurements are first stored as they are, and added up later in batches. Some are taken while an event is being
- * delivered, when every microsecond counts.
+ * Measurements are first stored as they are, and added up later in batches. That keeps a measurement cheap during the
+ * delivery of an event, when every microsecond counts.
  */
 export class InMemoryMetrics implements Metrics {
   private readonly wallMs: () => number;
@@ -82,9 +79,7 @@ export class InMemoryMetrics implements Metrics {
     this.record("sample", name, value);
   }
 
-  /**
-   * Prints one line for each name and finished interval, in HashiCorp Serf's format. Names are in alphabetical order.
-   */
+  /** Returns one line for each name and finished interval, in HashiCorp Serf's format. Names are sorted. */
   render(): string {
     this.addUp();
     const lines: string[] = [];

@@ -6,7 +6,6 @@ import type { Metrics } from "../../base/host.ts";
 import { readResidentBytes } from "../../host/processes/process-limits.ts";
 
 const nanosecondsPerMs = 1e6;
-/** The delay before the first measurement. */
 const firstMs = 1_000;
 
 /**

@@ -40,10 +40,7 @@ export class StatsLines implements Metrics {
   }
 }
 
-/**
- * Parses "host:port", "[::1]:8125" for IPv6, or ":8125" for this machine. Throws INVALID_OPTION with the name of the
- * option.
- */
+/** Parses "host:port", "[::1]:8125" for IPv6, or ":8125" for this machine. Throws INVALID_OPTION, naming `option`. */
 export function readCollectorAddress(
   option: string,
   address: string,

@@ -7,7 +7,7 @@ import { createCollectorLog, readCollectorAddress, type StatsSink } from "./stat
 
 /** Lines are collected for this time and sent together. */
 const flushIntervalMs = 100;
-/** The number of bytes that can wait for a collector that does not read. Further lines are dropped. */
+/** The most bytes that are buffered while the collector does not read. Further lines are dropped. */
 const pendingBytesMax = 256 * 1024;
 /** The delay before reconnecting. It doubles with each failure. */
 const retryMsMin = 1_000;
@@ -125,10 +125,7 @@ export class StatsiteSink implements StatsSink {
     if (this.isOpen && !this.isClosed) void this.followHost();
   }
 
-  /**
-   * Reconnects if the collector has moved to another address. The old connection could stay open for 15 minutes or
-   * more.
-   */
+  /** Reconnects if the collector has moved to another address. The old connection could linger 15 minutes or more. */
   private async followHost(): Promise<void> {
     const { socket } = this;
     const hasMoved = socket?.remoteAddress !== undefined && (await this.host.hasLeft(socket.remoteAddress));

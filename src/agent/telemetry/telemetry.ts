@@ -28,8 +28,8 @@ export interface Telemetry {
 /** How often the runtime is measured if metrics are sent to a collector. It is the same as in HashiCorp Serf. */
 const runtimeSentMs = 1_000;
 /**
- * How often the runtime is measured without a collector. Memory keeps only the last value of each 10 seconds, and each
- * measurement wakes the agent and reads a file.
+ * How often the runtime is measured without a collector. The in-memory metrics keep only the last value of each 10
+ * seconds, and each measurement wakes the agent and reads a file.
  */
 const runtimeCacheMs = 10_000;
 
@@ -56,16 +56,15 @@ export function startTelemetry({ statsdAddress, statsiteAddress }: TelemetryOpti
   };
 }
 
-/** Stores metrics in memory under these keys. */
 export function createMemoryMetrics(keys: MetricKeys): InMemoryMetrics {
   return new InMemoryMetrics({ wallMs: () => Date.now(), keyOf: (kind, name) => keys.of(kind, name) });
 }
 
-/** Adds the service's name before every metric name, and the host name before gauges if it is given. */
+/** Builds a metric's key: "SERVICE.NAME", or "SERVICE.HOST.NAME" for a gauge if `host` is not empty. */
 export class MetricKeys {
   private readonly prefix: string;
   private readonly gaugePrefix: string;
-  /** Complete keys by metric name. The map is limited, because names from other members are unlimited. */
+  /** A cache of keys by metric name. Its size is limited, because other members can supply any number of names. */
   private readonly keys = new Map<string, string>();
   private readonly gaugeKeys = new Map<string, string>();
 

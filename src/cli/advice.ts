@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import type { Terminal } from "./command.ts";
 
 /**
- * Advice for a join that the other side has closed without an answer. An RPC port does that, but so does a member with
- * another cluster label, so the advice is a question.
+ * Advice for a join whose connection was closed without an answer. The address may be an RPC port. The advice is a
+ * question, because a member with another cluster label closes the connection too.
  */
 export const rpcPortAdvice = [
   /Failed to join .*closed the connection without an answer/,
@@ -19,8 +19,8 @@ export const rpcPortAdvice = [
 const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? "sudo systemctl start serf" : "serf agent";
 
 /**
- * The advice for each error message. It is printed separately, because the errors match HashiCorp Serf's and scripts
- * depend on them.
+ * The advice for each error message. Advice gets a line of its own, because scripts expect the error messages to be
+ * exactly those of HashiCorp Serf.
  */
 const advice: readonly (readonly [error: RegExp, advice: string])[] = [
   [/Failed to join .*: connect: connection refused\s*$/, "Start an agent there first, or add its port to the address."],

@@ -25,7 +25,7 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   const terminator = words.indexOf("--");
   const flags = words.slice(0, terminator < 0 ? undefined : terminator);
   const wantsHelp = flags.some((word) => helpFlags.includes(word));
-  // As in HashiCorp Serf, -v and --version count anywhere, even in the place of another flag's value.
+  // As in HashiCorp Serf, -v and --version ask for the version anywhere, even as the value of another flag.
   const wantsVersion = flags.some((word) => versionFlags.includes(word));
   if (wantsVersion) return { name: "version", args: [], wantsHelp, flagsBeforeName: false };
   const at = words.findIndex((word) => word !== "" && !word.startsWith("-"));
@@ -48,7 +48,7 @@ const otherNames = new Map([
   ["rollback", 'Deploy the former version: "serf deploy SERVICE VERSION". "serf run -list" shows the past ones.'],
 ]);
 
-/** Runs the command and resolves to the exit code. */
+/** Resolves to the exit code of the command that `words` name. */
 export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<number> {
   const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
@@ -88,7 +88,6 @@ function loadAll(): Promise<Command[]> {
   return Promise.all(Object.values(commandLoaders).map((load) => load()));
 }
 
-/** Parses the flags and runs the command. */
 async function runCommand(command: Command, typed: readonly string[], terminal: Terminal): Promise<number> {
   const args = command.takesLateFlags ? moveFlagsFirst(command.options, typed) : typed;
   const parsed = parseFlags(command.options, args);

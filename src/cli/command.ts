@@ -1,4 +1,4 @@
-/** The declaration of a command. Its flags, its help and its line in the overview come from it. */
+/** Declares a command. The parsing of flags, the help and the overview of commands are derived from it. */
 
 import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } from "../base/options/options.ts";
 
@@ -12,8 +12,8 @@ export interface Command {
   /** One line for the overview, without a full stop. */
   readonly synopsis: string;
   /**
-   * The help (`-h`) prints the first paragraph, one sentence, above the options and the others below them. A paragraph
-   * with line feeds is a list.
+   * The paragraphs of the help (`-h`). The first paragraph is one sentence, and is printed above the options. The
+   * other paragraphs follow the options. A paragraph with line feeds is a list.
    */
   readonly description: readonly string[];
   /** An example to copy, without "serf ". */
@@ -25,11 +25,11 @@ export interface Command {
   readonly takesLateFlags?: true;
   /** How a shell completes the arguments after the flags. */
   readonly argument?: Suggestion;
-  /** How a shell completes the second argument, by the value of the first. If set, `argument` is only for the first. */
+  /** How a shell completes the second argument, keyed by the first. If set, `argument` completes just the first. */
   readonly secondArgument?: Readonly<Record<string, Suggestion>>;
   /** For a command that takes only flags: given a stray argument, suggests the flag that the user probably meant. */
   wordAdvice?(word: string): string;
-  /** Resolves to the exit code. Rejects with a SerfError only if the command has no better message. */
+  /** Resolves to the exit code. Rejects with a SerfError only if the command prints no better message itself. */
   run(invocation: Invocation, terminal: Terminal): Promise<number>;
 }
 

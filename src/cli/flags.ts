@@ -17,7 +17,7 @@ export interface ParsedFlags {
 }
 
 export interface FlagMistake {
-  /** The error message. If Go's `flag` package refuses the flag too, it is the same as Go's message. */
+  /** The error message. For a mistake that Go's `flag` package also refuses, the message has Go's wording. */
   readonly problem: string;
   /** A suggestion of what was probably meant. */
   readonly advice?: string | undefined;
@@ -90,7 +90,7 @@ function readFlag(declarations: OptionDeclarations, word: string, following: str
 
 const flagSyntax = /^--?([^-=][^=]*)(?:=(.*))?$/s;
 
-/** Returns the flag that a word sets, if the command has it. */
+/** Returns the name of the flag in an argument such as "-tag=a", or undefined if the command has no such flag. */
 export function flagGiven(declarations: OptionDeclarations, word: string): string | undefined {
   const flag = flagSyntax.exec(word)?.[1];
   return flag === undefined || findOption(declarations, "flag", flag) === undefined ? undefined : flag;

@@ -55,7 +55,7 @@ export function valueName({ type, suggests, valueName: given }: Option<unknown>)
   if (suggests === "files") return "file";
   if (suggests === "folders") return "directory";
   if (typeof suggests === "object") return suggests.join(" | ");
-  // Each use of the flag adds one entry to the list.
+  // For a list type, show the type of one entry, because each use of the flag adds one entry.
   return type.name.replace(/^list of (\w+)s$/, "$1").replace(/^integer /, "");
 }
 
@@ -77,7 +77,7 @@ export function flagForms(option: Option<unknown>): readonly string[] {
   return [flag, flagAlias].flatMap((name) => (name === undefined ? [] : [`-${name}${value}`]));
 }
 
-/** Returns the sentence about the default value, or an empty string if it needs none. */
+/** Returns the sentence about the default value, or "" if the help should not mention a default. */
 export function describeDefault(option: Option<unknown>): string {
   const value = formatDefault(option);
   const isSaid = option.doc.includes(" Default: ");

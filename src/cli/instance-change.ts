@@ -11,8 +11,8 @@ export function describeUnsaved(problem: string): string {
 }
 
 /**
- * Awaits a change of instances. Warns if a restart of the agent would undo it, or if no other member can learn of it.
- * Resolves to whether the other members can learn of it.
+ * Awaits a change of instances, and resolves to whether other members can learn of the change. Warns if they cannot,
+ * or if a restart of the agent would undo the change.
  */
 export async function awaitChange(
   change: Promise<InstanceChange>,

@@ -14,9 +14,8 @@ import { listServices } from "../services/instances.ts";
 import type { Terminal } from "./command.ts";
 
 /**
- * Warns of each service of the agent's node that no longer gets requests. An empty `service` stands for all. Never
- * rejects. Call it as the last use of the client: an agent before 0.6.0 closes the connection when it is asked about
- * balancers.
+ * Warns if a service of the agent's node gets no requests. An empty `service` stands for all services. Never rejects.
+ * Make this the client's last call, because an agent before 0.6.0 closes the connection when asked about balancers.
  */
 export async function warnOfEndedServices(client: SerfClient, service: string, terminal: Terminal): Promise<void> {
   // The check sends a request to all members, so it runs only on a terminal and not in scripts.
@@ -52,7 +51,7 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
   }
 }
 
-/** Whether the pool is empty without the servers that no longer serve. Its balancer may not have removed them yet. */
+/** Whether the pool will be empty once its balancer has removed the servers whose instances have stopped serving. */
 function becomesEmpty(pool: Pool): boolean {
   return isEmpty({
     ...pool,

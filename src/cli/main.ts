@@ -44,7 +44,7 @@ function failOutput(error: NodeJS.ErrnoException): void {
 
 async function main(): Promise<number> {
   const invocation = readInvocation();
-  // SIGHUP would end an agent that is still loading. It has not read its files yet, so there is nothing to reload.
+  // Ignore SIGHUP, which would end an agent that is still loading. Such an agent has no configuration to reload yet.
   if (invocation.words[0] === "agent") process.on("SIGHUP", () => undefined);
   // Read the raw arguments before `nameProcess`, which overwrites them in /proc/self/cmdline.
   const words = rawWords(invocation.words);

@@ -1,6 +1,4 @@
-/**
- * The output of `serf members` on a terminal. For a pipe or a file, commands/members.ts prints HashiCorp Serf's format.
- */
+/** The table of `serf members` on a terminal. Elsewhere, commands/members.ts prints HashiCorp Serf's format. */
 
 import { formatEndpoint } from "../base/address.ts";
 import { balancerTag, listTag } from "../base/cluster/services.ts";
@@ -58,7 +56,7 @@ export function tagsText({ tags }: AgentMember): string {
     .join(",");
 }
 
-/** Returns which members suspect this one, or an empty string. */
+/** Returns a sentence that names the members who suspect the given member of having failed, or "". */
 export function suspicionText({ suspicion }: AgentMember): string {
   if (suspicion === undefined) return "";
   const [first, ...others] = suspicion.accusers.map(({ name }) => name);

@@ -31,7 +31,7 @@ export function printableJson(value: unknown): string {
   return indentedJson(value).replace(/\\ud...|\\./g, (found) => (found.startsWith("\\ud") ? "\\ufffd" : found));
 }
 
-/** Prints the report and returns the exit code. For an unknown format it prints an error and returns 1. */
+/** Prints the report and returns the exit code 0. For an unknown format, prints an error and returns 1. */
 export function printReport(report: Report, format: string, terminal: Terminal): number {
   try {
     terminal.print(formatReport(report, format));

@@ -10,13 +10,13 @@ import { writeFileWhole } from "../host/files/replace-file.ts";
 
 const fileName = "rpc-address";
 
-/** A failure is only logged, because the agent works without the file. */
+/** Logs a failure to write instead of throwing, because the agent works without the file. */
 export function writeRpcAddress(dataDir: string, address: string, logger: Logger): void {
   const problem = dataDir === "" ? undefined : writeFileWhole(join(dataDir, fileName), `${address}\n`, 0o644);
   if (problem !== undefined) logger.log("WARN", `agent: Failed to write to data_dir: ${problem}`);
 }
 
-/** Returns an empty string if no agent has left its address there. */
+/** Returns an empty string if no agent has saved its address in `dataDir`. */
 export function readRpcAddress(dataDir: string): string {
   try {
     return dataDir === "" ? "" : readFileSync(join(dataDir, fileName), "utf8").trim();

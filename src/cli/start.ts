@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The entry point, built into dist/serf.cjs. It only loads the main bundle, because Node compiles it at each start. */
+/** The entry point, dist/serf.cjs. Node compiles this file at each start, so it does no more than load a bundle. */
 
 import "./process/signals.ts";
 import { loadBundle } from "./process/compiled-code.ts";

@@ -2,8 +2,8 @@ import type { Command } from "./command.ts";
 import { type FlagMistake, flagGiven, flagMeant } from "./flags.ts";
 
 /**
- * Finds misplaced arguments. HashiCorp Serf reads flags only up to the first other argument, and ignores or
- * misinterprets later ones. `rest` holds the arguments after the flags.
+ * Finds misplaced arguments. HashiCorp Serf stops reading flags at the first argument that is not a flag, and ignores
+ * or misinterprets later flags. `rest` holds the arguments after the flags.
  */
 export function findStrayWord(
   command: Command,
@@ -17,7 +17,6 @@ export function findStrayWord(
   return before === "--" || !command.usage.startsWith("[options]") ? undefined : lateFlag(command, first, rest);
 }
 
-/** Returns whether the usage names no arguments besides flags. */
 function takesNoWords({ usage }: Command): boolean {
   return usage === "" || usage === "[options]";
 }
@@ -36,8 +35,8 @@ function adviseOn({ options, wordAdvice }: Command, word: string, before: string
 }
 
 /**
- * Finds a flag after the first argument. A payload may begin with a dash, so there only exact flags count. In names and
- * addresses, misspelled flags count too.
+ * Finds a flag after the first argument. If the command takes a payload, only exact flags count, because a payload may
+ * begin with a dash. For other commands, misspelled flags count too.
  */
 function lateFlag({ options, usage }: Command, first: string, rest: readonly string[]): FlagMistake | undefined {
   const findFlag = usage.includes("[payload]") ? flagGiven : flagMeant;

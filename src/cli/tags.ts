@@ -1,4 +1,4 @@
-/** Parses `key=value` arguments. Throws HashiCorp Serf's message for an invalid one. */
+/** Parses `key=value` arguments. For an invalid argument, throws an error with HashiCorp Serf's message. */
 export function parseTags(pairs: readonly string[]): Record<string, string> {
   const tags: Record<string, string> = {};
   for (const pair of pairs) {

@@ -15,8 +15,8 @@ import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
 
 /**
- * The RPC socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. Commands try it by default, because sudo
- * and ssh drop SERF_RPC_ADDR.
+ * The RPC socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. Commands try this socket by default,
+ * because sudo and ssh drop SERF_RPC_ADDR.
  */
 const packagedPath = "/var/lib/serf/rpc.sock";
 const packagedAddress = formatUnixAddress(packagedPath);
@@ -57,8 +57,8 @@ export async function findAgent(options: ConnectOptions): Promise<{ client: Serf
 }
 
 /**
- * Connects to the default address, at which any local user could listen. So while the packaged agent runs, this rejects
- * a listener that belongs to another user, before it sends anything.
+ * Connects to the default address. Any local user could listen there. So if the agent of the Debian package is
+ * running, a listener of another user is rejected before anything is sent.
  */
 async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial> {
   const socket = (await dial(address, timeoutMs)).on("error", () => undefined);
@@ -72,7 +72,7 @@ async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial>
   return socket;
 }
 
-/** Whether the packaged agent listens at its socket. Without permission to open it, looks in /proc/self/net/unix. */
+/** Whether the packaged agent listens at its socket. If access to the socket is denied, asks /proc/self/net/unix. */
 function isPackagedAgentRunning(timeoutMs: number): Promise<boolean> {
   return dial(packagedAddress, timeoutMs).then(
     (socket) => {

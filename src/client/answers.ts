@@ -3,10 +3,7 @@ import { toBuffer } from "../api/payload.ts";
 import type { Subscription } from "../api/subscription.ts";
 import type { RecordOf } from "../rpc/commands.ts";
 
-/**
- * Makes the answers iterable before the agent has accepted the query. If the agent rejects it, the error is thrown to
- * the reader.
- */
+/** Makes the answers iterable before the agent has accepted the query. Iterating throws if the query is rejected. */
 export function iterableAtOnce(asked: Promise<Subscription<ReceivedAnswer>>): AsyncIterable<ReceivedAnswer> {
   // Prevents an unhandled rejection if the answers are never iterated.
   asked.catch(() => undefined);
@@ -18,8 +15,8 @@ export function iterableAtOnce(asked: Promise<Subscription<ReceivedAnswer>>): As
 }
 
 /**
- * Returns undefined for the record that ends the query, and for answers without a sender. HashiCorp Serf sends many of
- * those after the timeout, until it notices that it has closed the query.
+ * Returns undefined for the record that ends the query, and for answers without a sender. HashiCorp Serf sends many
+ * such empty answers after the timeout, until it notices that the query is closed.
  */
 export function toAnswer({ From: from, Payload: payload, Type: type }: RecordOf<"query">): ReceivedAnswer | undefined {
   if (from === "") return undefined;

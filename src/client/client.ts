@@ -80,8 +80,8 @@ export class SerfClient extends InstanceCalls {
   }
 
   /**
-   * Resolves with the number of addresses that were reached. The RPC protocol has no more details, unlike the
-   * `JoinResult` of a node or an agent in this process. With `replay`, the agent also receives past user events.
+   * Makes the agent join a cluster, and resolves with the number of addresses reached. The RPC protocol lacks the
+   * details of a `JoinResult`. With `replay`, the agent also receives past user events.
    *
    * Rejects with AGENT_ERROR if no address was reached, or with the reason of the signal. The agent may still join
    * after the signal has fired.
@@ -119,8 +119,8 @@ export class SerfClient extends InstanceCalls {
 
   /**
    * Sends a user event. With `coalesce` (the default), members may report only the last of several events with this
-   * name in a short time. Resolves when the agent has sent the event. In a burst of events, the agent delays each one
-   * until the cluster has capacity for it.
+   * name in a short time. Resolves when the agent has sent the event. In a burst of events, the agent delays each event
+   * until the cluster has capacity.
    */
   async userEvent(
     name: string,
@@ -184,8 +184,8 @@ export class SerfClient extends InstanceCalls {
   }
 
   /**
-   * Returns the keys of the cluster in base64, with the number of members that have each. Rejects as `requestKeys`
-   * does.
+   * Returns the keys of the cluster in base64, with the number of members that have each key. Rejects as
+   * `requestKeys` does.
    */
   listKeys(): Promise<KeyReport> {
     return this.requestKeys("list");
@@ -207,8 +207,8 @@ export class SerfClient extends InstanceCalls {
   }
 
   /**
-   * Returns the agent's metrics since its start. Only serf-ts agents have this call. Others reject with AGENT_ERROR
-   * ("Unsupported command") and close the connection.
+   * Returns the agent's metrics since its start. Only serf-ts agents have this call. Other agents reject with
+   * AGENT_ERROR ("Unsupported command") and close the connection.
    */
   async telemetry(): Promise<readonly AgentMetric[]> {
     return toMetrics(await this.link.call("telemetry", undefined));
@@ -272,8 +272,8 @@ export class SerfClient extends InstanceCalls {
   }
 
   /**
-   * Does the same as `events`, but resolves when the agent has accepted the request. Answer its queries with `respond`
-   * of the client.
+   * Does the same as `events`, but resolves when the agent has accepted the request. Answer query events with the
+   * client's `respond`.
    *
    * @deprecated Use `events`.
    */
@@ -307,7 +307,7 @@ export class SerfClient extends InstanceCalls {
   }
 
   /**
-   * Runs the handler `run:NAME` on members, as `serf run` does. It also resolves if scripts fail: check `ok`. The
+   * Runs the handler `run:NAME` on members, as `serf run` does. Resolves even if scripts fail, so check `ok`. The
    * payload has at most 16 MiB. A string gets a final line feed, and bytes stay unchanged.
    *
    * Rejects only if nothing has run: with INVALID_OPTION, NOT_SUPPORTED, AGENT_ERROR, or as `connectSerf` does.
@@ -331,7 +331,7 @@ export class SerfClient extends InstanceCalls {
     return this.runs.list(targets);
   }
 
-  /** Stops a run and its scripts. The report is ok if all its targets have confirmed that. Rejects as `run` does. */
+  /** Stops a run and its scripts. The report is ok if all targets have confirmed the stop. Rejects as `run` does. */
   cancelRun(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user"> = {}): Promise<RunReport> {
     return this.runs.cancel("cancel", id, options);
   }
@@ -341,9 +341,7 @@ export class SerfClient extends InstanceCalls {
     return this.runs.cancel("stop", id, options);
   }
 
-  /**
-   * Answers a query that was received as an event, by its `id`. Rejects if the query has ended or was already answered.
-   */
+  /** Answers the query event with this `id`. Rejects if the query has ended or was already answered. */
   async respond(id: number, payload: Uint8Array | string): Promise<void> {
     expectNumber("id", id, 0);
     await this.link.call("respond", { ID: id, Payload: payloadBytes(payload) });

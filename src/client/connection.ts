@@ -31,11 +31,9 @@ export interface ByteStream {
   resume?(): unknown;
 }
 
-/** Why a client has no connection. Only "closed" was requested by the program. */
+/** Why a client has no connection. Only the reason "closed" means that the program asked for the end. */
 export interface ConnectionEnd {
-  /**
-   * "closed": by `close` of this client. "agent-gone": the agent closed the connection or exited. "error": see `error`.
-   */
+  /** "closed": `close` was called. "agent-gone": the agent closed the connection or exited. "error": see `error`. */
   readonly reason: "closed" | "agent-gone" | "error";
   /** The error with which pending calls reject. Absent after `close`. */
   readonly error?: SerfError;
@@ -47,7 +45,7 @@ export interface StreamReceiver<C extends CommandName> {
   accepted(missed: boolean): void;
   /** The agent has rejected the request. No other call follows. */
   rejected(reason: SerfError): void;
-  /** Returns true for the last record. */
+  /** Receives one record. Must return true if that record is the last of the stream. */
   record(record: RecordOf<C>): boolean;
   /** The connection has ended. `failure` is undefined if the client closed it. No other call follows. */
   closed(failure: SerfError | undefined): void;
@@ -67,15 +65,11 @@ export interface AgentLink {
   readonly ended: Promise<ConnectionEnd>;
   /** Rejects with AGENT_ERROR or CONNECTION_CLOSED. */
   call<C extends CommandName>(command: C, request: RequestOf<C>): Promise<ResponseOf<C>>;
-  /**
-   * Like `call`, for commands whose response can have both an error and a body. Rejects for an error without a body.
-   */
+  /** Like `call`, for a response that can have both an error and a body. Rejects for an error without a body. */
   callForReport<C extends CommandName>(command: C, request: RequestOf<C>): Promise<Reported<C>>;
   /** Starts a stream. Returns a function that asks the agent to stop it. */
   open<C extends StreamingCommand>(command: C, request: RequestOf<C>, receiver: StreamReceiver<C>): () => Promise<void>;
-  /**
-   * Closes the connection. Calls that wait for an answer reject with CONNECTION_CLOSED. Streams end without an error.
-   */
+  /** Closes the connection. Pending calls reject with CONNECTION_CLOSED. Streams end without an error. */
   close(): void;
 }
 
@@ -119,7 +113,7 @@ export class RpcConnection implements AgentLink {
     return this.unreadable;
   }
 
-  /** Calls `watcher` when the connection ends, before any other receiver. If it has already ended, calls it at once. */
+  /** Calls `watcher` when the connection ends, before any other receiver, or at once if the end is already past. */
   watch(watcher: (end: ConnectionEnd) => void): void {
     this.watcher = watcher;
     if (this.end !== undefined) watcher(this.end);
@@ -150,8 +144,8 @@ export class RpcConnection implements AgentLink {
         this.expected.delete(sequence);
         receiver.rejected(new SerfError("AGENT_ERROR", error));
       },
-      // The agent may still send records after it has answered a stop. The expectation stays, and the receiver ignores
-      // them.
+      // Records can arrive even after the agent has confirmed a stop. So the entry in `expected` outlives the stop, and
+      // the receiver ignores the late records.
       record: (body) => {
         if (receiver.record(body as RecordOf<C>)) this.expected.delete(sequence);
       },
@@ -237,7 +231,7 @@ export class RpcConnection implements AgentLink {
     const expectation = this.expected.get(Number(sequence));
     if (expectation === undefined) return `unexpected sequence number ${sequence}`;
     if (error === rpcErrors.authRequired) {
-      // The agent would reject every other call too.
+      // End the connection: without authentication, the agent would reject every other call too.
       this.fail(new SerfError("AGENT_ERROR", error));
       return undefined;
     }
@@ -269,14 +263,12 @@ export class RpcConnection implements AgentLink {
   }
 }
 
-/** Returns the error for a closed connection. It has HashiCorp Serf's text, whichever side has closed it. */
+/** Returns the error with HashiCorp Serf's text "client closed", whichever side has closed the connection. */
 export function connectionClosed(): SerfError {
   return new SerfError("CONNECTION_CLOSED", "client closed");
 }
 
-/**
- * @internal Repeats `call` once if it rejects with CONNECTION_CLOSED. `call` itself must switch to a new connection.
- */
+/** @internal Repeats `call` once after CONNECTION_CLOSED. `call` itself must switch to a new connection. */
 export function againIfClosed<T>(call: () => Promise<T>): Promise<T> {
   return call().catch((error: unknown) => {
     if (error instanceof SerfError && error.code === "CONNECTION_CLOSED") return call();

@@ -44,7 +44,7 @@ function describeTimeout(address: string, target: RpcAddress): string {
 
 function describe(address: string, target: RpcAddress, error: NodeJS.ErrnoException): string {
   if (target.kind === "unix") return dialFailureText(target.path, error.code, error.message, "unix");
-  // A host with several addresses fails with one error for each. As in HashiCorp Serf, only the last one is reported.
+  // A host with several addresses gives one error per address. As in HashiCorp Serf, only the last error is reported.
   const last = (error instanceof AggregateError ? error.errors.at(-1) : error) as NodeJS.ErrnoException & {
     address?: string;
     port?: number;

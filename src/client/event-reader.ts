@@ -30,10 +30,7 @@ export class EventReader {
     });
   }
 
-  /**
-   * Streams events as `read` does, but query events have no `respond`. Resolves when the agent has accepted the
-   * request.
-   */
+  /** Like `read`, but resolves when the agent has accepted the request, and query events have no `respond`. */
   subscribe(filter: string, options: StreamOptions): Promise<Subscription<AgentEvent | MissedEvents>> {
     const reading = { ...eventReading(options), convert: toEvent };
     return subscribe(this.link, "stream", streamRequest(filter), reading);
@@ -63,7 +60,7 @@ export class EventReader {
     return { ...event, respond } as ClientEvent;
   }
 
-  /** All listeners share one stream, so that they get events of different kinds in the right order. */
+  /** Opens or stops the stream that all listeners share. A single stream keeps events of different kinds in order. */
   private listen(isWanted: boolean): void {
     if (isWanted === (this.shared !== undefined)) return;
     const { shared } = this;
@@ -82,7 +79,7 @@ export class EventReader {
       for await (const event of events) this.listeners.dispatch(event);
     } catch (error) {
       if (this.shared === events) this.shared = undefined;
-      // `ended` already reports the end of the connection.
+      // Do not throw if the connection has ended, because `link.ended` already reports that.
       const end = await Promise.race([this.link.ended, undefined]);
       if (end !== undefined) return;
       throw error;

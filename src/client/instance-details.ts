@@ -14,25 +14,25 @@ export interface DetailedInstance extends ListedInstance {
   /** The instance's own check, and the failing checks of its whole node. */
   readonly checks: readonly CheckView[];
   readonly balancers: readonly BalancerView[];
-  /** The files written by templates that list the instance, or should list it. `pool` is the file's path. */
+  /** The output files of templates, if a file lists the instance or should list it. `pool` is the file's path. */
   readonly files: readonly BalancerView[];
 }
 
 export interface InstanceDetails {
   readonly services: readonly DetailedInstance[];
-  /** Members and balancers that could not answer, each in a sentence. */
+  /** One sentence for each member or balancer that could not answer. */
   readonly problems: readonly string[];
   /** Members and plugins that cannot confirm whether they send requests to the instances, such as "dns on lb-1". */
   readonly unconfirmed: readonly string[];
 }
 
 /**
- * The most members that are asked for their checks, because each needs a request of its own. Members with an
+ * The most members that are asked for their checks, because each member needs its own request. Members with an
  * unavailable instance are asked first.
  */
 const membersMax = 100;
 
-/** Adds the checks and the balancers to each instance. The agent must be serf-ts, and asks all members for them. */
+/** Adds the checks and the balancers to each instance. Needs a serf-ts agent, which asks all members for that data. */
 export async function readDetails(client: SerfClient, instances: readonly ListedInstance[]): Promise<InstanceDetails> {
   const problems: string[] = [];
   const recordProblem = (error: unknown) => void problems.push(messageOf(error));
@@ -63,7 +63,7 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
 }
 
 /**
- * Asks all members where their consumers route these instances' requests. Make it the last call of the client, because
+ * Asks all members where their consumers route these instances' requests. Make this the client's last call, because
  * an agent before 0.6.0 closes the connection.
  */
 export async function askAllConsumers(

@@ -1,4 +1,4 @@
-/** The calls of a client that read and change instances of services. */
+/** The client's calls for reading and changing instances of services. */
 
 import { expectRecord, expectText } from "../api/arguments.ts";
 import type { ListedInstance, ServiceOptions } from "../base/cluster/service-instance.ts";
@@ -35,8 +35,8 @@ export class InstanceCalls {
   }
 
   /**
-   * Adds instances to the agent's node, or replaces those with the same name and ID: `"api:9000/health"`, or objects. If
-   * one is invalid, nothing changes. Only the agent's owner may call it.
+   * Adds instances to the agent's node, or replaces instances with the same name and ID. Give strings such as
+   * `"api:9000/health"`, or objects. If any instance is invalid, nothing changes. Only the agent's owner may call this.
    */
   async register(...instances: readonly (string | ServiceOptions)[]): Promise<InstanceChange> {
     return { saved: (await this.link.call("register", { Services: instances.map(serviceToText) })).Saved };
@@ -50,8 +50,8 @@ export class InstanceCalls {
   }
 
   /**
-   * Begins or ends the maintenance of one instance. Without `id`, it applies to all instances of the service on the
-   * agent's node.
+   * Begins or ends the maintenance of one instance. Without `id`, the call applies to all instances of the service on
+   * the agent's node.
    */
   async setMaintenance(
     service: string,
@@ -88,7 +88,7 @@ export async function askForRoutes(link: AgentLink, question: RouteQuestion, Nod
   return JSON.parse((await link.call("routes", request)).Output) as readonly MemberRoutes[];
 }
 
-/** An empty ID is usually an unset variable, and must not select other instances. */
+/** Throws for an empty ID. That usually comes from an unset variable, and would select the wrong instances. */
 function checkId(id: string | undefined): string {
   if (id === "") throw new SerfError("INVALID_OPTION", "id must not be empty");
   if (id !== undefined) expectText("id", id);

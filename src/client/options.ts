@@ -1,5 +1,3 @@
-/** Options of the client and its calls. */
-
 import { expectCount, expectNumber } from "../api/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 
@@ -14,20 +12,20 @@ export interface ConnectOptions {
    * have no limit: a join or a leave takes as long as the agent needs. They reject if the connection breaks.
    */
   readonly timeoutMs?: number;
-  /** Cancels connecting when it fires. It has no effect on an open connection. */
+  /** Cancels the attempt to connect. The signal has no effect on an open connection. */
   readonly signal?: AbortSignal;
   /**
    * Connects again after the agent was restarted. `true` uses the default limits. Default false.
    *
-   * Streams continue after a `MissedEvents`, and new calls wait. Pending calls reject with CONNECTION_CLOSED, because
-   * the agent may or may not have executed them.
+   * Streams resume with a `MissedEvents`. New calls wait for the new connection. Pending calls reject with
+   * CONNECTION_CLOSED, because the agent may or may not have executed them.
    */
   readonly reconnect?: boolean | ReconnectOptions;
 }
 
 /** Options for reading a stream. */
 export interface StreamOptions {
-  /** The number of records that can wait for a slow reader. Beyond it, the oldest are lost. Default 1,024. */
+  /** The most unread records that the stream keeps. If more arrive, the oldest are lost. Default 1,024. */
   readonly waitingMax?: number;
   /** Ends the stream when it fires, as `stop` does. */
   readonly signal?: AbortSignal;
@@ -44,7 +42,7 @@ export interface QueryParams {
   /** Only members with these names answer. */
   readonly filterNodes?: readonly string[];
   /**
-   * Only members whose tags match answer: a regular expression (RE2) for each tag, which can match any part of the
+   * A regular expression (RE2) for each tag. A member answers only if each expression matches some part of the tag's
    * value.
    */
   readonly filterTags?: Readonly<Record<string, string>>;
@@ -78,9 +76,7 @@ export interface ReconnectOptions {
   readonly delayMaxMs?: number;
   /** Gives up after this number of failed attempts in a row. Default Infinity. */
   readonly attemptsMax?: number;
-  /**
-   * How long a call waits for a connection before it rejects with CONNECTION_FAILED, in milliseconds. Default 10,000.
-   */
+  /** A call rejects with CONNECTION_FAILED after this wait for a connection, in milliseconds. Default 10,000. */
   readonly callWaitMs?: number;
   /** The number of calls that can wait for a connection. Further calls reject with CONNECTION_FAILED. Default 1,024. */
   readonly callsWaitingMax?: number;

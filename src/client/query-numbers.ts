@@ -15,7 +15,7 @@ export class QueryNumbers {
     this.before = this.last;
   }
 
-  /** Returns the event with the client's number for its query. */
+  /** In a query event, replaces the agent's number of the query with the client's number. */
   received(record: RecordOf<"stream">): RecordOf<"stream"> {
     if (record.Event !== "query") return record;
     const number = this.before + Number(record.ID);
@@ -24,8 +24,8 @@ export class QueryNumbers {
   }
 
   /**
-   * Returns the answer with the agent's number for its query. If the query belongs to an earlier connection, throws the
-   * agent's error for a query that has ended.
+   * In an answer, replaces the client's number of the query with the agent's number. If the query belongs to an earlier
+   * connection, throws the error that the agent would send for an ended query.
    */
   sent(request: RequestOf<"respond">): RequestOf<"respond"> {
     const number = Number(request.ID) - this.before;

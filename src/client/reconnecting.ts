@@ -61,7 +61,7 @@ export class ReconnectingLink implements AgentLink {
   /** Failed attempts in a row. */
   private failures = 0;
   private lastFailure: SerfError = connectionClosed();
-  /** Attempts since a connection last stayed open. Each waits longer than the previous one. */
+  /** The number of attempts to reconnect, which sets the backoff. It is reset once a connection has stayed open. */
   private attempts = 0;
   private pause: Timer | undefined;
 
@@ -191,8 +191,8 @@ export class ReconnectingLink implements AgentLink {
   private use(connection: RpcConnection): void {
     const { limits, timers } = this.reconnector;
     this.failures = 0;
-    // The delay starts from its minimum only after a connection has stayed open. So an agent that closes each
-    // connection at once is not asked in a tight loop.
+    // Reset the backoff only after the connection has stayed open for a while. Otherwise the client would reconnect
+    // in a tight loop to an agent that closes each connection at once.
     this.pause = timers.after(limits.delayMaxMs, () => {
       this.attempts = 0;
     });
@@ -257,9 +257,7 @@ export class ReconnectingLink implements AgentLink {
   }
 }
 
-/**
- * Whether the agent has refused the client for a lasting reason, such as a wrong key. Further attempts would fail too.
- */
+/** Whether the agent has refused the client for a reason that a retry cannot change, such as a wrong key. */
 function isRefusal({ code, message }: SerfError): boolean {
   return code === "AGENT_ERROR" && message !== rpcErrors.tooManyClients;
 }

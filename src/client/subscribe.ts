@@ -16,8 +16,7 @@ export interface SubscriptionReading<C extends StreamingCommand, T>
  * Returns a subscription that can be read at once. If the agent rejects the request, reading throws the error.
  *
  * `settled` is called without an argument when the agent has accepted the request, and with the error if the stream
- * fails. It can be called again later, and only its first call counts. Throws the signal's reason if it has already
- * fired.
+ * fails. Only the first call of `settled` counts. Throws the signal's reason if the signal has already fired.
  */
 export function openSubscription<C extends StreamingCommand, T>(
   link: AgentLink,
@@ -53,7 +52,7 @@ export function openSubscription<C extends StreamingCommand, T>(
   return subscription;
 }
 
-/** Resolves when the agent has accepted the request. Rejects with the signal's reason if it has already fired. */
+/** Resolves when the agent has accepted the request. If the signal has already fired, rejects with its reason. */
 export async function subscribe<C extends StreamingCommand, T>(
   link: AgentLink,
   command: C,

@@ -22,7 +22,7 @@ const lastSignals = ["SIGINT", "SIGTERM"] as const;
 export interface AgentPluginsHandle {
   /** Applies changes of the files in the plugin directory. */
   reload(): Promise<void>;
-  /** Whether the plugin `process` runs programs. They may be the services of this node, and end with the agent. */
+  /** Whether the plugin `process` runs programs. Such programs end with the agent, and may be this node's services. */
   runsPrograms(): boolean;
   /** Stops all plugins, which takes little more than 10 seconds at most. A further signal ends the process at once. */
   stop(): Promise<void>;
@@ -33,7 +33,7 @@ export function pluginThreads(): SpawnThread {
   return workerThreads(join(import.meta.dirname, "serf-plugin-thread.cjs"));
 }
 
-/** Restores the instances that plugins had before a restart, so that no member sees the node without them. */
+/** Restores the service instances that plugins announced before a restart, so that no member sees them vanish. */
 export function restorePluginServices({ ownTags }: Agent, config: AgentConfig): PluginServices {
   const folders = choosePluginFolders(config);
   const services = new PluginServices(ownTags.setPluginInstances.bind(ownTags), folders && new InstanceFiles(folders));
@@ -41,10 +41,7 @@ export function restorePluginServices({ ownTags }: Agent, config: AgentConfig): 
   return services;
 }
 
-/**
- * Starts the plugins of the plugin directory. An invalid file only affects its own instance, whose state shows the
- * problem.
- */
+/** Starts the plugins of the plugin directory. An invalid file shows up only in the state of its plugin instance. */
 export function startPlugins(
   agent: Agent,
   config: AgentConfig,

@@ -18,10 +18,7 @@ export class Banner {
     this.terminal = terminal;
   }
 
-  /**
-   * Sets the format once. Until then it is text. A reload does not change it, because other programs may be reading the
-   * output.
-   */
+  /** Sets the output format, by default text. A reload cannot change it, because programs may be parsing the output. */
   useFormat(format: LogFormat): void {
     this.format ??= format;
   }
@@ -38,13 +35,13 @@ export class Banner {
   }
 
   /**
-   * Prints a formatted log line. Lines of the same turn of the event loop are written together at its end. Writing is
-   * slow, and other events should not wait for it.
+   * Prints a formatted log line. The lines of one turn of the event loop are buffered and written together, because
+   * writing is slow and would delay other events.
    */
   logLine(line: string): void {
     this.waiting.push(this.indented(line));
     if (this.waiting.length === waitingMax) this.flush();
-    // Skip one round of the event loop, so that network messages of this turn are sent first.
+    // Skip one turn of the event loop, so that the network messages of this turn are sent first.
     else if (this.waiting.length === 1) setImmediate(() => setImmediate(() => this.flush()));
   }
 

@@ -8,8 +8,8 @@ export interface SignalTarget extends Pick<EventEmitter, "on" | "off"> {
 }
 
 /**
- * Holds back signals while the agent starts. Its RPC server may already answer by then, so a signal must make the agent
- * leave the cluster instead of ending the process at once.
+ * Holds back signals until the agent has started. The agent's RPC server may answer even earlier, so an early signal
+ * must make the agent leave the cluster instead of ending the process at once.
  */
 export class EarlySignals {
   private readonly target: SignalTarget;
@@ -22,7 +22,7 @@ export class EarlySignals {
     this.unsubscribe = subscribeSignals(target, (signal) => this.receive(signal));
   }
 
-  /** Passes the held signals and all later ones to `receive`. Returns a function that stops this. */
+  /** Passes the held signals and all later ones to `receive`. Returns a function that ends the forwarding. */
   forwardTo(receive: (signal: AgentSignal) => void): () => void {
     const stop = subscribeSignals(this.target, receive);
     this.unsubscribe();
@@ -32,9 +32,9 @@ export class EarlySignals {
     return stop;
   }
 
-  /** Lets SIGINT and SIGTERM end the process, also the held ones. SIGHUP stays held. */
+  /** Lets SIGINT and SIGTERM end the process, even if they arrived before this call. SIGHUP is still held back. */
   release(): void {
-    // The listeners stay: Node drops a signal that has arrived if its listener is removed before the next turn.
+    // Keep the listeners. Without them, Node would drop a signal that has arrived but is not yet delivered.
     this.isReleased = true;
     for (const signal of this.held.splice(0)) this.receive(signal);
   }

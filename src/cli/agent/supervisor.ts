@@ -29,7 +29,7 @@ export interface Supervision {
 }
 
 /**
- * Resolves with the exit code when something ends the agent. The caller must then shut it down.
+ * Resolves with the exit code when something ends the agent. The caller must then shut the agent down.
  *
  * 0: a graceful leave, by signal or RPC, or the agent shut down by itself.
  *

@@ -26,8 +26,8 @@ import { defineCommand, type Terminal } from "../command.ts";
 import { writeRpcAddress } from "../rpc-address-file.ts";
 
 /**
- * The wait before a restart. In this time, the agent's plugins receive the tag `serf.restarting`, and save it with
- * their member lists.
+ * How long the agent waits before a restart, so that its plugins can receive the tag `serf.restarting` and save that
+ * tag with their member lists.
  */
 const pluginsMs = 100;
 
@@ -82,7 +82,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     log = openAgentLog(config, (line) => banner.logLine(line));
     // JSON output has no banner that log lines could interrupt, so print them at once.
     if (config.logFormat === "json") log.release();
-    // This can wait for the lock. It comes before `EarlySignals`, so that a signal can still end the wait.
+    // Taking the lock can block. Do it before `EarlySignals` holds signals back, so that a signal can end the wait.
     const lock = await claimDataDir(config.dataDir, (warning) => banner.announce(`Warning: ${warning}`, "WARN"));
     process.on("exit", () => void lock.release());
     signals = new EarlySignals();
@@ -157,9 +157,7 @@ async function joinAtStart(agent: Agent, { startJoin, replay }: AgentConfig, ban
   return problem === "";
 }
 
-/**
- * Runs the agent until it leaves. Prints the log, retries -retry-join and runs the plugins. Resolves to the exit code.
- */
+/** Runs the agent with its log, -retry-join and plugins until it leaves. Resolves to the exit code. */
 async function runUntilEnd(
   agent: Agent,
   config: AgentConfig,
@@ -187,7 +185,7 @@ async function runUntilEnd(
       const next = reloadConfig(config, given, banner);
       if (next === undefined) return;
       log.setLevel(next.logLevel);
-      // Reload before the new seeds are set, because the agent runs only seed commands that its configuration has.
+      // Reload before setting the new seeds. A seed can be a command, which runs only if it is in the configuration.
       const reloaded = agent.reload(next).catch((error: unknown) => {
         banner.announce(`Failed to update tags: ${explain(error)}`);
         printHint(error);
@@ -231,8 +229,8 @@ function printHint(error: unknown): void {
 }
 
 /**
- * Returns a function that reports to systemd that the agent has started, if its unit has `Type=notify`. Node cannot
- * open that kind of socket, so the program `systemd-notify` does it.
+ * Returns a function that reports the agent's start to systemd, if the unit has `Type=notify`. The function runs the
+ * program `systemd-notify`, because Node cannot open the kind of socket that NOTIFY_SOCKET names.
  */
 function takeReadinessSocket(): (logger: Logger) => void {
   const { NOTIFY_SOCKET = "" } = process.env;

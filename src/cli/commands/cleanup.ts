@@ -13,7 +13,7 @@ import { defineCommand } from "../command.ts";
 
 /** The limit on rounds of SIGKILL. One round may not be enough, because a program can start another as it is killed. */
 const roundsMax = 10;
-/** The time from SIGTERM to SIGKILL, as at a handler's time limit. The unit's TimeoutStopSec must be longer. */
+/** The time from SIGTERM to SIGKILL, the same as for a handler's script. The unit's TimeoutStopSec must be longer. */
 const graceMs = 5_000;
 const pollMs = 50;
 
@@ -33,7 +33,7 @@ export const cleanupCommand = defineCommand({
     if (terminal.environment["SERVICE_RESULT"] === undefined || !/\.service$/m.test(group))
       return fail("This command works only as ExecStopPost of a systemd service.", terminal);
     const isInUnit = ({ pid }: ProcessFacts) => readOfProcess(pid, "cgroup") === group;
-    // Check the process again before the signal: another process may have got its PID since the listing.
+    // Check the process again before the signal, because its PID may have been reused after the listing.
     const signal = (one: ProcessFacts, name: NodeJS.Signals) =>
       isRunning(one) && isInUnit(one) && signalProcess(one.pid, name);
     const first = leftovers(listProcesses().filter(isInUnit), []);
@@ -58,8 +58,8 @@ export const cleanupCommand = defineCommand({
 });
 
 /**
- * Whether a process may get SIGTERM: always if this command runs as root, and otherwise only if both have the same
- * effective user. So a restart spares the programs that run under `sudo`.
+ * Whether this command may send SIGTERM to a process. The command must run as root, or as the effective user of that
+ * process. So a restart spares the programs that run under `sudo`.
  */
 function mayTerminate({ pid }: ProcessFacts): boolean {
   const [, effectiveUser] = /^Uid:\s+\d+\s+(\d+)/m.exec(readOfProcess(pid, "status")) ?? [];
@@ -67,12 +67,12 @@ function mayTerminate({ pid }: ProcessFacts): boolean {
 }
 
 /**
- * Returns the processes to end: those of the agent, but not those of a run.
+ * Returns the processes to end: the agent's processes, except those that a run has started.
  *
- * A process can lack the mark that `originOf` reads, for example after an upgrade. It then belongs to a run if it has
- * SERF_RUN_ID, or if its session or its parent belongs to one. An unmarked daemon that has also lost systemd's
- * INVOCATION_ID may belong to a run, so it is spared. The processes in `earlier` still count after their relatives have
- * exited.
+ * A process can lack the mark that `originOf` reads, for example after an upgrade. Such a process belongs to a run if
+ * it has SERF_RUN_ID, or if its session or its parent belongs to a run. An unmarked daemon that has also lost systemd's
+ * INVOCATION_ID may belong to a run, so it is spared. `earlier` is a former result. Its processes still count as the
+ * agent's after their relatives have exited.
  */
 function leftovers(processes: readonly ProcessFacts[], earlier: readonly ProcessFacts[]): ProcessFacts[] {
   const has = (pid: number, variable: string) => `\0${readOfProcess(pid, "environ")}`.includes(`\0${variable}=`);
@@ -85,8 +85,8 @@ function leftovers(processes: readonly ProcessFacts[], earlier: readonly Process
 }
 
 /**
- * Returns the `systemctl` processes that name a serf unit, and their ancestors. They are spared, because they may be a
- * handler that has asked for this very stop, and is halfway through an upgrade.
+ * Returns the `systemctl` processes that name a serf unit, and their ancestors. The cleanup spares these processes,
+ * because an ancestor may be a handler that has stopped the agent halfway through an upgrade.
  */
 function findAskers(processes: readonly ProcessFacts[]): Set<ProcessFacts> {
   const asks = ([program = "", ...words]: string[]) =>

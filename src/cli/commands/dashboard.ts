@@ -125,7 +125,7 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
   });
 }
 
-/** Opens a page in the browser of this desktop. Calls `failed` if there is none. */
+/** Opens a page in the browser of this desktop. Calls `failed` if no browser can be started. */
 function openBrowser(url: string, failed: () => void): void {
   const [program, ...args] = openers[process.platform] ?? ["xdg-open"];
   const opener = spawn(program, [...args, url], { stdio: "ignore", detached: true });

@@ -20,7 +20,7 @@ export const healthcheckCommand = defineCommand({
       flag: "data-dir",
       suggests: "folders",
     },
-    // A copy of the option. For the shared object, the help would also list -rpc-auth, which this command lacks.
+    // Copy the option. With the original object, the help would list all `rpcOptions`, but -rpc-auth is absent here.
     rpcAddress: { ...rpcOptions.rpcAddress },
   },
   async run({ options }, terminal) {

@@ -150,9 +150,7 @@ async function printUnsaved(client: SerfClient, { unsaved }: KeyReport, terminal
     terminal.printError(`${warning} in these programs: ${programs}. Update their memberlist.keys for the next start.`);
 }
 
-/**
- * Lists members that are down, which the report omits. The list goes to stderr, because stdout matches HashiCorp Serf.
- */
+/** Prints the failed members, which the key report omits. Uses stderr, because stdout must match HashiCorp Serf. */
 async function printDownMembers(client: SerfClient, operation: KeyOperation, terminal: Terminal): Promise<void> {
   const down = await client.members({ status: "failed" }).catch(() => []);
   if (down.length === 0) return;

@@ -48,7 +48,7 @@ export const maintCommand = defineCommand({
       refusesEmpty: true,
       valueName: "id",
     },
-    // A wrong format is refused before anything changes.
+    // The type `choice` refuses a wrong format before the command changes anything.
     format: { ...formatOption("Output format: text or json."), type: choice("text", "json") },
     ...rpcOptions,
   },
@@ -90,8 +90,8 @@ const notSupported =
   'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
 
 /**
- * Reports whether the node, a service or an instance is in maintenance. Then lists the services and instances within it
- * that were put into maintenance separately.
+ * Reports whether the node, a service or an instance is in maintenance. For the node or a service, the report also
+ * lists its services and instances that were put into maintenance separately.
  */
 function maintenanceReport(stats: AgentStats, service = "", id = ""): Report {
   const node = stats["agent"]?.["name"] ?? "";

@@ -95,10 +95,7 @@ export const membersCommand = defineCommand({
   },
 });
 
-/**
- * Finds the members that match all filters. An agent accepts one expression per tag, so further ones need further
- * requests.
- */
+/** Finds the members that match all filters. A second expression for the same tag needs a request of its own. */
 export async function findMembers(
   client: SerfClient,
   { noPrograms, ...filter }: MemberFilter & { readonly noPrograms?: boolean },
@@ -130,7 +127,7 @@ function memberLine(member: AgentMember, detailed: boolean): string {
   const line = `${member.name}|${formatEndpoint(member)}|${member.status}|${tagsText(member)}`;
   if (!detailed) return line;
   const versions = `Protocol Version: ${delegateCurrent}|Available Protocol Range: [${delegateMin}, ${delegateMax}]`;
-  // Without a suspicion, the line equals HashiCorp Serf's.
+  // Unless the member is suspected of having failed, the line is the same as in HashiCorp Serf.
   return member.suspicion === undefined ? `${line}|${versions}` : `${line}|${versions}|${suspicionText(member)}`;
 }
 

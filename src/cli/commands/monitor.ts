@@ -66,7 +66,7 @@ export function printLine(line: string, terminal: Pick<Terminal, "environment" |
     terminal.print(line);
     return;
   }
-  // Escape control characters: a member's text could move the cursor.
+  // Escape control characters, because the line can quote text from another member that would move the cursor.
   const after = line.slice(`${before}[${level}]`.length).replace(/(?![\n\t])\p{Cc}/gu, escapeUnprintable);
   screen.write(`${before}${colours[level]}[${level}]\u001b[0m${after}\n`);
 }
@@ -80,7 +80,7 @@ function printEvent(event: AgentEvent | MissedEvents, terminal: Terminal): void 
   for (const [key, value] of Object.entries(eventFields(event))) terminal.print(`\t${key}: ${goSyntax(value)}`);
 }
 
-/** Returns the fields as the agent sent them, in alphabetical order. HashiCorp Serf prints them in random order. */
+/** Returns the event's fields under their RPC names, sorted. HashiCorp Serf prints them in random order. */
 export function eventFields(event: AgentEvent | MissedEvents): Readonly<Record<string, GoValue>> {
   switch (event.kind) {
     case "user":

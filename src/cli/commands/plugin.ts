@@ -140,7 +140,7 @@ async function runPlugin(invocation: Invocation<typeof options>, terminal: Termi
   const isKnown = Object.hasOwn(subcommands, name);
   if (!isKnown && words.length === 0)
     return misused((await askForActions(name, typed.options, terminal)) ?? notKnown(name), invocation, terminal);
-  // Any other name is a plugin instance, followed by one of its actions.
+  // A name that is not a subcommand names a plugin instance. The next word is the action to call.
   const subcommand = isKnown ? subcommands[name]! : subcommands["call"]!;
   const request = { options: typed.options, words: isKnown ? words : typed.words };
   const isShort = request.words.length < subcommand.wordsMin;
@@ -181,10 +181,7 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
   return { words, options: resolveOptions(options, all) };
 }
 
-/**
- * Resolves to a text that lists the actions of the plugin `name`. Resolves to undefined if the agent has no such
- * plugin, or does not answer.
- */
+/** Resolves to a list of the plugin's actions, or to undefined if the agent lacks the plugin or does not answer. */
 async function askForActions(name: string, given: Options, terminal: Terminal): Promise<string | undefined> {
   let actions: string | undefined;
   const quiet = { ...terminal, print: () => undefined, printError: () => undefined };
@@ -249,8 +246,8 @@ async function showLogs(client: SerfClient, { words: [name = ""], options: { fol
 }
 
 /**
- * Replaces the error of a HashiCorp Serf agent, which does not know the command. Also replaces the error about a missing
- * instance if its name is probably a misspelled subcommand.
+ * Returns a clearer error in two cases: the agent is HashiCorp Serf, which has no plugins, or the name of an unknown
+ * plugin instance is probably a misspelled subcommand.
  */
 function explained(error: unknown, instance: string | undefined): unknown {
   if (!(error instanceof SerfError)) return error;

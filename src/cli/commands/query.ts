@@ -119,7 +119,7 @@ async function collect(asking: Promise<Subscription<QueryAnswer>>, printer: Answ
   let interrupted = false;
   terminal.onInterrupt(() => {
     interrupted = true;
-    // HashiCorp Serf does not support stopping a query. The query then ends with the connection, which closes next.
+    // Ignore a failure: HashiCorp Serf cannot stop a query. Closing the connection ends the query a moment later.
     answers.stop().catch(() => undefined);
   });
   printer.begin();

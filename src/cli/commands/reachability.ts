@@ -72,7 +72,7 @@ async function test(client: SerfClient, verbose: boolean, terminal: Terminal): P
   return report(acks, live, terminal);
 }
 
-/** Prints the result and returns the exit code. */
+/** Prints whether each live member has acknowledged the query. Returns the exit code. */
 function report(acks: readonly string[], live: ReadonlySet<string>, terminal: Terminal): number {
   const answered = new Set(acks);
   const hasDuplicates = answered.size < acks.length;

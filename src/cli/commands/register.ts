@@ -110,8 +110,8 @@ export const deregisterCommand = defineCommand({
     return withAgent(options, terminal, "Error deregistering", async (client) => {
       const isKnown = await awaitChange(client.deregister(service, { id }), client, terminal, false);
       printReport(report({ service, id }, false), options.format, terminal);
-      // In a deploy, succeed even if the agent is cut off from its cluster. The deploy has already dealt with the
-      // balancers, and its script must continue so that it stops the instance.
+      // In a deploy, succeed even if the agent is cut off from its cluster. The deploy itself waits for the
+      // balancers, and the deploy's script must go on to stop the instance.
       const isInDeploy = Boolean(terminal.environment["SERF_RUN_SERVICE"]);
       return isKnown || isInDeploy ? 0 : 1;
     });

@@ -21,7 +21,7 @@ export const rttCommand = defineCommand({
   options: rpcOptions,
   async run(invocation, terminal) {
     const { options, args } = invocation;
-    // With one name, the first request asks for the agent's own name.
+    // The prefix for errors names the first request. If only one node is given, that request gets the agent's name.
     const failing = args.length === 1 ? "Error querying agent" : "Error getting coordinates";
     return withAgent(options, terminal, failing, async (client) => {
       const [one, other = (await client.stats())["agent"]?.["name"] ?? ""] = args;

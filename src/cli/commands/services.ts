@@ -88,7 +88,7 @@ interface Details extends InstanceDetails {
   readonly sites?: readonly ReportedSite[];
 }
 
-/** Collects the data for -detailed. URLs are judged by all `named` instances, even those that -available hides. */
+/** Collects the data for -detailed. A URL's state comes from all `named` instances, even if -available hides some. */
 async function askForDetails(
   client: SerfClient,
   stats: AgentStats,
@@ -122,7 +122,7 @@ function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): st
   return [...ofChecks, ...routes, ...none, ...urlLines(one)].map((line) => `    ${escapeUnprintable(line)}`);
 }
 
-/** Returns the line on an instance's URL. If its member is not alive, the last result is stale and shows as unknown. */
+/** Returns the output line for an instance's URL. The result is "unknown" if the instance's member is not alive. */
 function urlLines({ health, url, urlResult }: ListedInstance): string[] {
   if (url === undefined) return [];
   const isKnown = urlResult !== undefined && health !== "failed" && health !== "leaving";
@@ -132,8 +132,8 @@ function urlLines({ health, url, urlResult }: ListedInstance): string[] {
 type InstanceTest = (instance: ListedInstance) => boolean;
 
 /**
- * Returns a test for "plain" instances, which have a name and a port but no settings of their own. Scripts rely on the
- * output line of such an instance ending with its health, or with the reason for its maintenance.
+ * Returns a test for "plain" instances, which have a name and a port but no settings of their own. The output line of
+ * a plain instance must end with the health or the reason for maintenance, because scripts rely on that.
  */
 function plainTest(members: readonly ServiceProvider[]): InstanceTest {
   const announced = new Map(members.map((member) => [member.name, announcedBy(member)]));
@@ -181,8 +181,8 @@ const stateRemarks: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the last column of an instance: reason for maintenance, settings, tags and a remark. In maintenance, the
- * weight 0 is left out, because it comes from the maintenance and is not a setting.
+ * Returns the last column of an instance's row: reason for maintenance, settings, tags and a remark. Maintenance sets
+ * the weight to 0. That weight is not shown, because it is not a setting.
  */
 function detailsOf({ service, id, weight, tags, health, reason, why }: ListedInstance): string {
   const settings = {

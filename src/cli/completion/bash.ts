@@ -1,9 +1,7 @@
 import type { Suggestion } from "../../base/options/options.ts";
 import { agentLists, type CommandCandidate, flagsWithValue } from "./candidates.ts";
 
-/**
- * Renders the completion script for bash. It parses the line itself, so it does not need the package bash-completion.
- */
+/** Renders the completion script for bash. The script parses the command line without the package bash-completion. */
 export function bashCompletion(commands: readonly CommandCandidate[]): string {
   const names = commands.map(({ name }) => name).join(" ");
   return `# bash completion for serf, made by \`serf completion bash\`.
@@ -67,7 +65,7 @@ complete -F _serf serf
 `;
 }
 
-/** Returns one case for each flag that takes a value. */
+/** Returns a branch of bash's `case` statement for each flag that takes a value. */
 function valueCases({ name, flags }: CommandCandidate): string[] {
   return flags.flatMap((flag) =>
     flag.value === undefined ? [] : [`    '${name} ${flag.name}') ${assignment(flag.value)} ;;`],

@@ -10,7 +10,6 @@ export interface FlagCandidate {
   readonly about: string;
   /** How to complete the flag's value. Undefined for a switch, "nothing" if the value cannot be predicted. */
   readonly value: Suggestion | "nothing" | undefined;
-  /** Whether the flag can be repeated. */
   readonly repeats: boolean;
 }
 
@@ -20,7 +19,7 @@ export interface CommandCandidate {
   readonly flags: readonly FlagCandidate[];
   /** How to complete the arguments after the flags. */
   readonly argument: Suggestion | "nothing";
-  /** How to complete the second argument, by the value of the first. */
+  /** How to complete the second argument, keyed by the value of the first argument. */
   readonly secondArgument: Command["secondArgument"];
 }
 

@@ -45,7 +45,7 @@ if [[ $funcstack[1] == _serf ]]; then _serf "$@"; else compdef _serf serf; fi
 `;
 }
 
-/** Returns the zsh function that completes a command's second argument depending on the first, if it needs one. */
+/** Returns the zsh function that completes a command's second argument from the first, or [] if none is needed. */
 function secondFunction({ name, secondArgument = {} }: CommandCandidate): string[] {
   const cases = Object.entries(secondArgument).map(([first, one]) => `${first}) ${action(one)} ;; `);
   return cases.length === 0 ? [] : [`_serf_second_${name}() { case $line[1] in ${cases.join("")}esac }`];

@@ -5,15 +5,15 @@ import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
 import type { Environment } from "./engine.ts";
 
-/** The settings that override the defaults which Compose would choose in the project's folder. */
+/** Overrides for the project name, files and variables that Compose would choose by default. */
 interface Choice {
   readonly name?: string;
   readonly files?: readonly string[];
   /** The files of variables that Compose reads instead of `.env`. */
   readonly envFiles?: readonly string[];
   /**
-   * Passed only to `docker compose config`. The other commands name their parts (Compose services), and Compose then
-   * enables the profiles of these parts itself.
+   * The Compose profiles to enable. Only `docker compose config` gets them. The other commands name the Compose
+   * services to act on, and Compose enables the profiles of those services itself.
    */
   readonly profiles?: readonly string[];
   readonly variables?: Environment;
@@ -62,7 +62,7 @@ export class Compose {
   async findStopped(containers: readonly Container[], ...args: string[]): Promise<Container[]> {
     const { stdout, stderr } = await this.read("--dry-run", "up", "--no-start", ...args);
     const steps = [...(stdout + stderr).matchAll(/Container (\S+) +(\w+)/g)];
-    // A dry run prints a line even for a running container that it keeps. So no lines mean an unknown output format.
+    // A dry run prints a line even for a running container that it keeps. Without a line, the format is unknown.
     const expectsSteps = containers.some(({ part, status }) => status === "running" && args.includes(part));
     if (expectsSteps && steps.length === 0)
       throw new Error(

@@ -69,14 +69,14 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
 }
 
 /**
- * Returns a message if the container has exited, even if Docker has restarted it since. Exit code 0 counts only with
+ * Returns a message if the container has exited, even if Docker then restarted it. Exit code 0 counts only with
  * `countsSuccess`. The first `formerRestarts` restarts do not count.
  */
 export function describeExit(container: Container, { countsSuccess = false, formerRestarts = 0 }): string | undefined {
   const { exitCode, name, restarts, status } = container;
   if ((status === "exited" || status === "restarting") && (countsSuccess || exitCode !== 0))
     return `${name} has exited with code ${exitCode}`;
-  // A restart clears the exit code, so this message cannot name it.
+  // The message has no exit code, because a restart clears that code.
   return status === "running" && restarts > formerRestarts ? `${name} has exited` : undefined;
 }
 

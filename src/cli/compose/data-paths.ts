@@ -15,8 +15,8 @@ const volumesSchema = v.array(
 
 export async function refuseOtherPaths(project: Project): Promise<void> {
   const { config, containers, envFile, folder, plan, deployStatus } = project;
-  // Parts that get the version are checked only in the first deploy. After that, a deploy has created their containers,
-  // so a changed path means that the operator has edited the Compose file.
+  // Compose services that get the new version are checked only in the first deploy. Later, their containers come from
+  // a deploy, so a changed path means that the operator has edited the Compose file.
   const replaced = containers.filter(({ part }) =>
     plan.versioned.includes(part) ? deployStatus.isFirst : plan.followers.includes(part),
   );
@@ -52,7 +52,7 @@ async function readWritten({ compose }: Project, part: string, target: string): 
   return (volumes.find((one) => resolve("/", one.target) === target) ?? split)?.source ?? "";
 }
 
-/** Whether a folder is missing or has only placeholder files. An unreadable folder may have data, so is not empty. */
+/** Whether a folder is missing or has only placeholder files. False for an unreadable folder: it may have data. */
 function isEmpty(path: string): boolean {
   try {
     return readdirSync(path).every((name) => /^\.(gitignore|gitkeep|keep)$/.test(name));

@@ -1,5 +1,5 @@
 /**
- * The steps of `serf compose-deploy`. A crash between any two leaves containers that the next deploy replaces.
+ * The steps of `serf compose-deploy`. A crash between two steps leaves containers that the next deploy replaces.
  *
  *     compare ──► pull or build ──► migrate ──► start ──► cut over ──► remove the old ──► update the other parts
  */
@@ -79,7 +79,7 @@ function warn(project: Project): void {
     script.say(
       `Warning: the Compose file does not use \${VERSION} for ${script.service}, so ${version} is only a name.`,
     );
-  // With start_first, `refuseUnfit` rejects a versioned part behind a proxy. So the advice must also end start_first.
+  // The advice below gives a part the version. Behind a proxy, `refuseUnfit` allows that only without start_first.
   const inPlace = startsFirst && plan.old.some(runsProxy) ? `, and take ${script.service} out of start_first` : "";
   for (const part of plan.unbuilt)
     script.say(
@@ -97,17 +97,16 @@ async function prepare({ compose, containers, plan, startsFirst }: Project, imag
     ({ isStopped, part }) => !isStopped && (plan.strangers.includes(part) || plan.own.has(part)),
   );
   const isUndrained = ({ part }: Container) => startsFirst || !plan.own.has(part);
-  // The dry run keeps the present number of containers. With a lower scale, it would list the surplus ones as stopped.
+  // Give the dry run the present number of containers. A lower scale would make it list surplus containers as stopped.
   const countOf = (part: string) => containers.filter((one) => one.part === part).length || 1;
   const own = [...plan.own.keys()];
   const scales = own.map((part) => `--scale=${part}=${countOf(part)}`);
   const findStopped = async (...flags: string[]) =>
     serving.length === 0 ? [] : compose.findStopped(serving, "--no-recreate", ...flags, ...scales, ...own);
-  // The dry run can fail for an image that is not here yet.
+  // This first dry run can fail if an image is not pulled or built yet.
   const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
   const [early] = await Promise.all([earlyTry, images.fetch()]);
-  // If the deploy has drained all serving containers, a failed dry run is ignored. Its result would only decide the
-  // order of the steps.
+  // Ignore a failed dry run if all serving containers are drained. The dry run then decides only the order of steps.
   const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));
   const stopped = early ?? (await tryAgain());
   const first = stopped.find(isUndrained);
@@ -148,7 +147,7 @@ async function removeOld(project: Project): Promise<void> {
   // Without start_first, Compose has already replaced the old containers, unless their part is no longer in the file.
   const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
   await stop(project, old);
-  // An old container whose volumes no new one inherits is only stopped. That protects them from "docker volume prune".
+  // Keep a stopped container if no new container inherits its volumes, so that "docker volume prune" spares the data.
   const kept = old.filter((one) => findOrphanedVolumes(config, one).length > 0);
   const others = old.filter((one) => !kept.includes(one));
   for (const { id } of kept) await docker.read(["update", "--restart=no", id]);

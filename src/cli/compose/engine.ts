@@ -10,9 +10,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 interface Call {
   readonly folder: string;
   readonly environment: Environment;
-  /**
-   * If true, the output of `docker` goes to the caller of the deploy, and `stdout` and `stderr` of the result are "".
-   */
+  /** If true, the output of `docker` goes to the deploy's caller, and the result's `stdout` and `stderr` are "". */
   readonly showsOutput?: boolean;
   readonly signal?: AbortSignal | undefined;
 }

@@ -36,7 +36,7 @@ export class EnvFile {
   /** The variables that the file had before the deploy. */
   readonly names: readonly string[];
 
-  /** Throws if the agent's user cannot write `.env`, or could only replace it and so take it from its owner. */
+  /** Throws if the agent's user cannot write `.env`, or could save the file only by taking over its ownership. */
   constructor(folder: string) {
     this.path = join(folder, ".env");
     try {
@@ -67,7 +67,7 @@ export class EnvFile {
     return statSync(this.path, { throwIfNoEntry: false }) ? readFileSync(this.path, "latin1") : "";
   }
 
-  /** The file can have secrets, so it keeps its mode and, as far as this user may, its group. */
+  /** Writes `.env`. The file can have secrets, so its mode is kept, and also its group if this user may set that. */
   private async write(text: string): Promise<void> {
     if (isWritable(this.path)) return overwrite(this.path, text);
     const before = statSync(this.path, { throwIfNoEntry: false });

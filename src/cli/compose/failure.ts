@@ -28,9 +28,9 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
   const ofFailedVersion = [...added, ...early.filter((one) => mustGo(project, one))];
   if (startsFirst) await discard(project, ofFailedVersion).catch(warn);
-  // Reload or restart the dependents of replaced containers now, because a repeated deploy would not know what this one
-  // has replaced. With start_first, containers that were already stopped are ignored. Nothing has taken their place, so
-  // they are no reason to restart a working proxy.
+  // Reload or restart the dependents of replaced containers now, because the next deploy cannot know which containers
+  // were replaced. With start_first, ignore the containers that were stopped before the deploy. Nothing has taken their
+  // place, so a working proxy needs no restart for them.
   const containers = startsFirst ? project.containers.filter(({ isStopped }) => !isStopped) : project.containers;
   const before = { ...project, containers };
   await renewDependents(before, plan.untouched).catch(warn);
@@ -45,8 +45,8 @@ function hasCrashed({ restarts, status }: Container): boolean {
 
 /**
  * Whether the container of a dependency or a migration must be discarded together with the failed version. A migration
- * must not be stopped halfway, and a container that has replaced a running one is still needed. So these two kinds are
- * discarded only if they have crashed.
+ * is discarded only if it has crashed, because it must not be stopped halfway. The same holds for the replacement of a
+ * running container, which is still needed.
  */
 function mustGo(project: Project, one: Container): boolean {
   const { containers, plan } = project;
@@ -57,8 +57,8 @@ function mustGo(project: Project, one: Container): boolean {
 }
 
 /**
- * Removes the containers of a failed version. A container that has inherited the volumes of a stopped one is only
- * stopped. No other container has these volumes, so it must pass them on in the next deploy.
+ * Removes the containers of a failed version. A container that has inherited volumes from a stopped container is
+ * stopped but kept. It is the last holder of these volumes, and must pass them on in the next deploy.
  */
 async function discard(project: Project, containers: readonly Container[]): Promise<void> {
   const isHeir = (one: Container) => inheritedBy(one, project).some((mount) => !isMounted(mount, project.plan.old));

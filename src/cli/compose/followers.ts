@@ -15,7 +15,7 @@ const followerMs = 2_000;
 
 export async function updateFollowers(project: Project): Promise<void> {
   const { compose, config, docker, plan } = project;
-  // First reload or restart the proxies that point at replaced containers, so that they do not wait for the workers.
+  // First reload or restart the proxies that point at replaced containers, before the workers' update delays that.
   const renewed = await renewDependents(project, plan.untouched);
   const done = [...plan.missing, ...findCompanions(config, plan), ...findBehindProxy(project)];
   const rest = plan.followers.filter((part) => !done.includes(part));
@@ -24,7 +24,7 @@ export async function updateFollowers(project: Project): Promise<void> {
     await compose.show("up", "--detach", ...only(config, rest));
     await reloadOwn({ ...project, containers });
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
-    // `up` skips a part that already has the version, although that part may still point at a replaced container.
+    // `up` skips a Compose service that has the version, but that service may still point at a replaced container.
     renewed.push(...(await renewDependents(project, rest)));
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);
@@ -37,15 +37,15 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   const { config, plan, script, deployStatus } = project;
   if (started.length === 0) return;
   const endMs = performance.now() + deployStatus.healthMs;
-  // Only a `healthcheck` in the Compose file counts. A worker often inherits the HEALTHCHECK of the web server's image,
-  // which it cannot pass.
+  // Only a `healthcheck` in the Compose file counts. A worker often shares the web server's image, but cannot pass the
+  // HEALTHCHECK of that image.
   const healthOf = ({ health, isStopped, part }: Container) =>
     !isStopped && plan.versioned.includes(part) && config.services[part]!["healthcheck"] ? health : "";
   const whyFailed = (one: Container) => {
     const first = isNew(project, one) ? undefined : started.find(({ id }) => id === one.id);
     const formerRestarts = first?.restarts ?? 0;
-    // Docker counts a restart before it happens, so the count may not rise between the first inspection and this one.
-    // So also check whether the container had exited at the first inspection.
+    // Also check for an exit in `first`, the container's earlier state. Docker counts a restart before it happens, so
+    // the count of restarts may not have risen after that state.
     const earlyExit = first && describeExit(first, { formerRestarts });
     const exit = earlyExit || describeExit(one, { formerRestarts });
     return exit ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`);
@@ -71,8 +71,8 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
 }
 
 function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly string[], settled: readonly Container[]) {
-  // Advise only on parts that have exited with code 0. A crashed worker has exited too, but a cutover that depended on
-  // its completion would wait for ever.
+  // Give the advice only for jobs that have exited with code 0. Another exit code may be that of a crashed worker,
+  // and a cutover that waited for a worker to complete would never end.
   const succeeded = [...containers, ...settled].filter(({ exitCode, status }) => status === "exited" && exitCode === 0);
   for (const job of jobs.filter((name) => succeeded.some(({ part }) => part === name)))
     script.say(
@@ -83,8 +83,8 @@ function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly stri
 export async function reportOutdated({ compose, containers, plan, script }: Project): Promise<void> {
   let outdated = containers.filter(({ part }) => plan.untouched.includes(part));
   try {
-    // An older Compose reports a part with `depends_on` as changed if the use of --no-deps differs from when it was
-    // created. So a part is outdated only if the dry runs with and without that flag both report it.
+    // A container is outdated only if dry runs with and without --no-deps both say so. An older Compose reports a
+    // container with `depends_on` as changed if only one of its creation and the dry run had that flag.
     for (const flags of [["--no-deps"], []])
       if (outdated.length > 0) outdated = await compose.findStopped(outdated, ...flags, ...plan.untouched);
   } catch (error) {

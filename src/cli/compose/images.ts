@@ -9,8 +9,8 @@ import type { Image } from "./docker.ts";
 import type { Project } from "./project.ts";
 
 /**
- * Matches the error of a pull for which the registry has refused the login. Docker has one exit code for all failed
- * pulls, and its image stores word their errors differently. Only the words that they quote from the registry agree.
+ * Matches the registry's own words for a refused login, as the error of a pull quotes them. Nothing else is reliable:
+ * all failed pulls have the same exit code, and each of Docker's image stores has its own error texts.
  */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const unreachable = /dial tcp|timeout|deadline exceeded/i;
@@ -33,7 +33,7 @@ export class Images {
       if (image !== "" && (build || !byImage.has(image))) byImage.set(image, part);
     }
     const pulls = [...byImage.values()].map(async (part) => ((await this.pull(part)) === "build" ? [part] : []));
-    // Wait for all pulls, even if one fails. A pull that still ran could move its tag after `restoreTags`.
+    // Wait for all pulls, even if one fails. An unfinished pull could change an image tag after `restoreTags`.
     await Promise.allSettled(pulls);
     const built = (await Promise.all(pulls)).flat();
     if (built.length > 0) await compose.show("build", ...built);
@@ -74,7 +74,7 @@ export class Images {
     }
     const canBuild = hasSource && !isRegistryAway;
     const hasVersionInTag = image !== other.services[part]?.image;
-    // Keep an existing image whose tag has the version. In a rollback, a build would give the old tag to today's code.
+    // Do not rebuild an image whose tag names the version. In a rollback, today's code would get the old version's tag.
     const keepsImage = hasVersionInTag && !deployStatus.isForced && pull_policy !== "build";
     if (canBuild && !keepsImage) return "build";
     const hint = canBuild ? ". To build it again, add -force" : "";
@@ -95,9 +95,8 @@ export class Images {
   }
 
   /**
-   * Whether a deploy with -force expects the registry to have a newer image for the part's tag. If the image's origin
-   * is unknown, it does only while the tag names the running image. Another image must have been tagged on this
-   * machine.
+   * Whether a deploy with -force expects the registry to have a newer image for the part's tag. For an image of unknown
+   * origin, the result is true only if the tag names the running image. Otherwise the tag was set on this machine.
    */
   private async isMeantToMove(part: string): Promise<boolean> {
     const origin = await this.originOf(part);
@@ -107,8 +106,8 @@ export class Images {
   }
 
   /**
-   * Resolves to where the part's tagged image and its running image come from. The result is "machine" if either was
-   * built or loaded here, and so has no digest from a registry.
+   * Resolves to the origin of two images of a Compose service: the tagged image and the running image. The result is
+   * "machine" if either image was built or loaded here, and so has no digest from a registry.
    */
   private async originOf(part: string): Promise<"registry" | "machine" | "unknown"> {
     const repository = repositoryOf(this.project.config.services[part]!.image);
@@ -121,7 +120,7 @@ export class Images {
     return images.some((one) => digestsOf(one).includes(`${repository}@${one!.id}`)) ? "unknown" : "registry";
   }
 
-  /** Resolves to two images of the part: the image that its tag names now, and the image of its newest container. */
+  /** Resolves to the image that a Compose service's tag names now, and the image of the service's newest container. */
   private imagesOf(part: string) {
     const { config, containers, docker } = this.project;
     const { image } = config.services[part]!;

@@ -1,4 +1,4 @@
-/** Names the ports, the names and the data that the old containers have, and the new ones will lack. Pure. */
+/** Describes the ports, host names and data that the old containers have, but the new containers will lack. Pure. */
 
 import { type Config, isFixedPort, type Part } from "./config.ts";
 import type { Container } from "./container.ts";
@@ -8,8 +8,8 @@ import { findChangedMounts, findOrphanedVolumes } from "./volumes.ts";
 export function describeLosses({ config, containers, plan }: Comparison): string[] {
   const followers = containers.filter(({ isStopped, part }) => !isStopped && plan.followers.includes(part));
   const replaced = [...plan.old, ...followers];
-  // If a deployed part has no container yet, it may have been renamed. Then check all containers, because its former
-  // container is not in `plan.old` if it is stopped or lacks the label serf.service.
+  // A deployed Compose service without a container may have been renamed. Then check all containers, because
+  // `plan.old` omits a former container that is stopped or lacks the Docker label serf.service.
   const isPartNew = [...plan.own.keys()].some((own) => !containers.some(({ part }) => part === own));
   const mayBeRenamed = isPartNew ? containers : plan.old;
   return [
@@ -34,7 +34,7 @@ function describeChangedMounts(config: Config, old: Container): string[] {
 
 function describeLostName({ services }: Config, { name, part }: Container): string | undefined {
   const keptNames = [...Object.keys(services), ...Object.values(services).flatMap(hostNamesOf)];
-  // A name that Compose has chosen ends with the part and a number.
+  // If Compose has chosen the container's name, that name ends with the Compose service's name and a number.
   const isChosenByCompose = /^[-_]\d+$/.test(name.split(part).at(-1)!);
   if (keptNames.includes(name) || isChosenByCompose) return undefined;
   return `the name ${name} ends with its container. If others use it, make it a network alias`;

@@ -14,7 +14,7 @@ const namedMax = 5;
 /** In these Docker networks, containers cannot look each other up by name. */
 const networksWithoutNames = ["bridge", "host", "none"];
 
-/** Reloads an nginx of the service itself, if it sends requests to a part that was replaced after the cutover. */
+/** Reloads an nginx of the deployed service that sends requests to a container replaced after the cutover. */
 export async function reloadOwn(project: Project): Promise<void> {
   const { config, docker, plan, script } = project;
   const moved = findLostAddresses(project, await docker.list(config.name));
@@ -30,11 +30,11 @@ export async function reloadOwn(project: Project): Promise<void> {
 }
 
 /**
- * Warns of containers of other Compose projects that may still use the address of a replaced container. They belong to
- * someone else, so the deploy neither runs commands in them nor restarts them.
+ * Warns if containers of other Compose projects may still use the address of a replaced container. Those projects
+ * belong to someone else, so the deploy neither runs commands in their containers nor restarts them.
  */
 export function reportOtherProjects(project: Project): Promise<void> {
-  // A report that fails must not replace the result of the deploy.
+  // An error in this check must not change the result of the deploy.
   return nameOtherProjects(project).catch((error: unknown) =>
     project.script.say(`Warning: it is not known whether other projects hold a former address: ${messageOf(error)}.`),
   );

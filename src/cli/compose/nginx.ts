@@ -26,8 +26,8 @@ export async function reloadNginx(docker: Docker, container: Container): Promise
 }
 
 /**
- * Resolves to the hosts to which each container's nginx sends requests, by container ID. It tries `nginx` in every
- * container, because neither the image nor the command shows an nginx that a script has started.
+ * Resolves to the hosts to which each container's nginx sends requests, by container ID. Runs `nginx` in every
+ * container, because a script can start nginx although neither the image nor the command names nginx.
  */
 export async function readUpstreams(docker: Docker, containers: readonly Container[]): Promise<Map<string, string[]>> {
   const asked = containers.map(async (one) => [one.id, await listUpstreams(docker, one)] as const);

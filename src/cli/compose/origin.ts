@@ -26,8 +26,8 @@ export async function refuseOtherOrigin(project: Project): Promise<void> {
 }
 
 /**
- * Throws if the project already exists under another Compose project name. Under a second name, it would get empty
- * volumes, or run a second database on the same files.
+ * Throws if the project already exists under another Compose project name. A deploy under a second name would get
+ * empty volumes, or run a second database on the same files.
  */
 async function refuseOtherName(project: Project): Promise<void> {
   const { config, containers, docker, envFile, folder, isSet } = project;
@@ -61,7 +61,7 @@ function isTwin({ config, folder, plan, script }: Project, one: Container, other
 }
 
 async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan }: Project, old: Container) {
-  // The project may have moved since the container got the paths in its labels, so map them to the present folder.
+  // Map the paths in the container's Docker labels to the present folder, because the project may have been moved.
   // `old.folder` is the folder of the first Compose file, which can be a subfolder of the project's folder.
   const formerFolder = realPathOf(old.folder) ?? "";
   const base = formerFolder.startsWith(folder + sep) ? formerFolder : folder;
@@ -97,8 +97,8 @@ async function refuseOtherFiles({ compose, config, envFile, folder, isSet, plan 
 }
 
 /**
- * Whether `parts` and the volumes are the same in both configurations. Entries that `then` lacks are ignored. A
- * configuration that Compose could not read is undefined, and counts as different.
+ * Whether the volumes and the Compose services in `parts` are the same in both configurations. Entries that `then`
+ * lacks are ignored. A configuration that Compose could not read is undefined, and counts as different.
  */
 function isSameFor(parts: readonly string[], now: Config | undefined, then: Config | undefined): boolean {
   if (now === undefined || then === undefined) return false;

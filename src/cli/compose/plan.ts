@@ -10,7 +10,7 @@ const stopCodes = [137, 143];
 /** The state of the project's containers before the deploy. */
 export interface Running {
   readonly containers: readonly Container[];
-  /** For each part (Compose service): the labels that its container has inherited from its image. */
+  /** For each part (Compose service): the Docker labels that its container has inherited from the image. */
   readonly imageLabels: ReadonlyMap<string, Labels>;
   /** All instances of the service on this member fail their checks. */
   readonly isDown: boolean;
@@ -21,17 +21,17 @@ export interface Plan {
   readonly own: ReadonlyMap<string, number>;
   /** The names of all serf-ts services that the parts in `own` provide. */
   readonly services: readonly string[];
-  /** The parts that the parts in `own` depend on, directly or indirectly. */
+  /** The direct and indirect dependencies of the Compose services in `own`. */
   readonly needed: readonly string[];
-  /** The parts that must have completed before an old container stops. */
+  /** The Compose services that must run to completion before an old container stops. */
   readonly migrations: readonly string[];
   /** The dependencies of `own` and `migrations` that are not running, or may be broken. They are started early. */
   readonly missing: readonly string[];
   /** The parts, such as workers, that are started or get the new version after the parts in `own`. */
   readonly followers: readonly string[];
-  /** The parts that run, and are left alone. */
+  /** The Compose services that are running, and that the deploy does not replace. */
   readonly untouched: readonly string[];
-  /** The parts whose containers are instances of other services only. */
+  /** The Compose services that provide another serf-ts service, but not the deployed service. */
   readonly strangers: readonly string[];
   /** The dependencies that are built from the deployed service's folder, but do not get the new version. */
   readonly unbuilt: readonly string[];
@@ -39,11 +39,11 @@ export interface Plan {
   readonly old: readonly Container[];
   /** Whether the Compose file defines the parts in `own` identically for every value of VERSION. */
   readonly ignoresVersion: boolean;
-  /** All parts that get the new version, including those in `own` and `migrations`. */
+  /** All Compose services that get the new version, including those in `own` and `migrations`. */
   readonly versioned: readonly string[];
 }
 
-/** The containers from before the deploy, together with the Compose file and the plan that they are compared with. */
+/** The inputs for comparing the containers from before the deploy with the Compose file and the plan. */
 export interface Comparison {
   readonly config: Config;
   readonly plan: Plan;
@@ -54,8 +54,8 @@ export interface Comparison {
 }
 
 /**
- * Plans the deploy of `service`. `other` is `config` read with another VERSION, which shows the parts that use that
- * variable. Throws if no part provides the service.
+ * Plans the deploy of `service`. `other` is the same Compose file as `config`, read with another VERSION. Their
+ * differences show which parts (Compose services) use that variable. Throws if no part provides the service.
  */
 export function planDeploy(service: string, config: Config, other: Config, running: Running): Plan {
   const { containers, imageLabels } = running;
@@ -63,7 +63,7 @@ export function planDeploy(service: string, config: Config, other: Config, runni
   const names = Object.keys(parts);
   const provided = (name: string) => servicesOf({ ...imageLabels.get(name), ...parts[name]!.labels });
   const labelled = names.filter((name) => provided(name).includes(service));
-  // Without a label serf.service, use the part with the service's name. The label may be in an image not yet pulled.
+  // Fall back to the part with the service's name. Its Docker label serf.service may be in an image not yet pulled.
   const own = labelled.length > 0 ? labelled : names.filter((name) => name === service);
   if (own.length === 0)
     throw new Error(
@@ -83,7 +83,7 @@ export function planDeploy(service: string, config: Config, other: Config, runni
   const alive = containers.filter(({ isStopped }) => !isStopped);
   const runs = (name: string) => alive.some(({ part }) => part === name);
   const instances = alive.filter(({ labels }) => servicesOf(labels).includes(service));
-  // A part that has lost the label serf.service must be replaced, because its old container would stay an instance.
+  // Replace a part that has lost the Docker label serf.service. Otherwise its old container would stay an instance.
   const stays = (name: string) => !replaced.includes(name) && !instances.some(({ part }) => part === name);
   const rest = names.filter((name) => !own.includes(name) && !migrations.includes(name));
   const untouched = rest.filter((name) => runs(name) && stays(name));
@@ -121,8 +121,8 @@ function hasCodeOf(own: Part, other: Part, isNeeded: boolean): boolean {
 
 /** Whether the present version of a dependency may keep the new containers from starting, or from passing their checks. */
 function mayBeBroken({ services }: Config, name: string, { containers, isDown }: Running): boolean {
-  // Health counts only if another part waits for it with service_healthy. Otherwise the part may just have inherited
-  // the HEALTHCHECK of the web server's image, which it never passes.
+  // The dependency's health counts only if a `depends_on` demands service_healthy. Otherwise the dependency may just
+  // share the web server's image, and never pass the HEALTHCHECK of that image.
   const mustBeHealthy = Object.values(services).some(
     ({ depends_on }) => depends_on[name]?.condition === "service_healthy",
   );
@@ -131,8 +131,8 @@ function mayBeBroken({ services }: Config, name: string, { containers, isDown }:
 }
 
 /**
- * Returns the other parts to start before the cutover if no container of the service is running. The service may need
- * them even without `depends_on`. Parts that get the version, or depend on one that does, are left out.
+ * Returns the other Compose services to start before the cutover, if the deployed service has no running container.
+ * It may need them even without `depends_on`. Leaves out those that get the new version, and their dependents.
  */
 export function findCompanions(config: Config, { followers, missing, old, versioned }: Plan): string[] {
   const needsVersion = (name: string) => [name, ...findNeeded(config, [name])].some((one) => versioned.includes(one));
@@ -140,9 +140,9 @@ export function findCompanions(config: Config, { followers, missing, old, versio
 }
 
 /**
- * Returns the followers that get the version and are probably one-off jobs. Such a part was not running before the
- * deploy, was not stopped by a signal, and has no policy that always restarts it. If the whole project was stopped,
- * jobs cannot be told from servers, and the list is empty.
+ * Returns the Compose services in `plan.followers` that get the new version and are probably one-off jobs. A job was
+ * not running before the deploy, was not stopped by a signal, and has no policy that always restarts it. If the whole
+ * project was stopped, jobs look like servers, and the list is empty.
  */
 export function findJobs({ config, containers, plan }: Comparison): string[] {
   if (containers.every(({ isStopped }) => isStopped)) return [];
@@ -152,7 +152,7 @@ export function findJobs({ config, containers, plan }: Comparison): string[] {
   return plan.followers.filter((name) => plan.versioned.includes(name) && !isServer(name) && !restarts(name));
 }
 
-/** Returns why a second container of this part cannot run beside the first, with the remedy. */
+/** Returns why this Compose service cannot have two containers at once, with the remedy. */
 export function whyOnlyOne(part: Part): string | undefined {
   const { container_name, labels, mac_address, network_mode, networks, ports } = part;
   const isWorker = /^[^:]+$/.test(labels["serf.service"] ?? "");

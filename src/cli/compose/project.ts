@@ -34,7 +34,7 @@ export async function readProject(path: string, version: string, script: DeployS
   const [[config, other], deployStatus] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
   const running = containers.filter(({ isStopped }) => !isStopped);
-  // Running parts that `config` lacks were started with --profile, or have been removed from the Compose file.
+  // If `config` lacks a running Compose service, that service was started with --profile, or removed from the file.
   const hidden = running.map(({ part }) => part).filter((part) => !(part in config.services));
   if (hidden.length > 0)
     try {
@@ -47,7 +47,7 @@ export async function readProject(path: string, version: string, script: DeployS
   ignoreEnvFileChanges(other, config, envFile);
   const imageLabels = await readImageLabels(docker, containers);
   const plan = planDeploy(script.service, config, other, { containers, imageLabels, isDown: isDown(deployStatus) });
-  // Compose treats the old containers of a renamed part as orphans, and must not remove them before the cutover.
+  // Compose sees the old containers of a renamed Compose service as orphans, but must keep them until the cutover.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
   const neighbours = running.filter(({ part }) => !plan.own.has(part));
   return {
@@ -81,8 +81,8 @@ function explainNoFile(error: Error): never {
 }
 
 /**
- * Whether a part seems to get `.env` through `env_file`. `docker compose config` prints only the resulting variables,
- * so this checks that the part has all variables of the file.
+ * Whether a Compose service seems to get `.env` through `env_file`. `docker compose config` prints only the resulting
+ * variables, so this checks that the service has all variables of `.env`.
  */
 function getsEnvFile({ environment }: Part, envFile: EnvFile): boolean {
   return envFile.names.every((name) => name in environment);
@@ -107,8 +107,8 @@ function addParts(config: Config, all: Config, parts: readonly string[]): void {
 }
 
 /**
- * Resolves to the labels of each part's image. Only containers with a label serf.service are examined, because no other
- * label matters. If an image has been deleted, its container's labels are the only copy, and are used instead.
+ * Resolves to the Docker labels of each Compose service's image. Skips containers without the label serf.service,
+ * because no other label matters. If an image has been deleted, the container's copy of the labels is used.
  */
 async function readImageLabels(docker: Docker, containers: readonly Container[]) {
   const instances = containers.filter(({ labels }) => servicesOf(labels).length > 0);

@@ -23,14 +23,14 @@ function runs(program: RegExp, { command, image }: Container): boolean {
 }
 
 /**
- * Detects a label serf.service that is on a proxy instead of the application. Returns the parts behind that proxy,
- * which get the version and really answer the requests.
+ * Detects that the Docker label serf.service is on a proxy instead of the application. Returns the Compose services
+ * behind that proxy, which get the new version and really answer the requests.
  */
 export function findBehindProxy({ config, containers, plan }: Comparison): string[] {
   const ownParts = [...plan.own.keys()].map((own) => config.services[own]!);
   const shared = ownParts.flatMap(sharedBy);
   const isProxy = plan.old.some(runsProxy);
-  // A part that is built gets new code in each deploy.
+  // A Compose service with `build` gets new code in each deploy, even if it does not use VERSION.
   const neverChanges = plan.ignoresVersion && ownParts.every(({ build }) => !build);
   return plan.followers.filter((name) => {
     const isRunning = containers.some(({ isStopped, part }) => part === name && !isStopped);
@@ -42,7 +42,7 @@ export function findBehindProxy({ config, containers, plan }: Comparison): strin
   });
 }
 
-/** Returns the containers from before the deploy whose IP addresses no container of the same part has `now`. */
+/** Returns the containers from before the deploy whose Compose service has lost their IP addresses by `now`. */
 export function findLostAddresses({ containers, plan }: Comparison, now: readonly Container[]): Container[] {
   const keepsAddress = ({ addresses, id, part }: Container) => {
     const stillRuns = now.some((one) => one.id === id && !one.isStopped);
@@ -52,8 +52,8 @@ export function findLostAddresses({ containers, plan }: Comparison, now: readonl
 }
 
 /**
- * Returns the running containers of `parts` that the deploy has kept, but that still refer to a removed container or
- * its address. Each comes with the action that repairs it.
+ * Returns the running containers that still refer to a removed container or its address, each with the action that
+ * repairs the reference. Looks only at containers of the Compose services in `parts` that the deploy has kept.
  */
 export function findDependents(before: Comparison, now: readonly Container[], parts: readonly string[]) {
   const { config, containers } = before;
@@ -83,21 +83,21 @@ function mayKeepAddress({ config, plan, upstreams }: Comparison, proxy: Containe
   const isEntrance = ports.length > 0 && ![...plan.strangers, ...plan.needed].includes(proxy.part);
   if (server.part in depends_on) return runs(resolvesOnce, proxy) || (isEntrance && !runs(resolvesAgain, proxy));
   const isNeighbour = server.networks.some((name) => proxy.networks.includes(name));
-  // A proxy with `extra_hosts` may send its requests to the balancer on the host, and not to `server`. So leave it
-  // alone unless it can reload: a restart would lose requests, but a reload does not.
+  // A proxy with `extra_hosts` may send its requests to the balancer on the host, and not to `server`. So leave the
+  // proxy alone unless it can reload: a restart would lose requests, but a reload does not.
   const isSpared = extra_hosts && !runs(canReload, proxy);
   return runs(resolvesOnce, proxy) && isEntrance && isNeighbour && !isSpared;
 }
 
-/** Returns the parts whose namespaces or volumes this one uses. */
+/** Returns the other Compose services whose namespaces or volumes the given Compose service uses. */
 function sharedBy({ ipc, network_mode, pid, volumes_from }: Part): string[] {
   const owners = [ipc, network_mode, pid].flatMap((mode) => /^service:(.+)/.exec(String(mode))?.[1] ?? []);
   return [...owners, ...volumes_from.map((entry) => entry.split(":")[0]!)];
 }
 
 /**
- * Returns a container that the deploy keeps, but that the new containers could not reach. The Compose file gives them a
- * common network, but the running container is not in it.
+ * Returns a container that the deploy keeps, but that the new containers could not reach. The kept container has not
+ * joined any network that it shares with the new containers in the Compose file.
  */
 export function findCutOff({ config, containers, plan }: Comparison): Container | undefined {
   const networksOf = (part: string) =>

@@ -19,7 +19,7 @@ export async function startBeside(project: Project): Promise<void> {
   await createDependencies(project);
   await withVersion(project, async () => {
     for (const part of plan.own.keys()) await createHeirs(project, part);
-    // Compose would start a stopped container again, in its old version.
+    // Remove the stopped containers, because Compose would start them again in their old version.
     const stopped = containers.filter(({ isStopped, part }) => isStopped && plan.own.has(part));
     await remove(project, stopped);
     if (passesEnvFile) await compose.show(...creating(counts));
@@ -44,7 +44,7 @@ async function checkUpstreams(project: Project): Promise<void> {
   }
 }
 
-/** Replaces the service's containers without start_first. With `oldStay`, the old ones run during the migrations. */
+/** Replaces the service's containers in place. With `oldStay`, the old containers keep running during migrations. */
 export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
   const { compose, config, containers, plan } = project;
   const own = [...plan.own.keys()];
@@ -73,8 +73,8 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
 /** Creates containers of the new version for the migrations, and for dependencies that are stopped or broken. */
 async function createDependencies(project: Project): Promise<void> {
   const { compose, config, plan } = project;
-  // Wait for a migration that still runs from a cancelled deploy. Otherwise Compose would mistake it for this version's
-  // migration, or stop it halfway.
+  // A cancelled deploy may have left a migration running. Wait for its end. Otherwise Compose would stop that migration
+  // halfway, or mistake it for this version's migration.
   await awaitParts(
     project,
     plan.migrations,
@@ -92,7 +92,7 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
   const companions = findCompanions(config, plan);
   if (companions.length > 0)
     await withVersion(project, () => compose.show("up", "--detach", ...only(config, companions)));
-  // Wait for all migrations. `up` has waited only for those that the service depends on, not for those of a worker.
+  // Wait for all migrations. `up` has waited only for the service's migrations, and not for a worker's migrations.
   const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
   reportInherited(project, ended);
   for (const one of ended) {
@@ -103,8 +103,8 @@ async function migrateAndStart(project: Project, counts: Counts): Promise<void> 
 }
 
 /**
- * Creates the new containers that take over the unnamed volumes of the old ones. Compose passes such volumes on only
- * when it replaces a container, not when it adds one.
+ * Creates the new containers that take over the unnamed volumes of the old containers. Compose itself passes such
+ * volumes on when it replaces a container, but not when it adds a container.
  */
 async function createHeirs(project: Project, part: string): Promise<void> {
   const { compose, config, containers, docker, plan } = project;
@@ -137,8 +137,8 @@ function overrideFor(part: string, mounts: readonly Mount[]): string {
 }
 
 /**
- * Runs `create` with the new version in `.env`, if containers get that file through `env_file`. They would otherwise
- * see the former version, and the next `docker compose up` would replace them.
+ * Runs `create`. If containers get `.env` through `env_file`, that file has the new version meanwhile. Otherwise the
+ * new containers would see the former version, and the next `docker compose up` would replace them.
  */
 function withVersion({ envFile, passesEnvFile, version }: Project, create: () => Promise<void>): Promise<void> {
   return passesEnvFile ? envFile.whileVersion(version, create) : create();

@@ -1,4 +1,4 @@
-/** Operations on the containers of a project that several steps of a deploy share. */
+/** Container operations that several steps of a Compose deploy use. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
@@ -16,7 +16,7 @@ export async function listParts({ config, docker }: Project, parts: readonly str
   return parts.length === 0 ? [] : (await docker.list(config.name)).filter(({ part }) => parts.includes(part));
 }
 
-/** Polls the containers of `parts` until `whyWait` returns false for all of them, and then resolves to them. */
+/** Polls the containers of `parts` until `whyWait` returns false for each container. Resolves to those containers. */
 export async function awaitParts(
   project: Project,
   parts: readonly string[],

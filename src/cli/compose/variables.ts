@@ -13,8 +13,8 @@ export async function refuseUnsetVariables({
   plan,
 }: Project): Promise<void> {
   for (const variable of config.unset) {
-    // Read the file with the variable set to 1, to see which values of a container depend on it. That can make the file
-    // invalid, for example in a path. Then every changed value is suspect, unless it depends on the version.
+    // Set the variable to 1, to see which values of a container depend on it. If that makes the Compose file invalid,
+    // as in a path, assume that the variable affects every changed value that does not depend on the version.
     const ifSet = await compose
       .with({ variables: { [variable]: "1" } })
       .config()
@@ -32,7 +32,7 @@ export async function refuseUnsetVariables({
 
 /**
  * Warns of variables whose values differ from those in the old container. The operator's shell may have overridden a
- * default of the Compose file. That cannot be told from an edit of the file, so it is only a warning.
+ * default of the Compose file. But an edit of that file looks the same, so the deploy is not refused.
  */
 export function warnOfVariables({ config, envFile, other, script }: Project, old: Container): void {
   const keys = findChangedVariables(config, old).filter(
@@ -48,7 +48,7 @@ function differsIn(a: Config, b: Config, part: string, key: string): boolean {
   return a.services[part]?.environment[key] !== b.services[part]?.environment[key];
 }
 
-/** Returns the variables of the file that have another value in the container. */
+/** Returns the variables whose values differ between the Compose file and the container. */
 function findChangedVariables(config: Config, { environment, part }: Container): string[] {
   const hasChanged = ([key, value]: [string, string | null | undefined]) => {
     const former = environment.find((line) => line.startsWith(`${key}=`));

@@ -5,10 +5,10 @@ import type { Config } from "./config.ts";
 import type { Container, Mount } from "./container.ts";
 import type { Comparison } from "./plan.ts";
 
-/** Docker gives a volume without a name 64 hexadecimal digits as its name. */
+/** Matches the name that Docker generates for an unnamed volume. */
 const unnamedVolume = /^[0-9a-f]{64}$/;
 
-/** Returns the volume or the path that the file mounts at `target`. */
+/** Returns the volume or the path that the Compose file mounts at `target`. */
 export function sourceOf(config: Config, part: string, target: string): string | undefined {
   const entry = config.services[part]?.volumes.find((one) => posix.resolve("/", one.target) === target);
   if (!entry?.source) return undefined;
@@ -23,7 +23,7 @@ export function unnamedMounts(config: Config, { mounts, part }: Container): Moun
 }
 
 /**
- * Returns one list for each new container of a part: the mounts that Compose would pass on to it from an old container.
+ * Returns, for each new container of a Compose service, the mounts to inherit from an old container as Compose would.
  * `sample` is a new container that has inherited nothing.
  */
 export function findInheritances(config: Config, containers: readonly Container[], sample: Container): Mount[][] {
@@ -53,14 +53,14 @@ export function isMounted({ source }: Mount, containers: readonly Pick<Container
   return containers.some(({ mounts }) => mounts.some((one) => one.source === source));
 }
 
-/** Returns the mounts for which the file names another source, `next`. */
+/** Returns the container's mounts whose source differs in the Compose file. `next` is the source in that file. */
 export function findChangedMounts(config: Config, { mounts, part }: Container) {
   return mounts
     .map((mount) => ({ ...mount, next: sourceOf(config, part, mount.target) ?? mount.source }))
     .filter(({ next, source }) => next !== source);
 }
 
-/** Returns the container's unnamed volumes if its part was removed from the Compose file, so nothing inherits them. */
+/** Returns the unnamed volumes that nothing will inherit, because the Compose file lacks the container's service. */
 export function findOrphanedVolumes(config: Config, { mounts, part }: Container): Mount[] {
   return part in config.services ? [] : mounts.filter(({ source }) => unnamedVolume.test(source));
 }

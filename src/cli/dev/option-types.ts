@@ -20,7 +20,7 @@ export interface Split {
   readonly share: number;
 }
 
-/** Reads "30s" for halves, or "30s|10/90" for a tenth and the rest. */
+/** The option type for a network partition: "30s" splits the nodes in halves, and "30s|10/90" splits off a tenth. */
 export function split(): OptionType<Split | undefined> {
   const wrong = { problem: 'must be a duration such as 30s, or with two shares such as "30s|10/90"' };
   return {

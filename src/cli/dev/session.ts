@@ -1,7 +1,4 @@
-/**
- * Runs the cluster of `serf dev`: starts it, performs the requested steps, and measures how long the nodes take to
- * agree.
- */
+/** Starts the cluster of `serf dev`, performs the requested steps, and times how fast the member lists converge. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import { plural } from "../../base/text/plural.ts";
@@ -36,9 +33,7 @@ export class DevSession {
     this.timer = setInterval(() => this.tick(), tickMs);
   }
 
-  /**
-   * Starts the cluster and waits until all member lists are complete. Rejects as `LocalCluster.start` and `join` do.
-   */
+  /** Starts the cluster and waits for complete member lists. Rejects as `LocalCluster.start` and `join` do. */
   async form(): Promise<void> {
     await this.cluster.start();
     const { nodes } = this.cluster;

@@ -10,14 +10,14 @@ export interface Progress {
   readonly seen: number;
   readonly suspicions: number;
   readonly stale: number;
-  /** CPU time in milliseconds per second and node, measured since the previous progress. */
+  /** CPU time in milliseconds per second and node, averaged from the previous snapshot to this one. */
   readonly cpuMsPerNodeSecond: number;
   readonly memoryMiB: number;
   readonly seconds: number;
 }
 
 export interface View {
-  /** Reports an event of the session. JSON output contains `fields`, and other output `text`. */
+  /** Reports an event of the session. JSON output shows `fields`. Any other output shows `text`. */
   report(event: string, text: string, fields?: Readonly<Record<string, unknown>>): void;
   show(progress: Progress): void;
   close(): void;
@@ -46,7 +46,7 @@ class JsonView implements View {
   close(): void {}
 }
 
-/** For a pipe or a file: prints a line for each event, and for changed progress at most every 2 seconds. */
+/** The view for a pipe or a file. Prints each event, and prints changes of the progress at most every 2 seconds. */
 class LineView implements View {
   private readonly terminal: Terminal;
   private shownAt = Number.NEGATIVE_INFINITY;

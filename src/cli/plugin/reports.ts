@@ -16,7 +16,6 @@ export function listReport(plugins: readonly PluginInstanceView[], notice: strin
   };
 }
 
-/** Returns the output of `serf plugin search`, sorted by name. */
 export function searchReport(found: readonly PluginFound[]): Report {
   const plugins = [...found].sort((a, b) => (a.name < b.name ? -1 : 1));
   const line = ({ name, description, origin }: PluginFound) =>
@@ -35,19 +34,16 @@ export function infoReport(info: PluginInfo): Report {
   };
 }
 
-/** Describes the state of an instance in one line. */
 export function describeInstance({ instance, state, status, problem }: PluginInstanceView): string {
   return [`${instance} is ${state}`, status, problem].filter((part) => part !== "").join(": ");
 }
 
-/** Returns an instance for JSON output, whose keys are in snake_case. */
+/** Converts a plugin instance for JSON output, which has its keys in snake_case. */
 export function instanceJson({ startedFor, ...view }: PluginInstanceView) {
   return { ...view, started_for: startedFor };
 }
 
-/**
- * Prints a string as it is, and anything else as JSON. An object with exactly `text` and `json` provides both formats.
- */
+/** Formats an action's result: a string as it is, others as JSON. A result `{ text, json }` supplies both formats. */
 export function resultReport(result: unknown): Report {
   if (hasBothForms(result)) return { text: () => result.text, json: () => result.json };
   return {

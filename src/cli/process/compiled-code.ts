@@ -56,7 +56,7 @@ function cachePath(bundle: string): string | undefined {
   const { HOME: home = "", XDG_CACHE_HOME: named = "", NODE_DISABLE_COMPILE_CACHE: isOff } = process.env;
   const [command = "", ...words] = readInvocation().words;
   const caches = isAbsolute(named) ? named : join(home, ".cache");
-  // A call with -h gets no cache, because it would save one that lacks the code which the command normally runs.
+  // A call with -h gets no cache. It runs little of the command's code, so it would save an incomplete cache.
   if (isOff || !isAbsolute(caches) || !/^[a-z-]+$/.test(command) || words.some((word) => /^--?h(elp)?$/.test(word)))
     return undefined;
   const folder = privateFolder(join(caches, "serf-ts"));
@@ -65,7 +65,7 @@ function cachePath(bundle: string): string | undefined {
 
 /**
  * Returns the real path of a folder that only this user and root can change, or else undefined. Creates at most
- * `missingMax` missing levels of the path, so that it does not create a home for a user who has none.
+ * `missingMax` missing levels of the path, so that a missing home directory is never created.
  */
 function privateFolder(path: string, missingMax = 2): string | undefined {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {

@@ -12,15 +12,15 @@ export function readInvocation(): { readonly path: string; readonly words: reado
 }
 
 /**
- * Names this process "serf" instead of "node" for `pidof`, `pgrep -x`, `pkill` and `start-stop-daemon --name`. `pidof`
- * only checks the process name if the first argument contains a space, as a title does. The title begins with the
- * path, for `pgrep -f`.
+ * Names this process "serf" instead of "node" for `pidof`, `pgrep -x`, `pkill` and `start-stop-daemon --name`. Also
+ * sets the process title, which puts the whole command line into argv[0]. `pidof` checks the name only if argv[0]
+ * contains a space. The title begins with the path, for `pgrep -f`.
  */
 export function nameProcess(path: string, words: readonly string[]): void {
   if (process.platform !== "linux") return;
   process.title = [path, ...words].join(" ");
   try {
-    // Setting the title also sets the process name, to the first 15 bytes of the title.
+    // Set the process name after the title, because the title overwrites the name with its first 15 bytes.
     writeFileSync("/proc/self/comm", "serf");
   } catch {
     // Ignore the error: without /proc, `pidof` and `pgrep` do not work anyway.

@@ -8,7 +8,7 @@ import { utf8Decode } from "../../base/bytes.ts";
 
 const replaced = "\ufffd";
 
-/** Access to the original bytes. */
+/** Reads the undecoded bytes of the process's arguments and environment. */
 export interface RawSource {
   readonly platform: string;
   read(file: "cmdline" | "environ"): Uint8Array;
@@ -23,7 +23,7 @@ const thisProcess: RawSource = {
 export function rawWords(words: readonly string[], source: RawSource = thisProcess): readonly string[] | undefined {
   // Windows passes Unicode text, so U+FFFD was really typed.
   if (source.platform === "win32" || !words.some((word) => word.includes(replaced))) return words;
-  // The file also lists the program, its own options and the script, in front of these words.
+  // Take only the end of /proc/self/cmdline, which begins with Node's path, Node's options and the script.
   return source.platform === "linux" ? readStrings(source, "cmdline").slice(-words.length) : undefined;
 }
 

@@ -3,10 +3,7 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { Screen } from "../command.ts";
 import type { Output } from "./standard-output.ts";
 
-/**
- * Returns whether stdout is a terminal. Checks the file type first, because creating `process.stdout` is slow in the
- * executable.
- */
+/** Checks stdout's file type first, because the standalone executable is slow to create `process.stdout`. */
 export function isTerminal(): boolean {
   try {
     return fstatSync(1).isCharacterDevice() && process.stdout.isTTY;
@@ -16,7 +13,6 @@ export function isTerminal(): boolean {
   }
 }
 
-/** The terminal of this process. */
 export class ProcessScreen implements Screen {
   private readonly output: Output;
 
@@ -45,7 +41,7 @@ export class ProcessScreen implements Screen {
   }
 }
 
-/** Escapes control characters in members' text, which could move the cursor or overwrite output. */
+/** Escapes control characters, with which text from other members could move the cursor or overwrite output. */
 export function printable(text: string): string {
   return text.replace(/(?![\n\t])[\p{Cc}\p{Cs}]/gu, escapeUnprintable);
 }

@@ -1,4 +1,4 @@
-/** Tracks which step of a deploy each member is in, and why it waits, for the progress display. */
+/** For the progress display of a deploy: tracks each member's step, and the reason why the member waits. */
 
 import type { RunPhase } from "../../rpc/runs.ts";
 
@@ -72,7 +72,7 @@ export class DeploySteps {
   }
 }
 
-/** Returns a check's result without the count of passes after the comma, which would make every result look new. */
+/** Cuts a check's result at the comma. The count of passes follows there, and would make every result look new. */
 function headOf(result: string): string {
   return result.split(", ")[0]!;
 }

@@ -46,7 +46,7 @@ function runJson(run: ListedRun) {
   };
 }
 
-/** Formats a time without milliseconds. Returns "unknown" for an invalid time, because a member can send any number. */
+/** Formats a time without milliseconds. Returns "unknown" if a member has sent a number that is not a time. */
 function timeOf(ms: number): string {
   return (new Date(ms).toJSON() ?? "unknown").replace(/\.\d+Z$/, "Z");
 }

@@ -82,12 +82,12 @@ export class LiveView {
     this.ticker = undefined;
   }
 
-  /** Prints a deploy's step if no progress line is shown. In a dry run or with JSON, `lines` is unset: no output. */
+  /** Prints a deploy's step, unless a progress line is shown or `lines` is unset, as in a dry run or with JSON. */
   private reportStep(line: string): void {
     if (this.lines !== undefined && this.ticker === undefined) this.terminal.printError(escapeUnprintable(line));
   }
 
-  /** Counts a failure, and prints it at once on a terminal. A pipe gets it only in the summary, which scripts read. */
+  /** Counts a failure, and prints it on a terminal. In a pipe, only the summary has it, because scripts read that. */
   private reportFailure({ node, reason, status }: RunResult): void {
     this.notOk += 1;
     if (this.terminal.screen === undefined || this.lines === undefined || status === "skipped") return;
@@ -126,7 +126,7 @@ export class LiveView {
     const parts = [`[${seconds}s] ${this.done} of ${this.total} done`];
     if (this.notOk > 0) parts.push(`${this.notOk} not ok`);
     if (names.length > 0) parts.push(`running: ${abridge(names, 3).join(", ")}`);
-    // Wrapping is off for this line, because only one row is erased.
+    // The escape codes turn off line wrapping for this text, because `eraseLine` erases only one row.
     this.terminal.screen?.write(`${eraseLine}\x1b[?7l${parts.join(", ")}\x1b[?7h`);
   }
 

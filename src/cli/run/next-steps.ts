@@ -1,6 +1,6 @@
 /**
- * Suggests the commands that an operator needs after a failed run or deploy. They select members by name, because a
- * script can change tags.
+ * Suggests the commands that an operator needs after a failed run or deploy. These commands select members by name,
+ * because the run's script may have changed the members' tags.
  */
 
 import { untilAborted } from "../../api/abort.ts";
@@ -15,8 +15,8 @@ import { exactly, formatRunCommand } from "./summary.ts";
 export async function stepsAfterRun(report: RunReport, { args, given, options }: RunInvocation, client: SerfClient) {
   const rest = report.results.filter(({ status }) => status !== "ok");
   if (rest.length === 0) return [];
-  // The suggested command keeps -service, because that flag lifts -min-available for a service that is wholly down. It
-  // is left out if a member to repeat no longer has the service, because the flag would skip that member.
+  // Keep -service in the suggested command, because that flag lifts -min-available for a service that is wholly down.
+  // But drop -service if a member in `rest` has lost the service, because the flag would skip that member.
   const ask = async () => (options.service === "" ? [] : client.services(options.service));
   const providers = new Set(
     (await untilAborted(AbortSignal.timeout(1_000), ask).catch(() => [])).map(({ node }) => node),
@@ -61,7 +61,7 @@ function describeWayBack(
   const changed = results.filter((result) => ["ended", "unknown", "no-record"].includes(kindOfResult(result)));
   const versions = [...new Set(Object.values(deploy?.former ?? {}))];
   const back = versions.flatMap((version) => {
-    // If the members had different versions, each goes back to its own, so that a canary version does not spread.
+    // Each member goes back to the version that it had itself, so that a canary version does not spread.
     const own = versions.length > 1 ? changed.filter(({ node }) => deploy?.former?.[node] === version) : results;
     const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
     return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];

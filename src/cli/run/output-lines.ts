@@ -20,7 +20,7 @@ export class LabelledOutput {
     this.width = nodes.reduce((width, node) => Math.max(width, escapeUnprintable(node).length), 0);
   }
 
-  /** Puts the member's name before each line. */
+  /** Prints a member's output, with the member's name before each line. */
   print(node: string, text: string): void {
     const label = `${escapeUnprintable(node).padEnd(this.width)} | `;
     const whole = text.replace(/\r\n?/g, "\n").replace(/\n$/, "");
@@ -36,8 +36,8 @@ export class LabelledOutput {
   }
 
   /**
-   * Returns a line with its colours. Resets the style at the end, so that it cannot affect the names or other members'
-   * lines, and resumes it on this member's next line.
+   * Returns a line with its colours. The style is reset at the end of the line, so that member names and other members'
+   * output stay unaffected. This member's next line resumes the style.
    */
   private inColour(node: string, line: string): string {
     const before = this.carried.get(node) ?? "";
@@ -55,8 +55,8 @@ export class LabelledOutput {
 const escapes = new Map<string, string>();
 
 /**
- * Escapes control characters except tabs and line feeds. For speed, it caches the escapes and replaces repeats at once,
- * because binary output has millions of control characters, often in a row.
+ * Escapes control characters except tabs and line feeds. Binary output has millions of them, often in a row. So for
+ * speed, the escapes are cached, and repeats of one character are replaced in one step.
  */
 function escapeControls(text: string): string {
   return text.replace(/([^\P{Cc}\n\t])\1{0,255}/gu, (row, character: string) => {

@@ -29,7 +29,7 @@ export function describeCheckedUrls({ urls = [] }: RunReport): string[] {
   );
 }
 
-/** Returns a command line for a shell. It leaves out the RPC key. */
+/** Returns the `serf` command line with these flags and arguments, quoted for a shell and without the RPC key. */
 export function formatRunCommand(
   declarations: OptionDeclarations,
   given: OptionSource,
@@ -47,7 +47,7 @@ export function formatRunCommand(
   return [`serf ${command}`, ...flags, ...terminator, ...args.map(shellWord)].join(" ");
 }
 
-/** Returns an RE2 expression that matches only this name. It has no character that could end a shell's quotes. */
+/** Returns an RE2 expression that matches only this name. No character in the result can end a shell's quotes. */
 export function exactly(name: string): string {
   return name.replace(/[^\p{L}\p{N}_/:@-]/gu, (found) =>
     found === "." ? "\\." : `\\x{${found.codePointAt(0)!.toString(16)}}`,

@@ -11,7 +11,6 @@ import {
 
 const minuteMs = 60_000;
 
-/** The flags of `serf simulate`. */
 export const simulateOptions = {
   nodes: {
     type: integer(2, 2_000),

@@ -5,7 +5,7 @@ import { explainFileFailure } from "../../host/files/file-failure.ts";
 import type { Observations } from "../../simulator/observations.ts";
 import { type PlotColours, type PlotLine, renderPlot } from "./plots.ts";
 
-/** Runs that form one line in each plot. */
+/** The simulation runs that are drawn together as one line in each plot. */
 export interface Series {
   readonly name: string;
   readonly observations: readonly Observations[];
@@ -37,7 +37,7 @@ export function renderPage({
       title: "Are the member lists correct?",
       about:
         "The share of entries in the member lists of all nodes that match the real state. It drops when a node fails, until the others notice.",
-      // Plots over time only show the first run.
+      // A plot over time shows just the first simulation run of each series.
       lines: lines(agreement),
       x: "simulated time in seconds",
       y: "%",
@@ -92,7 +92,7 @@ function renderFigure({ about, lines, title, x, y }: Figure): string {
   return `<h2>${escapeHtml(title)}</h2><p class="muted">${escapeHtml(about)}</p><figure>${svg}</figure>`;
 }
 
-/** Returns a figure for events or failures, in seconds or milliseconds. Returns none without data. */
+/** Returns a plot of how fast events or failures become known, in seconds or milliseconds, or [] without data. */
 function spread(lines: readonly PlotLine[], title: string, about: string, since: string): readonly Figure[] {
   if (lines.every(({ points }) => points.length <= 1)) return [];
   const isFast = lines.every(({ points }) => points.every(([x]) => x < 1));

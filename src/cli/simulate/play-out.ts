@@ -5,7 +5,7 @@ const turnMs = 50;
 const progressMs = 200;
 
 export interface Playable {
-  /** Simulates a short time. Returns false at the end. */
+  /** Advances the simulation by a short time. Returns false when the simulation has ended. */
   advance(): boolean;
   /** The progress as one line of text. */
   progress(): string;
@@ -13,7 +13,7 @@ export interface Playable {
   stopped(): void;
 }
 
-/** Simulates to the end or until Ctrl-C. If stderr is a terminal, it shows the progress. */
+/** Simulates to the end or until Ctrl-C. Shows the progress on stderr if that is a terminal. */
 export async function playOut(what: Playable, terminal: Terminal): Promise<void> {
   let isInterrupted = false;
   terminal.onInterrupt(() => {

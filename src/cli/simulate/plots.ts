@@ -15,7 +15,7 @@ export interface PlotLine {
 export interface PlotAxes {
   readonly x: string;
   readonly y: string;
-  /** Whether the values are percentages. They are drawn in steps from 0 to 100, and the axis has no name. */
+  /** Whether the y values are percentages. If so, lines are step curves, and the unnamed y axis ends at 100. */
   readonly isShare?: boolean;
 }
 
@@ -29,7 +29,7 @@ export interface PlotColours {
   readonly lines: readonly string[];
 }
 
-/** The colours of an image outside a page. */
+/** The default colours, for a standalone image that cannot use the CSS variables of a page. */
 const onWhite: PlotColours = {
   back: "#ffffff",
   text: "#1b1f24",

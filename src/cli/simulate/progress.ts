@@ -8,7 +8,7 @@ export const phases: Readonly<Record<ForecastPhase, string>> = {
   done: "done",
 };
 
-/** The time left is shown only after this time, because earlier estimates are not reliable. */
+/** How long the simulation runs before the time left is shown. Earlier estimates are not reliable. */
 const firstEstimateMs = 2_000;
 
 /** Returns a function that describes the share of the work that is done: "42 %, about 13 s left". */

@@ -1,4 +1,4 @@
-/** Runs `serf simulate`. Only this command loads it, because it includes the simulator and the charts. */
+/** Runs `serf simulate`. No other command loads this module, which includes the simulator and the charts. */
 
 import { SerfError } from "../../base/errors.ts";
 import { indentedJson } from "../../base/go/json.ts";
@@ -22,7 +22,7 @@ import { compareSettings } from "./versus.ts";
 /** The exit code after Ctrl-C. As in shells, it is 128 plus the number of SIGINT. */
 const interruptedExitCode = 130;
 
-/** The results of a run, ready to print. */
+/** The results of a simulation, ready to print. */
 interface Outcome {
   readonly title: string;
   readonly text: string;

@@ -16,7 +16,7 @@ import { playOut } from "./play-out.ts";
 import { estimateTimeLeft } from "./progress.ts";
 import { toForecastOptions } from "./settings.ts";
 
-/** The options that apply to both settings. */
+/** The options that -versus cannot change, because they apply to both sides of the comparison. */
 const commonOptions = ["versus", "seeds", "seed", "scenario", "html", "format"];
 
 const kilobytes = (bytes: number) => `${(bytes / 1_000).toFixed(2)} kB/s`;

@@ -14,7 +14,7 @@ export const agentLost = "the connection to the local agent was lost";
 
 /**
  * Sends the request, and resolves with the member's result record. `receive` gets the records that come before it.
- * Never rejects. The link must not reconnect, because it would send the request again.
+ * Never rejects. The link must not reconnect, because a reconnect would send the request again.
  */
 export function askMember(
   link: Pick<AgentLink, "open">,

@@ -14,7 +14,7 @@ export interface Patience {
   sleep(ms: number): Promise<boolean>;
 }
 
-/** Asks a target for its result after contact was lost. The result has only the output that the caller lacks. */
+/** Asks a target for its result after contact was lost. The result omits output that the caller already has. */
 export async function awaitResult(
   side: SideLink,
   request: RunRequest,

@@ -32,9 +32,8 @@ const failureMsMax = 15_000;
 const watchFailureMs = 500;
 
 /**
- * The connections of a run to the local agent. An agent answers the requests of one connection in order. So questions
- * to consumers use `toConsumers`: a consumer that does not answer must not delay the renewals of reservations on
- * `side`.
+ * The connections of a run to the local agent. The agent answers each connection's requests in order. So consumers are
+ * asked over `toConsumers`, where a silent consumer cannot delay the renewals of reservations on `side`.
  */
 interface RunLinks {
   readonly connection: RpcConnection;
@@ -60,9 +59,9 @@ export class CalledRun {
   private request: RunRequest;
   private problem: string;
   private proof: DeployProof | undefined;
-  /** The results of members that came to match during the run. */
+  /** The results of members that began to match the run's selection only after the run had started. */
   private latecomers: readonly RunResult[] = [];
-  /** The number of targets that were ok, and have failed since. */
+  /** The number of targets whose result has changed from ok to failed. */
   private fallen = 0;
   /** The number of `onProgress` calls whose promise has not settled. */
   private unread = 0;
@@ -75,7 +74,7 @@ export class CalledRun {
     this.spec = spec;
     this.problem = spec.targets.problem;
     this.request = requestOf(spec);
-    // Each target that restarts waits on this signal.
+    // Lift the limit on listeners, because each restarting target adds a listener to this signal.
     setMaxListeners(0, this.left.signal);
     const deps: TargetDeps = {
       connection,
@@ -92,9 +91,8 @@ export class CalledRun {
     };
     this.consumers = new RunConsumers({
       askForRoutes: (question, members) => {
-        // A stop of the run aborts an open question. A question that begins after the stop is still asked, because the
-        // deploy must still check that the balancers take the members whose scripts have run. A restart of the local
-        // agent causes such a stop.
+        // Stopping the run, as a restart of the local agent does, aborts a pending question to the consumers. Later
+        // questions are still asked: the deploy must check that the balancers use the members whose scripts have run.
         const { signal } = this.stop.signal.aborted ? this.left : this.stop;
         const ask = () => toConsumers.use((link) => askConsumers(link, question, members));
         return untilAborted(signal, ask).catch(() => undefined);
@@ -134,7 +132,7 @@ export class CalledRun {
     const { hasBegun, results } = this;
     const areAllOk = results.length === this.targets.size && results.every(({ status }) => status === "ok");
     const hasSucceeded = this.spec.deploy !== undefined && problem === noProblem && areAllOk;
-    // If no target has a record of the run, no verdict is sent, so that the run leaves no records.
+    // Send no verdict if no target has a record of the run, because a verdict would create such records.
     return reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
   }
 
@@ -159,8 +157,8 @@ export class CalledRun {
       void this.report({ kind: "result", result });
     };
     void this.report({ kind: "targets", id: this.request.ID, nodes: targets.nodes });
-    // Failed members miss the run, but do not count against `maxFailures`. Otherwise one dead machine would block every
-    // deploy for the day that it stays in the member list.
+    // Failed members miss the run, but do not count against `maxFailures`. A dead machine stays in the member list for
+    // a day, and would otherwise block every deploy for that long.
     for (const node of targets.failed)
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
@@ -185,8 +183,8 @@ export class CalledRun {
   }
 
   /**
-   * Waits for a member that does not answer to be marked as failed, and resolves to whether that has happened in time.
-   * A machine that has just died must not stop a deploy.
+   * Resolves to whether a silent member is marked as failed within `failureMsMax`. The wait keeps a machine that has
+   * just died from stopping a deploy.
    */
   private async awaitFailure(node: string): Promise<boolean> {
     this.notify({ kind: "waiting", reason: `${node} does not answer, and may have failed` });
@@ -292,7 +290,7 @@ export class CalledRun {
     });
   }
 
-  /** Reports the members that came to match the selection during the run as skipped. No script has run there. */
+  /** Adds the result "skipped" for each member that began to match the selection during the run, and ran no script. */
   private async addLatecomers(): Promise<void> {
     const now = await this.side.use((link) => select(link, this.spec.options));
     const late = now?.nodes.filter((node) => !this.targets.has(node)) ?? [];
@@ -314,14 +312,14 @@ export class CalledRun {
   }
 
   /**
-   * Returns a sentence that names the members that the run has missed, or an empty string. The other targets save it in
+   * Returns a sentence that names the members that the run has missed, or "". The other targets save the sentence in
    * their records, because the missed members' own records cannot show that the run is incomplete.
    */
   private describeMissed(): string {
     const { deploy, targets } = this.spec;
-    // A deploy also names its skipped and unreachable targets. These may lack the service, and then a later look-up of
-    // the deploy does not ask them for their records.
-    // If the deploy has stopped after a failure, it has skipped targets on purpose, and the records show that failure.
+    // For a deploy, skipped and unreachable targets count as missed too. Such a target may lack the service, and then
+    // a later look-up of the deploy does not ask for that target's record. Targets skipped after a failure do not
+    // count, because the records already show that failure.
     const hasStopped = this.results.some(({ status }) => status === "failed" || status === "timeout");
     const isMissed = ({ status }: RunResult) => (status === "skipped" && !hasStopped) || status === "unreachable";
     const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);
@@ -364,7 +362,7 @@ export class CalledRun {
     }
   }
 
-  /** Calls `onProgress`, and pauses the connection until its promises have settled. */
+  /** Calls `onProgress`, and pauses the connection until all promises that `onProgress` has returned have settled. */
   private async report(progress: RunProgress): Promise<void> {
     if (this.unread++ === 0) this.connection.pause();
     try {

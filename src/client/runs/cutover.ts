@@ -1,6 +1,6 @@
 /**
- * The part of a start-first deploy that its script calls. It waits for the new instances and the balancers, and asks
- * the local agent to take each step of the cutover.
+ * The cutover that the script of a start-first deploy calls. This module waits for the new instances and the
+ * balancers, and asks the local agent to take each step.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -34,15 +34,15 @@ const watchMs = 200;
 /** How often the pools are checked during the drain. Each check makes every balancer connect to the new instances. */
 const watchPoolsMs = 1_000;
 const connectMsMax = 2_000;
-/** How long the last check before the end of a cutover is repeated if a balancer does not answer. */
+/** How long the cutover's final check of the pools waits for a balancer that does not answer. */
 const answerMsMax = 10_000;
-/** The command reports only waits above this time. */
+/** A wait is reported to the operator only if it lasts longer than this. */
 const quietMs = 3_000;
 
 export interface CutoverOptions {
   /** The ID of the deploy. */
   readonly id: string;
-  /** The script's SERF_RUN_TOKEN. The agent's owner needs none. */
+  /** The script's SERF_RUN_TOKEN. The user who owns the agent needs no token. */
   readonly token: string;
   /**
    * The IDs of the new instances, if the script has already started them all. If the agent does not list one of these
@@ -68,14 +68,14 @@ export type CutoverResult =
 /** Thrown if the new instances cannot take over. `perform` then moves the requests back to the old instances. */
 class Failure extends Error {}
 
-/** One cutover, as the script leads it. Its link must reconnect, because a cutover outlasts a restart of the agent. */
+/** One cutover, led by the deploy's script. `link` must reconnect, because a cutover outlasts an agent's restart. */
 export class CalledCutover {
   private readonly link: AgentLink;
   private readonly options: CutoverOptions;
   private readonly warnings: string[] = [];
   private readonly beganMs = performance.now();
   private noted = "";
-  /** The pools as they were when old and new instances served. */
+  /** The pools as last seen while both the old and the new instances were serving. */
   private view: PoolsView = { pools: [], unknown: [], behind: [] };
   /** The keys of the old and new instances whose check fails, from the agent's last `CutoverStatus`. */
   private down: readonly string[] = [];
@@ -90,7 +90,7 @@ export class CalledCutover {
     return this.take("look");
   }
 
-  /** Moves the requests to the new instances. In a deploy in place, it only waits for their checks. Never rejects. */
+  /** Moves the requests to the new instances. A deploy in place just awaits their checks. Never rejects. */
   async perform(): Promise<CutoverResult> {
     let status: CutoverStatus | undefined;
     try {
@@ -106,7 +106,7 @@ export class CalledCutover {
 
   private awaitChecks(first: CutoverStatus): Promise<CutoverStatus> {
     return this.until(first, async ({ fresh, problem }) => {
-      // The agent has just listed the containers. So if it lacks an ID of `newIds`, waiting will not help.
+      // The agent has just listed the containers. So if its list lacks an ID of `newIds`, waiting will not help.
       const isListed = (id: string) => fresh.some((one) => one.id === id);
       if (this.options.newIds?.every(isListed) === false) throw new Failure(problem);
       return problem === noProblem ? undefined : { reason: problem };
@@ -125,8 +125,8 @@ export class CalledCutover {
   }
 
   /**
-   * Waits until every balancer can update its servers, before the new instances get a request. It does not wait in a
-   * repair, where all old instances are down.
+   * Waits until every balancer is able to update its pools. This comes before the new instances get any request. The
+   * wait is skipped if all old instances are down.
    */
   private async awaitFollowing(ready: CutoverStatus, consumers: RunConsumers): Promise<void> {
     if (this.isRepair(ready)) return;
@@ -146,7 +146,7 @@ export class CalledCutover {
     await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
   }
 
-  /** Waits while the DNS zone has both the old and the new instances, so that DNS clients learn of the new ones. */
+  /** Leaves the old and the new instances in the DNS zone together until DNS clients have learned of the new ones. */
   private async awaitDns({ minimumMs }: CutoverTimes): Promise<void> {
     const overlapMs = dnsOverlapMs(this.view, minimumMs || deployDrainMsDefault);
     if (overlapMs >= quietMs) this.options.say("Waiting: the clients of DNS must learn of the new instances");
@@ -158,13 +158,13 @@ export class CalledCutover {
   }
 
   /**
-   * Drains the old instances. Fails if a new instance goes down meanwhile: its own check fails, or a pool that sent it
-   * requests cannot reach it any more.
+   * Drains the old instances. Fails if a new instance goes down meanwhile. That means a failing check of the instance,
+   * or a pool that has sent requests to the instance and now cannot reach it.
    */
   private async drainOld(status: CutoverStatus, consumers: RunConsumers, minimumMs: number) {
     const { fresh, node, old } = status;
-    // The agent drains an old instance by putting it into maintenance, but only if a new instance serves. So old
-    // instances that still serve count too. The remaining old instances get no requests, and need no drain.
+    // Wait for the old instances that are in maintenance, which is how the agent drains them. Also wait for those that
+    // still serve, because the agent drains them only if a new instance serves. Other old instances get no requests.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
     const instances = { drained, others: fresh, isDown: this.isDown };
     let lookedMs = performance.now();
@@ -220,15 +220,13 @@ export class CalledCutover {
     return old.length > 0 && old.every(this.isDown);
   }
 
-  /**
-   * Puts the old instances back into their pools. If the new instances may have requests, it waits for these to end.
-   */
+  /** Puts the old instances back into their pools, and waits for any requests at the new instances to end. */
   private async retreat(cause: string): Promise<CutoverResult> {
     const before = await this.take("look");
     const status = await this.take("retreat");
     const { sourceProblem, fresh, node, old, plan } = status;
     const reason = `${cause}${sourceProblem && ` (${sourceProblem})`}`;
-    // The agent drains the new instances only if an old instance serves. Otherwise they stay in their pools.
+    // The agent drains the new instances only if an old instance serves. Otherwise the new instances stay in pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
     const mayHaveRequests = before.plan?.phase !== "holding" && drained.length > 0;
     if (!plan?.asks || !mayHaveRequests) return { kind: "failed", reason };
@@ -240,8 +238,8 @@ export class CalledCutover {
   }
 
   /**
-   * Polls the cutover's status until `whyWait` returns undefined. Throws a Failure after `-health-timeout`, which
-   * counts from the start of the cutover and so covers all its waits together.
+   * Polls the cutover's status until `whyWait` returns undefined. Throws a Failure after `-health-timeout`. That limit
+   * counts from the start of the cutover, so all waits of the cutover share it.
    */
   private async until(
     first: CutoverStatus,
@@ -266,7 +264,7 @@ export class CalledCutover {
     }
   }
 
-  /** Repeats a step until the agent is in the phase. The agent takes a step only while all new instances are ready. */
+  /** Requests `step` until the cutover is in `phase`. The agent takes a step only if all new instances are ready. */
   private async advance(step: CutoverStep, phase: CutoverPhase): Promise<CutoverStatus> {
     for (const beganMs = performance.now(); ; await sleep(pollMs)) {
       this.failIfAborted();
@@ -318,8 +316,8 @@ export class CalledCutover {
 
 /**
  * Fails if a balancer that took part in the last cutover still accepts connections, but its plugin has not answered.
- * Its port is probed, because no tag announces a balancer whose agent is 0.6.0, whose member's tags are full, or whose
- * plugin is disabled.
+ * The balancer's port is probed, because tags do not announce every balancer. The tag is missing if the agent is 0.6.0,
+ * the member's tags are full, or the plugin is disabled.
  */
 async function refuseUnannounced({ formerFronts }: CutoverStatus, consumers: RunConsumers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));

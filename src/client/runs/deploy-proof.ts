@@ -40,19 +40,19 @@ interface ProofDeps {
   nowMs(): number;
   /** See `RunConsumers.look`. */
   lookAtPools(instances: readonly ListedInstance[], owner?: string): Promise<PoolsView>;
-  /** The instances of all members that count in the deploy. */
+  /** Returns the deployed service's instances on all members. */
   instances(): readonly ListedInstance[];
   keepsServing?(node: string): boolean;
-  /** The pools that used the target before an earlier deploy, and have not sent it requests since. */
+  /** The pools that stopped sending requests to the target in an earlier deploy, and have not resumed. */
   inheritedPools?(node: string): readonly FormerPool[];
   warn(text: string): void;
 }
 
 export class DeployProof {
   private readonly deps: ProofDeps;
-  /** By member: the pools that sent it requests before its script. */
+  /** By member name: the pools that sent requests to the member before the deploy's script ran there. */
   private readonly expected = new Map<string, readonly FormerPool[]>();
-  /** By member: when its own checks were first known to pass again. */
+  /** By member name: when the member's own checks were first seen to pass after the deploy's script. */
   private readonly healthyMs = new Map<string, number>();
   private readonly proved = new Set<string>();
 
@@ -60,15 +60,15 @@ export class DeployProof {
     this.deps = deps;
   }
 
-  /** Records the pools that use a member. Call it before the member's script. */
+  /** Records the pools that send requests to a member. Call this before the deploy's script runs on that member. */
   expect(node: string, { pools }: PoolsView): void {
     const former = pools.filter((pool) => serversOf(pool, node).some(getsRequests));
     this.expected.set(node, former.map(toFormerPool));
   }
 
   /**
-   * Returns the pools that must send requests to the member again after its script. They include the pools that have
-   * rejected it after an earlier deploy, although these do not use it now.
+   * Returns the pools that must send requests to the member again after its script. These include the pools that have
+   * rejected the member ever since an earlier deploy.
    */
   formerPoolsOf(node: string): FormerPool[] {
     const pools = [...(this.deps.inheritedPools?.(node) ?? []), ...(this.expected.get(node) ?? [])];
@@ -76,8 +76,8 @@ export class DeployProof {
   }
 
   /**
-   * Whether the member needs no further confirmation from the balancers. A member that is skipped because it already
-   * has the version needs none, unless a pool has not used it again since the deploy of that version.
+   * Whether the member needs no further confirmation from the balancers. True for a member that is skipped because it
+   * already has the version, unless a pool dropped the member in that version's deploy and has not taken it back.
    */
   isProved(node: string): boolean {
     if (this.proved.has(node)) return true;
@@ -87,7 +87,7 @@ export class DeployProof {
 
   /**
    * For a member whose own checks pass: resolves to the reason why the deploy must still wait for the balancers.
-   * Resolves to undefined once each pool that used the member before its script sends it requests again.
+   * Resolves to undefined once the member gets requests again from each pool that used it before the script.
    */
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
     const { keepsServing, limitMs, lookAtPools, nowMs } = this.deps;
@@ -95,7 +95,7 @@ export class DeployProof {
     if (instances.some(({ reason }) => isServiceDrain(reason))) return { reason: "its drain has not ended" };
     if (!this.healthyMs.has(node)) this.healthyMs.set(node, nowMs());
     const ageMs = nowMs() - this.healthyMs.get(node)!;
-    // A grace period for the balancers lasts at most half the time limit, so that it cannot fail the deploy by itself.
+    // Cap each grace period for the balancers at half the time limit, so that the period alone cannot cause a timeout.
     const isWithin = (ms: number) => ageMs < Math.min(ms, limitMs / 2);
     const serving = instances.filter((one) => one.serving);
     const view = serving.length > 0 ? await lookAtPools(serving, node) : { behind: [], pools: [], unknown: [] };
@@ -103,7 +103,7 @@ export class DeployProof {
     const owed = keepsServing?.(node) ? formerPools : await this.withoutNewLeaders(formerPools, view);
     const whyNotIn = (pool: Pool): ConsumerNote | undefined => {
       const { kind, member, name, problem, consumer, servers } = pool;
-      // After a deploy in place, the last result of the balancer's own check can still be that of the former version.
+      // After a deploy in place, the balancer's last check may still have tested the former version.
       const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
       if (mayBeStale && !keepsServing?.(node)) return { member, consumer, reason: "waits for its own check" };
       if (isWithin(followMsMax) && servers.some(isPending)) return whyNotTaken(pool, servers);
@@ -111,8 +111,8 @@ export class DeployProof {
       if (!isOwed || pool.isStopped || servers.some(takes)) return undefined;
       if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
       // The pool has no active server of this member. That can be right: the new version may belong in another pool, or
-      // the operator's own template may omit it. So after the grace period, the deploy waits only if the balancer's
-      // plugin reports a problem.
+      // the operator's own template may omit the member. So after the grace period, the deploy waits only if the
+      // balancer's plugin reports a problem.
       const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== noProblem);
       return mayLack ? { member, consumer, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
@@ -130,8 +130,8 @@ export class DeployProof {
   }
 
   /**
-   * Returns the former pools, except those whose leader has changed. Such a pool rejects the deployed member, and sends
-   * its requests to a former standby. The second argument is the view of the deployed member's instances.
+   * Returns `formerPools` without the pools that have failed over. Such a pool rejects the deployed member, its former
+   * leader, and sends requests to a former standby. `pools` shows the deployed member's instances.
    */
   private async withoutNewLeaders(formerPools: readonly FormerPool[], { pools }: PoolsView) {
     const rejecting = new Set(pools.filter(({ servers }) => servers.some(isUnreachable)).map(describePool));
@@ -147,7 +147,7 @@ export class DeployProof {
     return formerPools.filter((one) => !hasNewLeader(one));
   }
 
-  /** Warns of a deployed member that no pool sends requests to. Its `ok` does not show that the version works. */
+  /** Warns if no pool uses a deployed member. The member's status "ok" then does not prove that the version works. */
   private warnIfShutOut(node: string, { pools }: PoolsView): void {
     const notes = pools.flatMap((pool) => whyNotTaken(pool, pool.servers) ?? []);
     const isUsed = pools.some(({ servers }) => servers.some(getsRequests));
@@ -165,8 +165,8 @@ function toFormerPool(pool: Pool): FormerPool {
 }
 
 /**
- * For the end of a deploy, with a view of all serving instances: returns why clients may not get the new version. Only
- * a balancer's own answer counts as proof that they get it. DNS, files and programs do not test an instance.
+ * Returns why clients may not reach the new version at the end of a deploy. `view` must cover all serving instances.
+ * Only a balancer can prove that an instance is reachable, because DNS, files and programs do not test instances.
  */
 export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obstacle | undefined {
   const targets = new Set(deployed);
@@ -176,17 +176,17 @@ export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obst
   const whyNotServed = (pool: Pool): ConsumerNote | undefined => {
     const isStuck = pool.problem !== noProblem && isEmpty(pool) && pool.servers.some(isPending);
     if (isStuck) return whyNotTaken(pool, pool.servers);
-    // Missing servers do not count here. Unless the plugin reports a problem, the operator is holding them back.
+    // Ignore servers that the pool lacks. Unless the plugin reports a problem, the operator has left them out.
     const tested = pool.servers.filter((server) => server.use !== "missing" && targetsOf(server).length > 0);
     if (pool.kind !== "balancer" || tested.some(takes)) return undefined;
-    // A member that another balancer uses does not fail the deploy. This balancer is at fault, and a warning is enough.
+    // If another balancer uses the member, this pool's balancer is at fault. That needs a warning, not a failed deploy.
     const shutOut = tested.filter((server) => !targetsOf(server).some((node) => taken.has(node)));
     return whyNotTaken(pool, shutOut);
   };
   return obstacleOf([...findStranded(view), ...view.pools.flatMap((pool) => whyNotServed(pool) ?? [])]);
 }
 
-/** Names the pools of the service that have no instance which takes requests. */
+/** Returns the names of the service's pools in which no instance takes requests. */
 export function findEmptyPools({ pools, unknown }: PoolsView): string[] {
   const isOfService = ({ kind, servers, service }: Pool) =>
     kind !== "program" && (service !== "" || servers.length > 0);

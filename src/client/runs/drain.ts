@@ -6,8 +6,8 @@ import { watchWork } from "./watch-work.ts";
 
 const lookEveryMs = 200;
 /**
- * The most waits for the drain of one batch. If a target's agent restarts, its drain begins anew and needs another
- * wait. After the last wait, a target whose drain is still incomplete refuses the run.
+ * How many times a run waits for the drain of one batch. If a target's agent restarts, the target's drain begins anew
+ * and needs another wait. After the last wait, a target whose drain is still incomplete refuses the run.
  */
 const waitsMax = 3;
 
@@ -18,8 +18,8 @@ export interface DrainSteps {
   begin(node: string): Promise<number | RunResult>;
   undo(node: string): Promise<unknown>;
   /**
-   * Resolves after `minimumMs`, when the consumers send no more requests, or when the signal fires. If a consumer is stuck, it
-   * resolves to the reason why the run stops.
+   * Resolves when `minimumMs` has passed and the consumers send no more requests to `nodes`, or when the signal fires.
+   * If a consumer keeps routing to `nodes`, the result is the reason why the run stops.
    */
   waitForDrain(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;
   sleep(ms: number): Promise<unknown>;
@@ -33,7 +33,7 @@ export type DrainedBatch =
   | { readonly kind: "drained"; readonly nodes: readonly string[] }
   | { readonly kind: "undone" | "stuck"; readonly reason: string };
 
-/** Drains the targets that need it, and undoes their drain as soon as `whyUndo` returns a reason. */
+/** Drains the batch's targets that need a drain. Undoes the drain as soon as `whyUndo` returns a reason. */
 export async function drainBatch(
   batch: readonly string[],
   steps: DrainSteps,

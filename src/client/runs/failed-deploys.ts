@@ -7,12 +7,12 @@ import { isServiceDrain } from "../../services/drain-marks.ts";
 import type { SerfClient } from "../client.ts";
 import type { ListedRun } from "./types.ts";
 
-/** The most services that are looked up, because each needs a request to every member that has it. */
+/** The most services whose deploys are looked up. Each look-up sends a request to every member with the service. */
 const servicesMax = 8;
 
 export interface FailedDeploy {
   readonly service: string;
-  /** The members whose version of the service is unknown since that deploy. */
+  /** The members on which the failed deploy has left the service's version unknown. */
   readonly nodes: readonly string[];
   /** The explanation, such as "the deploy of 3 has failed (run ID). To go back: serf deploy shop 2". */
   readonly text: string;

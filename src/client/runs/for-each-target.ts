@@ -1,6 +1,6 @@
 import { forEachLimited } from "../../host/for-each-limited.ts";
 
-/** The most targets that are asked at the same time, because each uses a file descriptor of the local agent. */
+/** The most targets that are asked at the same time. Each request uses a file descriptor of the local agent. */
 const targetsAtOnceMax = 128;
 
 /** Calls `work` for the nodes in order, for a limited number at a time. */

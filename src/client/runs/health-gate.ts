@@ -33,7 +33,7 @@ import {
 
 const pollMs = 100;
 const pausePollMs = 500;
-/** The run reports only waits above this time, because gossip needs a moment after each batch. */
+/** A wait is reported only if it lasts longer than this, because gossip needs a moment after each batch. */
 const quietMs = 2_000;
 
 export interface GateDeps extends Plan {
@@ -53,7 +53,7 @@ export interface GateDeps extends Plan {
   readonly needsProof?: boolean;
   /** Checks the URLs of the deployed instances. Set only for a deploy that waits for checks. */
   readonly site?: Pick<SiteProof, "conclude" | "whyUnproved"> | undefined;
-  /** The pools that used the target before an earlier deploy, and have not sent it requests since. */
+  /** The pools that stopped sending requests to the target in an earlier deploy, and have not resumed. */
   inheritedPools?(node: string): readonly FormerPool[];
   /** The targets that are ok so far. */
   deployed(): readonly string[];
@@ -62,7 +62,7 @@ export interface GateDeps extends Plan {
   reportWait(reason: string): void;
   /** Warns that a batch will leave a pool without an instance, or that a deployed member gets no requests. */
   warn(text: string): void;
-  /** Warns of the pools that have no instance which takes requests at the end of a deploy. */
+  /** At the end of a deploy, warns of the pools in which no instance takes requests. */
   warnOfEmpty?(pools: readonly string[]): void;
 }
 
@@ -71,14 +71,14 @@ export class HealthGate {
   readonly proof: DeployProof | undefined;
   private readonly deps: GateDeps;
   private readonly tracked = new Map<string, Tracked>();
-  /** By deployed member: the tags that it had when its checks were last asked for. */
+  /** By member name: a deployed member's tags at the time when the run last fetched that member's checks. */
   private readonly askedTags = new Map<string, string>();
   private readonly awaitedResults = new Set<string>();
   private hasAskedForRoles = false;
   /** The pools as the balancers last reported them, such as when the last batch was chosen. */
   private view: PoolsView | undefined;
   private whyUnserved: WhyUnserved | undefined;
-  /** By deployed member: when it was first seen healthy. A "down" after that is a new failure, not delayed gossip. */
+  /** When each deployed member was first seen healthy. A later "down" is a new failure, not delayed gossip. */
   private readonly seenHealthy = new Map<string, number>();
 
   constructor(deps: GateDeps) {
@@ -88,14 +88,14 @@ export class HealthGate {
     this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, instances, lookAtPools }) : undefined;
   }
 
-  /** The instances that count in this run, as of the last poll of the members. */
+  /** The instances whose health this run watches, as of the last poll of the members. */
   get instances(): readonly ListedInstance[] {
     return [...this.tracked.values()].flatMap(({ member }) => countedIn(member, this.deps));
   }
 
   /**
-   * Whether the instance's own check fails, as of the last poll. Its `health` cannot show that during a drain, where it
-   * is "maintenance".
+   * Whether the instance's own check fails, as of the last poll. The field `health` cannot show that during a drain,
+   * because its value is then "maintenance".
    */
   isDown({ id, node, service }: ListedInstance): boolean {
     const announced = announcedBy(this.tracked.get(node)!.member);
@@ -167,8 +167,8 @@ export class HealthGate {
   }
 
   /**
-   * Checks the deployed members at the end. Resolves to a problem if the health cannot be known, or clients cannot get
-   * the service.
+   * Checks the deployed members at the end of the run. Resolves to a problem if their health cannot be determined, or
+   * if clients cannot reach the service.
    */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
     const { deployed, site } = this.deps;
@@ -186,7 +186,7 @@ export class HealthGate {
     return problem ?? (isStopped() ? undefined : site?.conclude(this.instances, deployed()));
   }
 
-  /** Records the state of a batch before its drain, and warns of the pools that it empties. */
+  /** Records the state of a batch before its drain, and warns if the batch leaves a pool empty. */
   private begin(batch: readonly string[], emptied: readonly string[]): void {
     const { drains, isDeploy, warn } = this.deps;
     for (const [name, one] of this.tracked)
@@ -197,16 +197,16 @@ export class HealthGate {
   }
 
   /**
-   * Chooses a batch. The balancers' pools limit it only in a run that drains. By default, a deploy to the only member
-   * of a service does not drain.
+   * Chooses a batch. The balancers' pools restrict the choice only in a run that drains. So by default they do not
+   * restrict a deploy to a service's only member, which does not drain.
    */
   private chooseAmong(all: readonly Tracked[], pending: readonly string[], size: number) {
     return chooseBatch(all, this.deps, pending, size, this.deps.drains ? this.view : undefined);
   }
 
   /**
-   * Returns an obstacle if a balancer cannot update its servers. That stops only a deploy, and not if all instances of
-   * the batch are down anyway. If the local agent has not answered, that stops every run.
+   * Returns an obstacle if the local agent has not reported the pools. In a deploy, a balancer that cannot update its
+   * servers is an obstacle too, unless all instances of the batch are down anyway.
    */
   private whyStranded(batch: readonly string[]): Obstacle | undefined {
     if (this.view === undefined) return undefined;
@@ -217,8 +217,8 @@ export class HealthGate {
   }
 
   /**
-   * Whether the batch must wait for DNS clients. It must if all members that go on serving its pools have only just
-   * returned to the DNS zone.
+   * Whether the batch must wait for DNS clients to catch up. True if the members that would take over the batch's
+   * requests have all just returned to the DNS zone.
    */
   private needsDnsOverlap({ batch, reliedOn }: Extract<NextBatch, { batch: unknown }>): boolean {
     const { drainMs = 0, keepsServing, limitMs, nowMs } = this.deps;
@@ -244,8 +244,8 @@ export class HealthGate {
   }
 
   /**
-   * Asks the members that lack the tag `role` whether a failed check has removed it, which their tags do not show.
-   * Resolves to true if it finds such a member. It asks only once in a run.
+   * Resolves to whether a failed check has removed the tag `role` from any member. Tags cannot show that, so the
+   * members without a role are asked for their checks. They are asked only once in a run.
    */
   private async findLostRoles(): Promise<boolean> {
     if (this.hasAskedForRoles) return false;
@@ -263,8 +263,8 @@ export class HealthGate {
   }
 
   /**
-   * Finds a member among `names` whose node check has no result yet. It asks only members without the tag `check`,
-   * because these may have restarted just before the run.
+   * Finds a member among `names` whose node check has no result yet. Only members without the tag `check` are asked,
+   * because such a member may have restarted just before the run.
    */
   private async findUnchecked(names: readonly string[]): Promise<string | undefined> {
     for (const name of names) {
@@ -276,7 +276,7 @@ export class HealthGate {
       }
       const hasJustEnded = this.awaitedResults.delete(name);
       if (!hasJustEnded) continue;
-      // The result is known, but the tag that shows it is still on its way.
+      // The check now has a result. Give gossip time to deliver the tag `check`, which shows that result.
       await this.deps.sleep(pausePollMs);
       return name;
     }
@@ -284,7 +284,7 @@ export class HealthGate {
   }
 
   /**
-   * Asks a member for its checks, with one retry. If both attempts fail, it returns none, and only the member's tags
+   * Asks a member for its checks, with one retry. If both attempts fail, the result is [], and only the member's tags
    * count. A run must not depend on reaching a member that is not a target.
    */
   private async checksOfBystander(node: string): Promise<readonly CheckView[]> {
@@ -293,7 +293,7 @@ export class HealthGate {
 
   /**
    * Waits until each deployed member is healthy or has failed, and `whyWait` returns undefined. If the time limit
-   * passes first, it resolves to the reason why the run stops.
+   * passes first, the result is the reason why the run stops.
    */
   private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
     const { limitMs, lookAtPools, reportWait, nowMs, sleep } = this.deps;

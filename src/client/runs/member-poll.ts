@@ -2,7 +2,7 @@ import type { AgentMember } from "../../rpc/agent-member.ts";
 import { decodeMember } from "../../rpc/views.ts";
 import type { AgentLink } from "../connection.ts";
 
-/** Reads all members with their instances, again and again. The agent sends only those that have changed. */
+/** Polls all members with their instances. The agent sends only the members that changed after the last poll. */
 export class MemberPoll {
   /** The members of the last answer, by their digests. */
   private known: ReadonlyMap<string, AgentMember> = new Map();

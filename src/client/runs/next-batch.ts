@@ -4,7 +4,7 @@
  * Each pool must keep a minimum of available instances. There are three special cases:
  * - The default minimum does not hold back a member whose services are all down, unless it has the tag `check=up`.
  * - With `-service`, a minimum above 1 applies to services, and not to roles.
- * - If at most four members would remain in a pool, the run waits until their plugin `check` has its first result.
+ * - If at most four members would remain in a pool, the run waits for the first result of `check` on each of them.
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -27,7 +27,7 @@ import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
  * The next batch, or the reason why no target can go yet.
  * - `emptied`: the services and roles whose last available instance is in the batch.
  * - `emptiedAtBalancers`: the balancers' own pools whose last available instance is in the batch.
- * - `reliedOn`: the members that go on serving the batch's pools, for each pool that keeps at most `fewMax` members.
+ * - `reliedOn`: the members that go on serving the batch's pools. Pools that keep more than `fewMax` are left out.
  */
 export type NextBatch =
   | {
@@ -52,7 +52,7 @@ interface MemberPool extends CountedPool {
 }
 
 interface BalancerPool extends CountedPool {
-  /** By member, the number of its servers that take requests. Only members that get requests are listed. */
+  /** The number of available servers that each member has in this pool. Members that get no requests are absent. */
   readonly shares: ReadonlyMap<string, number>;
 }
 
@@ -60,8 +60,8 @@ const namedMax = 3;
 const fewMax = 4;
 
 /**
- * Chooses up to `size` of the `pending` targets, which are those that have not begun. `all` includes members that are
- * not targets, because they serve too.
+ * Chooses up to `size` of the `pending` targets, whose scripts have not started. `all` also includes members that are
+ * not targets, because such members serve requests too.
  */
 export function chooseBatch(
   all: readonly Tracked[],
@@ -73,7 +73,7 @@ export function chooseBatch(
   const { service } = plan;
   const pools = countPools(all, plan, size);
   const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
-  // If no member serves the selected service, the run repairs it. The minimum of another pool must not stop that.
+  // If no member serves the selected service, the run is a repair. No other pool's minimum may block a repair.
   const isFix = service !== undefined && all.every(({ memberships }) => !memberships.get(service)?.mayServe);
   const alive = new Map(all.filter(({ member }) => member.status === "alive").map((one) => [one.member.name, one]));
   const candidates = pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b));
@@ -112,7 +112,7 @@ export function chooseBatch(
   };
 }
 
-/** Returns the pools in which a member may serve, each with the number of instances that it has without that member. */
+/** Returns the pools in which a member may be serving. `left` counts a pool's available instances on other members. */
 function poolsWithout(one: Tracked, pools: ReadonlyMap<string, CountedPool>, balancerPools: readonly BalancerPool[]) {
   const shares = new Map<CountedPool, number>();
   for (const [name, { available, mayServe }] of one.memberships) if (mayServe) shares.set(pools.get(name)!, available);
@@ -123,7 +123,7 @@ function poolsWithout(one: Tracked, pools: ReadonlyMap<string, CountedPool>, bal
   return [...shares].map(([pool, share]) => ({ pool, left: pool.available - share }));
 }
 
-/** Whether a member may go even if its pools are at the default minimum, because it gets no requests anyway. */
+/** Whether a member gets no requests anyway, and so may join the batch even if its pools are at the default minimum. */
 function needsNoMinimum(one: Tracked, { isDeploy, minAvailable }: Plan, view: PoolsView | undefined): boolean {
   if (minAvailable !== undefined) return false;
   return isBroken(one) || (isDeploy === true && view !== undefined && isShutOut(view, one.member.name));
@@ -164,13 +164,13 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
     .filter(({ kind }) => kind !== "program")
     .map((pool) => {
       const shares = countShares(pool, byName);
-      // `unlisted` counts the servers that the run has not asked about. It has asked about all serving instances, so in
-      // the pool of a service none of these works. In a pool that selects members by tag, they count as available.
+      // `unlisted` counts the servers that the run has not asked about. The run asks about all serving instances, so
+      // a service's unlisted servers are not serving. In a pool that selects by tag, unlisted servers are available.
       const others = pool.service === "" ? pool.unlisted : 0;
       const available = [...shares.values()].reduce((sum, share) => sum + share, others);
       const usual = pool.members <= 1 || (size >= targets.size && !isDeploy) ? 0 : 1;
-      // `-min-available` is meant for the whole service. A smaller pool could never meet it, so the minimum is capped
-      // at the pool's members minus one, but not below 1.
+      // `-min-available` is meant for the whole service. A pool with only part of the service could never reach that
+      // number. So the pool's minimum is capped at its number of members minus one. The cap is at least 1.
       const minimum = Math.min(minAvailable ?? usual, Math.max(1, pool.members - 1));
       const note = whyNotTaken(pool, pool.servers);
       const explain = () => (note ? ` (${describeNote(note)})` : "");
@@ -196,7 +196,7 @@ function serves({ memberships }: Tracked, pool: string): boolean {
   return memberships.get(pool)!.available > 0;
 }
 
-/** Targets that are down go first, then those that may serve, and those that do serve last. */
+/** Returns a target's place in the run's order: 0 if it is down, 1 if it may be serving, and 2 if it is serving. */
 function rankOf({ memberships }: Tracked): number {
   const all = [...memberships.values()];
   if (all.every(({ available }) => available > 0)) return 2;

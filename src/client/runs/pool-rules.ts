@@ -1,4 +1,4 @@
-/** The rules by which a run judges the balancers' pools. These functions are pure. RUNS.md has the rules as a table. */
+/** Pure functions that decide from the balancers' pools whether a run may go on. RUNS.md has the rules as a table. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -28,8 +28,8 @@ const lookEveryMsMax = 1_000;
 const dnsOverlapMsMax = 7_000;
 
 /**
- * Returns the pause between two looks at the pools. It grows with the wait, because each look makes the balancers
- * connect to the instances.
+ * Returns the pause between two polls of the pools. The pause grows with `waitedMs`, because each poll makes the
+ * balancers connect to the instances.
  */
 export function pauseAfterLook(waitedMs: number, pauseMsMin: number): number {
   return Math.min(Math.max(waitedMs, pauseMsMin), lookEveryMsMax);
@@ -76,9 +76,9 @@ function isComplete({ unknown }: PoolsView): boolean {
 }
 
 /**
- * Returns the consumers that still need the old instances. The view must have only the old instances and the new ones,
- * which are `fresh`. A pool that sends no requests to an old instance loses nothing when these stop. It only has to
- * finish adding the new instances that belong in it.
+ * Returns the consumers that still need the old instances. `view` must cover only the old instances and the new
+ * instances (`fresh`). A pool that uses no old instance loses nothing when the old instances stop. Such a pool is ready
+ * once it has added the new instances that belong in it.
  */
 export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): ConsumerNote[] {
   const endpoints = new Set(fresh.map(formatEndpoint));
@@ -97,9 +97,9 @@ export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): 
 }
 
 /**
- * Returns a function that gives the reason why a healthy instance does not count as available: no pool sends it
- * requests, although one of its pools sends requests to other instances. The pools of programs are ignored, because a
- * program does not test its instances.
+ * Returns a function that explains why a healthy instance does not count as available. That is the case if the instance
+ * gets no requests from any pool, although one of its pools uses other instances. The pools of programs are ignored,
+ * because a program does not test its instances.
  */
 export function findUnserved({ pools }: PoolsView): (instance: ListedInstance) => string | undefined {
   const keyOf = (one: ListedInstance) => `${instanceKey(one)} ${one.node}`;

@@ -1,6 +1,6 @@
 /**
- * The RPC calls of a run that older agents do not support. If an agent is too old, they resolve to a fallback value.
- * They reject for any other failure.
+ * RPC calls that a run needs, but that older agents do not support. If an agent is too old, these calls resolve to a
+ * fallback value. Any other failure makes them reject.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -19,9 +19,7 @@ export async function askConsumers(link: AgentLink, question: RouteQuestion, mem
   }
 }
 
-/**
- * Resolves to a member's checks: an empty list if it is too old to report them, or undefined if its answer is invalid.
- */
+/** Resolves to a member's checks, to [] if an agent is too old for this call, or to undefined for an invalid answer. */
 export async function askForChecks(link: AgentLink, Node: string): Promise<readonly CheckView[] | undefined> {
   try {
     return readChecks((await link.call("checks", { Node })).Checks);

@@ -1,6 +1,4 @@
-/**
- * Reads the results of runs, lists runs, and cancels them, from any client. All facts come from the targets' records.
- */
+/** Lets any client list runs, read their results and cancel them. All facts come from the targets' records. */
 
 import { noProblem, SerfError } from "../../base/errors.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
@@ -79,9 +77,9 @@ async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected)
 }
 
 /**
- * Builds the report of a run from the members' answers. Only the run's caller knew the list of targets, but each record
- * has their number, which shows whether an answer is missing. A missing answer does not matter if the caller of a
- * deploy has reported that all targets were ok.
+ * Builds the report of a run from the members' answers. Only the run's caller knew the list of targets. But each record
+ * has the number of targets, which shows whether an answer is missing. A missing answer does not matter if the caller
+ * of a deploy has reported that all targets were ok.
  */
 function reportOf(
   id: string,
@@ -97,7 +95,7 @@ function reportOf(
       ? noTarget || `No member that answered remembers the run ${id}.`
       : `The run had ${count} targets. Only ${known.length} reported it.`;
   const ofCaller = facts.find(({ Problem }) => Problem !== noProblem)?.Problem ?? noProblem;
-  // A member that cannot be asked now may still have run the script.
+  // If records are missing, a member without a record gets the status "unknown", because it may have run the script.
   const results = (isComplete ? known : answers).map(([node, record]) =>
     new MemberOutput(answers.length).conclude(node, record.Targets > 0 ? record : { ...record, Status: "unknown" }),
   );

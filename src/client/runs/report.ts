@@ -3,9 +3,7 @@ import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 
-/**
- * Returns the state of a run that is over. Targets that were skipped after an unknown result do not make it a failure.
- */
+/** Returns the state of a finished run. Targets skipped after an unknown result do not make the state "failed". */
 export function stateOf(ok: boolean, results: readonly RunResult[], isComplete = true): RunState {
   if (ok) return "ok";
   const isOpen = !isComplete || results.some(({ status }) => status === "unknown");
@@ -20,7 +18,7 @@ export function describeDeploy(
   return { service, version, former: Object.fromEntries(others.map(([node, { Version }]) => [node, Version])) };
 }
 
-/** The warning for a plain run of a handler that deploys services. */
+/** Returns the warning for using `serf run` instead of `serf deploy` with a handler that deploys services. */
 export function describePlainRun(handler: string, services: readonly string[]): string {
   const flags = handler === "deploy" ? [] : [`-handler=${handler}`];
   const service = services.length === 1 ? services[0]! : "SERVICE";

@@ -9,7 +9,7 @@ const renewMs = runReservationMs / 5;
 const renewDrainsMs = 500;
 /**
  * The most renewals under way at once for one draining target. With packet loss, a renewal on a new connection is often
- * quicker than one that waits for a retransmission.
+ * quicker than waiting for the earlier renewal to be retransmitted.
  */
 const renewalsAtOnceMax = 8;
 /** The largest batch whose targets get several renewals at once. A larger batch would need too many connections. */
@@ -42,7 +42,7 @@ export class Reservations {
     let answers = 0;
     const all = forEachTarget(this.reserved, async (target) => {
       const verdict = verdictOf(target);
-      // Waits for the renewals under way. One that arrived after the release would reserve the target again.
+      // Waits for pending renewals, because a renewal that arrived after the release would reserve the target again.
       await Promise.all(this.renewing.get(target) ?? []);
       await target.release(verdict);
       answers += 1;

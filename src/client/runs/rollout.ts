@@ -9,7 +9,7 @@ import type { HealthGate } from "./health-gate.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 import { watchWork } from "./watch-work.ts";
 
-/** A run stops after it has undone this many drains in a row, because too few instances were healthy. */
+/** A drain is undone if too few instances stay healthy. A run stops after this many undone drains in a row. */
 const drainsMax = 3;
 
 export interface RolloutSteps {
@@ -27,31 +27,31 @@ export interface RolloutSteps {
   whyStop(): string | undefined;
   /** Receives the result of each target, once. */
   settle(result: RunResult): void;
-  /** Signs the request for these targets. If it rejects, so does the rollout. */
+  /** Signs the request for these targets. A failure to sign makes the rollout reject. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
   /** Chooses the batches by health. If there is a gate, its `pause` is used in place of this interface's `pause`. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
   readonly drain?: DrainSteps | undefined;
   readonly cutovers?: CutoverSteps | undefined;
-  /** The number of targets that were ok, and have failed since. */
+  /** The number of targets whose result has changed from ok to failed. */
   fallenCount?(): number;
   /** The target that goes last, and alone. */
   readonly last?: string | undefined;
 }
 
 /**
- * The steps for start-first targets. Such a target keeps its old instances until late in its script, so the run can
- * still make it return to them, with `recall`.
+ * The steps for start-first targets. Such a target keeps its old instances until late in its script, so `recall` can
+ * still make the target return to the old instances.
  */
 export interface CutoverSteps {
   startsFirst(node: string): boolean;
-  /** Looks for finished members that have failed since. */
+  /** Looks for members that have gone down after their script succeeded. */
   watch(): Promise<void>;
   recall(node: string): Promise<void>;
   pause(): Promise<unknown>;
 }
 
-/** Asks each node to run at most once. Resolves to a problem of the whole run, or to `noProblem`. */
+/** Starts the script on each node, never twice. Resolves to a problem of the whole run, or to `noProblem`. */
 export function rollOut(nodes: readonly string[], options: RunOptions, steps: RolloutSteps): Promise<string> {
   return new Rollout(nodes, options, steps).perform();
 }
@@ -90,7 +90,7 @@ class Rollout {
   }
 
   private async tryAll(): Promise<void> {
-    // Signed for no target, the request cannot start a script. Each target can still check that it trusts the key.
+    // Sign for an empty list of targets. That cannot start a script, but lets each target check that it trusts the key.
     if (this.open.size > 0) await this.steps.sign?.([]);
     await this.askAll("try");
   }
@@ -179,7 +179,7 @@ class Rollout {
   private readonly isStopped = (): boolean => this.whyStop() !== undefined;
 }
 
-/** A share is rounded down, so that no more members are out of service than the operator allowed. */
+/** Rounds a percentage down, so that no more members are out of service than the operator allowed. */
 function batchSize(batch: RunOptions["batch"], count: number): number {
   return typeof batch === "string"
     ? Math.max(1, Math.floor((count * Number.parseFloat(batch)) / 100))

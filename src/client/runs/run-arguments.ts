@@ -97,8 +97,8 @@ export function readDeploy(
 }
 
 /**
- * Gives a run with a drain the batch size 1, because a drain of all targets at once would be an outage. Refuses a minimum
- * in a run that does not look at health.
+ * Gives a run with a drain the batch size 1, because a drain of all targets at once would be an outage. Refuses
+ * `minAvailable` in a run that does not check health.
  */
 export function withBatch(options: RunOptions): RunOptions {
   const { drainMs, batch = drainMs ? 1 : undefined, minAvailable, waitHealthy } = options;
@@ -124,7 +124,7 @@ export function checkSelection(targets: RunTargets): void {
   }
 }
 
-/** True for "", and for what "$A|$B" or "($A|$B)" becomes if a variable is unset. */
+/** Whether an expression is empty or has an empty alternative, as "$A|$B" or "($A|$B)" does with an unset variable. */
 function hasEmptyChoice(expression: string): boolean {
   const bare = expression.replace(/\\./gs, "x").replace(/^\(([^()]*)\)$/s, "$1");
   return bare

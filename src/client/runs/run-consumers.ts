@@ -1,7 +1,4 @@
-/**
- * Asks the consumers, for a run, which instances they send requests to, and whether they have stopped using the drained
- * instances.
- */
+/** Asks the consumers which instances get their requests, and whether a run's drain has taken effect. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -18,9 +15,9 @@ import { hasPort } from "../../services/instances.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
 import type { DrainReader, DrainReport, RunNotice } from "./types.ts";
 
-/** The run reports only waits above this time. Consumers normally follow sooner. */
+/** A wait is reported only if it lasts longer than this. Consumers normally react to a drain sooner. */
 const quietMs = 2_000;
-/** The most consumers in a list of the report. */
+/** The most consumers that each list in a `DrainReport` names. */
 const listedMax = 20;
 
 interface RunConsumersDeps {
@@ -35,12 +32,12 @@ interface DrainedInstances {
   readonly drained: readonly ListedInstance[];
   /** The instances that stay in their pools. */
   readonly others: readonly ListedInstance[];
-  /** Whether the check of a drained instance has found it down by now. Its requests may never end. */
+  /** Whether a drained instance now fails its check. Open requests at such an instance may never end. */
   isDown?(instance: ListedInstance): boolean;
 }
 
 export class RunConsumers {
-  /** A report for each drain, except those that the run gave up before they had an outcome. */
+  /** A report for each drain. A drain that the run gave up early has no report. */
   readonly reports: DrainReport[] = [];
   private readonly consumers: Consumers;
   private readonly deps: RunConsumersDeps;
@@ -88,8 +85,8 @@ export class RunConsumers {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
       const status = await this.consumers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
-      // If all drained instances are down, the drain does not wait for the routing to stop. That applies only to a
-      // deploy: a plain run also drains the servers of pools that select by tag, whose health is unknown.
+      // If all drained instances are down, a deploy does not wait for the routing to stop. A plain run must wait: it
+      // also drains servers in pools that select by tag, and the health of those servers is unknown.
       const isRepair = services.length > 0 && drained.every(isDown);
       return isRepair ? { ...status, routing: [] } : status;
     };

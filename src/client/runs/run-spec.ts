@@ -1,4 +1,4 @@
-/** What the caller has asked for, and the request to the targets that follows from it. */
+/** Holds the arguments of a run, and builds the request to the targets from those arguments. */
 
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";

@@ -1,6 +1,6 @@
 /**
- * The runs of a client. Each run has a connection of its own, for three reasons: that connection is paused while
- * `onProgress` is slow, it must never reconnect, and an agent that does not support runs closes it.
+ * The runs of a client. Each run has its own connection, for three reasons. The connection is paused while `onProgress`
+ * is slow. It must never reconnect. And an agent that does not support runs closes the connection.
  */
 
 import { onAbort } from "../../api/abort.ts";
@@ -49,7 +49,7 @@ export class Runs {
     const options = withBatch({ ...given, drainMs: usualDrain.minimumMs });
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
-      // An older agent would pass the request on as a plain run.
+      // Check the version, because an agent that does not support deploys would pass the request on as a plain run.
       if (deploy) await expectVersion(connection, "deploy", runVersions.deploys);
       for (let at = 0; at < bytes.length; at += partBytes)
         await connection.call("run-payload", { Append: true, Payload: bytes.subarray(at, at + partBytes) });

@@ -17,7 +17,7 @@ export class SideLink {
     this.connect = connect;
   }
 
-  /** Repeats the work once if its connection is lost. Resolves to undefined if the agent does not answer, or refuses. */
+  /** Runs `work`, with one retry after a lost connection. Resolves to undefined if the agent refuses or is silent. */
   use<T>(work: (connection: RpcConnection) => Promise<T>): Promise<T | undefined> {
     const attempt = async () => {
       this.connection ??= this.open();

@@ -1,6 +1,4 @@
-/**
- * Signs a request with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command.
- */
+/** Signs requests with `ssh-keygen`. This module loads on demand, because node:crypto would slow every start. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -15,7 +15,7 @@ export interface SiteProofDeps {
   warn(text: string): void;
 }
 
-/** The run reports only a wait above this time. */
+/** A wait is reported to the operator only if it lasts longer than this. */
 const quietMs = 2_000;
 
 const advice =
@@ -32,8 +32,8 @@ export class SiteProof {
   }
 
   /**
-   * Checks the URLs of a member that is back in its pools. Resolves to undefined if those that worked before the deploy
-   * still work. A member without URLs is not asked, because it can be older than 0.8.0 and not know that request.
+   * Checks the URLs of a member that is back in its pools. Resolves to undefined if each URL that worked before the
+   * deploy still works. A member without URLs is not asked, because an agent before 0.8.0 does not know the request.
    */
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof judgeFormerUrls>> {
     const urls = urlsOf(instances);
@@ -95,9 +95,9 @@ function urlsOf(instances: readonly ListedInstance[]): string[] {
 }
 
 /**
- * Returns the instance with the URL result that its target has just reported. The instance's own `urlResult` can be
- * from before the deploy. It is kept only if the answer is at its size limit and omits the URL, because a target omits
- * working URLs first.
+ * Returns the instance with the URL result that its target has just reported. The instance's old `urlResult` can be
+ * from before the deploy. That old result is kept only if `visits` is at its size limit and lacks the URL. Such a URL
+ * probably works, because a target omits working URLs first.
  */
 function withAnswer(one: ListedInstance, visits: readonly UrlVisit[] | undefined): ListedInstance {
   const { urlResult: listed, ...rest } = one;

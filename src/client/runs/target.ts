@@ -13,8 +13,8 @@ import type { SideLink } from "./side-link.ts";
 import type { RunNotice, RunProgress, RunResult } from "./types.ts";
 
 /**
- * The steps that are sent without the signature. They do not need it, and a signed request is large: it has a ticket
- * for each target.
+ * The steps that need no signature. They are sent unsigned, because a signed request has a ticket for each target and
+ * so is large.
  */
 const unsignedSteps: readonly CallerStep[] = ["renew", "revisit", "visit", "release"];
 
@@ -23,14 +23,14 @@ export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
   readonly connection: RpcConnection;
   readonly side: SideLink;
   readonly unsigned: RunRequest;
-  /** Returns the request with its signature, once it has one. */
+  /** Returns the signed request, or the unsigned request as long as the run is not signed. */
   request(): RunRequest;
   /** Stops the run, so that no more scripts start. */
   stop(reason: string): void;
   /** Whether the caller has stopped waiting. */
   hasLeft(): boolean;
   notify(notice: RunNotice): void;
-  /** Called if the handler of a plain run deploys these services on a target. */
+  /** Warns that a run which is not a deploy uses a handler that deploys these services on a target. */
   warnOfPlainRun(services: readonly string[]): void;
   report(progress: RunProgress): void;
 }
@@ -40,12 +40,12 @@ export class Target {
   /** True from the start of a drain until it is undone, the script starts, or the target has a result. */
   isDraining = false;
   result: RunResult | undefined;
-  /** For a deploy: the version that the target had, and whether it saves the new one. */
+  /** For a deploy: the target's former version, and whether the target saves the new version on disk. */
   former: RunRecord["Deployed"];
-  /** The target has a record of the run, because it has started its script or already has the version. */
+  /** Whether the target has a record of the run. True if the target has started its script or has the version. */
   hasRecord = false;
   private readonly deps: TargetDeps;
-  /** Undefined until the target has reserved its handler. Targets of 0.3.0 reserve nothing. */
+  /** Undefined until the target has reserved its handler. Targets that run serf-ts 0.3.0 reserve nothing. */
   private reservation: { readonly nonce: string; readonly sinceMs: number } | undefined;
 
   constructor(node: string, deps: TargetDeps) {
@@ -53,7 +53,7 @@ export class Target {
     this.deps = deps;
   }
 
-  /** For a deploy: the script starts new instances beside the old ones, and the target drains these itself. */
+  /** For a deploy: the script starts new instances beside the old ones, which the target itself drains. */
   get startsFirst(): boolean {
     return this.former?.StartsFirst === true;
   }
@@ -62,13 +62,13 @@ export class Target {
     return this.reservation !== undefined;
   }
 
-  /** The fields of a request that prove to the target that the sender is the caller who has reserved it. */
+  /** The request fields that prove to the target that the sender holds the target's reservation. */
   get proof(): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
     const { nonce = "", sinceMs = performance.now() } = this.reservation ?? {};
     return { HeldMs: Math.floor(performance.now() - sinceMs), Node: this.node, Nonce: nonce };
   }
 
-  /** Sets the target's result. It can replace an earlier one, if the target has gone down since. */
+  /** Sets the target's result. Called a second time if the target goes down after its first result. */
   settle(result: RunResult): void {
     this.isDraining = false;
     this.result = result;
@@ -116,7 +116,7 @@ export class Target {
     await this.askAside("undrain");
   }
 
-  /** Makes the target abort a cutover that is under way, and keep its old instances. Targets of 0.6.0 ignore this. */
+  /** Makes the target abort a cutover that is under way, and keep its old instances. serf-ts 0.6.0 ignores this. */
   async recall(): Promise<void> {
     await this.askAside("undrain");
   }
@@ -150,8 +150,8 @@ export class Target {
   }
 
   /**
-   * Makes the target request its URLs, or with "revisit" only those that worked before the deploy. Resolves to the
-   * results, or to undefined if the target does not answer.
+   * Makes the target request its instances' URLs. "revisit" requests only the URLs that worked before the deploy.
+   * Resolves to the results, or to undefined if the target does not answer.
    */
   async visit(step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined> {
     return decodeVisits(await this.askAside(step));

@@ -10,8 +10,8 @@ import { membersWithInstances } from "../instances.ts";
 import type { RunTargets } from "./types.ts";
 
 /**
- * If a member's tags are longer than this, they may have had no space for one of its services. Tags are limited to 512
- * bytes, and a part of that is reserved for check results and maintenance.
+ * If a member's tags are longer than this, a service of the member may not have fitted into the tags. Tags are limited
+ * to 512 bytes, some of which are reserved for check results and maintenance.
  */
 const roomyTagsLengthMax = 256;
 
@@ -24,17 +24,15 @@ const roomyTagsLengthMax = 256;
 type HasService = boolean | "maybe" | "blank" | SerfError;
 
 export interface Selected {
-  /**
-   * The names of the targets, sorted with web-2 before web-10. Members that are leaving or have left are not targets.
-   */
+  /** The targets' names, sorted with web-2 before web-10. Members that are leaving or have left are not targets. */
   readonly nodes: readonly string[];
   /** The targets that are marked as failed. */
   readonly failed: ReadonlySet<string>;
   /** The message if no member matches, or if a given name matches no member. Otherwise empty. */
   readonly problem: string;
-  /** Sentences about the members that are left out, although they were named, have the service or may have it. */
+  /** Sentences about members that are not targets, although they were named or may have the selected service. */
   readonly notes: readonly string[];
-  /** There is one target, and no other member is known to have its service. */
+  /** There is exactly one target, and no other member is known to have the selected service. */
   readonly isAlone?: boolean;
   /** `isAlone` is true, and the one target already has the service. */
   readonly isOnlyOwner?: boolean;
@@ -114,7 +112,7 @@ async function matchSelection(
   const matchName = (name: string) =>
     isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(link, asWhole(name));
   const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [everyone];
-  // A mistyped name among several must not pass as a complete run.
+  // If any name matches no member, select no members. Otherwise a run with a mistyped name would look complete.
   const absent = nodes.filter((_, index) => !named[index]?.some(isPresent));
   let members = absent.length > 0 ? [] : named.flat();
   for (const [tag, expressions] of Object.entries(tags)) {
@@ -140,14 +138,14 @@ function isPresent({ Status, Tags }: MemberRecord): boolean {
 }
 
 /**
- * Returns a function that judges whether a member has the service. Only a live member can be asked for its list of
- * instances. If the list of a failed or left member is unknown, the function judges by that member's tags.
+ * Returns a function that tests whether a member has the service. Only a live member can be asked for its list of
+ * instances. If the list of a failed or left member is unknown, the function uses that member's tags.
  */
 async function serviceTest(link: AgentLink, members: readonly MemberRecord[], service: string) {
   const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
   const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
-  // Tags do not show an instance that has another address or no port. If one member has such an instance of the
-  // service, a member whose list is unknown may have one too, because the instances of a service are usually alike.
+  // Tags do not show an instance that has its own address or no port. The instances of a service are usually alike. So
+  // if any member has such a hidden instance, a member with an unknown instance list may have a hidden instance too.
   const isHiddenElsewhere = [...listed.values()].some(
     ({ instances, tags }) =>
       instances?.some((one) => one.service === service) && !serviceNamesIn(tags).includes(service),
@@ -155,7 +153,7 @@ async function serviceTest(link: AgentLink, members: readonly MemberRecord[], se
   return ({ Name, Status, Tags }: MemberRecord): HasService => {
     const { instances, outdated } = listed.get(Name) ?? {};
     if (serviceNamesIn(Tags).includes(service) || instances?.some((one) => one.service === service)) return true;
-    // No agent keeps the list of a member that has left.
+    // No agent keeps the instance list of a member that has left. The tag `listTag` shows whether it had such a list.
     const isListUnknown = Status === "left" ? Object.hasOwn(Tags, listTag) : outdated !== undefined;
     if (!isListUnknown) return false;
     if (Status !== "alive") return judgeAbsent(Tags, instances !== undefined, isHiddenElsewhere);
@@ -167,7 +165,7 @@ async function serviceTest(link: AgentLink, members: readonly MemberRecord[], se
   };
 }
 
-/** Judges a member that has failed or left, if its tags lack the service and its current list is unknown. */
+/** Guesses whether a failed or left member has a service that its tags lack. Its current instance list is unknown. */
 function judgeAbsent(tags: MemberRecord["Tags"], hasFormerList: boolean, isHiddenElsewhere: boolean): HasService {
   if (serviceNamesIn(tags).length === 0) return hasFormerList ? "maybe" : "blank";
   return isHiddenElsewhere || JSON.stringify(tags).length > roomyTagsLengthMax ? "maybe" : false;
@@ -200,9 +198,7 @@ function fits(name: string, dotted: string): boolean {
   return name.length === dotted.length && [...dotted].every((letter, at) => letter === "." || letter === name[at]);
 }
 
-/**
- * Returns the agent's name. Rejects if it has not met its cluster, because a run on itself alone would look complete.
- */
+/** Returns the agent's name. Rejects until the agent has joined, because a run on that one node would look complete. */
 async function expectCluster(
   link: AgentLink,
   nodes: readonly string[],
@@ -210,8 +206,8 @@ async function expectCluster(
 ): Promise<string | undefined> {
   const stats = await link.call("stats", undefined);
   const name = stats["agent"]?.["name"];
-  // This check comes first, although a run on this node alone needs no cluster. If the members list another node under
-  // this name, the run would miss the node that they use.
+  // Even a run on this node alone must pass this check. The other members may know a different node by this node's
+  // name, and the run would miss that node.
   const unlisted = whyNotJoined({ serf: stats["serf"] });
   if (unlisted !== undefined)
     throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
@@ -220,8 +216,8 @@ async function expectCluster(
   const why = whyNotJoined(stats);
   if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
   if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
-  // The state "first" does not prove that this seed is alone. After its restart, members before 0.4.0 and members
-  // behind a partition take longer to find it than it waits for them.
+  // The join state "first" does not prove that this seed is alone. A restarted seed waits only briefly for other
+  // members. Members before 0.4.0 and members behind a partition need longer to find the seed.
   if (stats["join"]?.["state"] === "first")
     throw new SerfError(
       "AGENT_ERROR",

@@ -30,7 +30,7 @@ export interface Plan {
   readonly drains?: boolean;
   /** In a deploy, only `service` counts as a pool. */
   readonly isDeploy?: boolean;
-  /** Whether a target serves during its script, as in a start-first deploy. */
+  /** Whether a target keeps serving requests while its script runs, as in a start-first deploy. */
   keepsServing?(node: string): boolean;
   readonly whyUnserved?: WhyUnserved | undefined;
 }
@@ -38,7 +38,7 @@ export interface Plan {
 /** Returns why a balancer sends no requests to an instance that is up, or undefined. */
 export type WhyUnserved = (instance: ListedInstance) => string | undefined;
 
-/** A member's part in one pool. */
+/** What one member contributes to one pool. */
 export interface PoolMembership {
   readonly available: number;
   /**
@@ -46,7 +46,7 @@ export interface PoolMembership {
    * restart of its agent or an outdated list of instances.
    */
   readonly mayServe: boolean;
-  /** Why a balancer does not use one of its instances, which therefore does not count as available. */
+  /** Why a balancer does not use one of the member's instances. That instance does not count as available. */
   readonly unserved?: string | undefined;
 }
 
@@ -54,15 +54,15 @@ export interface Tracked {
   /** The member as last seen. Its status is "forgotten" if the agent does not list it any more. */
   readonly member: ServiceProvider;
   /**
-   * By pool name. The member stays, as down, in a pool that it has lost. Otherwise the last remaining member would look
-   * like a pool with a single server, whose default minimum is 0.
+   * The member's pools, by name. A member that drops out of a pool stays in that pool as down. Otherwise the pool could
+   * shrink to one member, and the default minimum of such a pool is 0.
    */
   readonly memberships: ReadonlyMap<string, PoolMembership>;
   readonly hasLostPool: boolean;
   /** A check of the whole node has failed. This stays true if a restart of the agent removes the tag `check`. */
   readonly isDown: boolean;
   readonly isDeployed: boolean;
-  /** For a member of the last batch: its record from before its drain. */
+  /** Set for a member of the latest batch: this same record as it was before the member's drain. */
   readonly whenChosen?: Tracked | undefined;
 }
 
@@ -70,7 +70,7 @@ export const rolePrefix = "the role ";
 const poolOfTargets = "the targets";
 const down: PoolMembership = { available: 0, mayServe: false };
 
-/** Returns the record of a member after another look at it. `isOk`: its script has succeeded. */
+/** Returns a member's record, updated from the latest poll. `isOk`: the member's script has succeeded. */
 export function observe(before: Tracked | undefined, member: ServiceProvider, plan: Plan, isOk = false): Tracked {
   const { whenChosen, hasLostPool, isDown: wasDown = false, isDeployed: wasDeployed = false } = before ?? {};
   const isAlive = member.status === "alive";
@@ -78,7 +78,7 @@ export function observe(before: Tracked | undefined, member: ServiceProvider, pl
   const isDown = hasFailedCheck(member) || staysDown;
   const isDrained = isAlive && isInDrain(member, whenChosen);
   const isDeployed = wasDeployed || (isOk && isAlive && !isDrained);
-  // In a run without a drain, a member's script may move it to other pools. Its former pools are then forgotten.
+  // In a run without a drain, the script may move the member to other pools. The former pools are then forgotten.
   const hasMoved = isDeployed && !wasDeployed && !hasLostPool && !plan.drains;
   const former = hasMoved ? [] : [...(before?.memberships.keys() ?? [])];
   const memberships = membershipsOf(member, plan, former);
@@ -95,7 +95,7 @@ export function withLostRole(one: Tracked, role: string): Tracked {
   return { ...one, memberships: new Map(one.memberships).set(rolePrefix + role, down), hasLostPool: true };
 }
 
-/** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
+/** Returns why a deployed member is not healthy, if so. Maintenance that an operator has set counts as healthy. */
 export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string | undefined {
   if (member.status !== "alive") return member.status === "forgotten" ? "not a member" : `marked as ${member.status}`;
   const instances = countedIn(member, plan);
@@ -108,15 +108,15 @@ export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string |
   return isNodeHealthy(member) && !isDown ? undefined : "it has the tag check=down";
 }
 
-/** Returns the member's instances that count in this run. A crashed program counts only in runs for its own service. */
+/** Returns the member's instances that this run watches. A crashed program is included only in runs for its service. */
 export function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
   if (isDeploy) return instancesOf(member, service!);
   return servicesOf(member).filter((one) => one.id !== crashedId || one.service === service);
 }
 
 /**
- * Whether the run has drained the member. If its tags are full, a drain looks like maintenance without a reason. That
- * counts as a drain if it began after the member was chosen.
+ * Whether the run has drained the member. If the member's tags are full, a drain looks like maintenance without a
+ * reason. Such maintenance counts as a drain if it began after the member was chosen for a batch.
  */
 function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): boolean {
   const reason = maintenanceOf(member);

@@ -5,7 +5,7 @@ import type { RunPhase, RunStatus } from "../../rpc/runs.ts";
  * empty list or expression, and `tags: {}` without `nodes`.
  */
 export interface RunTargets {
-  /** The name must match one of these. Each must match a member. */
+  /** A member's name must match one of these expressions. Each expression must match at least one member. */
   readonly nodes?: readonly string[];
   /** The tags must match all of these. "^$" selects members that lack a tag. */
   readonly tags?: Readonly<Record<string, string | readonly string[]>>;
@@ -34,7 +34,7 @@ export interface RunOptions extends RunTargets {
   readonly minAvailable?: number | undefined;
   /**
    * Takes a target out of its pools before its script, and until its checks pass. The script starts after this time at
-   * the earliest, and when the load balancers send it no more requests.
+   * the earliest, and only when the load balancers send the target no more requests.
    */
   readonly drainMs?: number | undefined;
   /** How long a drain waits for open requests to end. Default: `drainMs` if you give that, otherwise 30 seconds. */
@@ -57,8 +57,8 @@ export interface RunOptions extends RunTargets {
   /** When it fires, the run resolves at once. Running scripts continue, and their status is "unknown". */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Receives progress and live output. While a promise that it returns is pending, no more is read from the agent. If
-   * it throws or rejects, the run ends as with `signal`.
+   * Receives progress and live output. If the callback returns a promise, reading from the agent pauses until that
+   * promise settles. If the callback throws or rejects, the run ends as with `signal`.
    */
   readonly onProgress?: ((progress: RunProgress) => unknown) | undefined;
   /** Receives the updates that `onProgress` does not: waits, warnings, changes of phase and revised results. */
@@ -75,7 +75,7 @@ export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart
 
 /**
  * An update for `onNotice`. "waiting" has the reason why the run is held up. "revised" has a result that replaces an
- * earlier one, or the result of a member that came to match during the run.
+ * earlier result, or the result of a member that began to match the selection during the run.
  */
 export type RunNotice =
   | { readonly kind: "waiting" | "warning"; readonly reason: string }
@@ -107,13 +107,13 @@ export interface RunResult {
   readonly output: string;
   /** Whether the beginning of the output is missing. */
   readonly outputCut: boolean;
-  /** The time of the script and of the wait for checks. 0 if it is not known. */
+  /** How long the script and the wait for checks took together. 0 if that is not known. */
   readonly durationMs: number;
   /** What the target is doing now. Set if the status is "unknown" only because the run is under way. */
   readonly phase?: RunPhase;
 }
 
-/** A load balancer, program or member, and why it has held up a drain or could not confirm it. */
+/** A load balancer, program or member that has delayed a drain or could not confirm the drain, with the reason. */
 export interface DrainReader {
   /** Empty for the client's own agent. */
   readonly member: string;
@@ -129,14 +129,14 @@ export interface DrainReader {
 export interface DrainReport {
   readonly nodes: readonly string[];
   /**
-   * "unconfirmed": some consumers could not confirm the drain, so it only waited for its time to pass. "undone": a
-   * consumer still routed to the batch, so the drain was undone and no script has started.
+   * "unconfirmed": some consumers could not confirm the drain, so the run just waited for the drain's time to pass.
+   * "undone": a consumer still routed to the batch, so the drain was undone and no script has started.
    */
   readonly state: "confirmed" | "unconfirmed" | "undone";
   readonly durationMs: number;
   /** The requests and WebSockets that were still open at the end. */
   readonly cutRequests: number;
-  /** The consumers that are the cause if the state is not "confirmed". */
+  /** The consumers that have caused the state "unconfirmed" or "undone". */
   readonly readers: readonly DrainReader[];
   /** The consumers that have delayed the drain noticeably. */
   readonly waitedFor: readonly DrainReader[];
@@ -198,9 +198,7 @@ export interface ListedRun extends Omit<RunReport, "notes" | "drains" | "urls"> 
   readonly startedMs: number;
   /** The verified name of the request's signer. Empty if the request was not signed. */
   readonly signer: string;
-  /**
-   * The user who started the run. `from` is the caller's member. Both are the caller's own claims, and not verified.
-   */
+  /** The user who started the run. `from` is the caller's member. Both are unverified claims of the caller. */
   readonly user: string;
   readonly from: string;
 }

@@ -3,7 +3,7 @@
 import type { AgentMetric } from "../rpc/views.ts";
 import type { Family } from "./metric-family.ts";
 
-/** Prefixes of metric names that end with a variable part, each with the label that this part becomes. */
+/** Prefixes of metric names that end with a variable part, each with the Prometheus label for that part. */
 const labels: readonly (readonly [prefix: string, label: string])[] = [
   ["agent.invoke.", "script"],
   ["agent.mdns.rejected.", "reason"],

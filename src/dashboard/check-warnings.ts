@@ -15,7 +15,7 @@ export interface CheckWarning {
   readonly check: string;
 }
 
-/** Lists the checks that pass with a warning. Tags do not show warnings, so it asks the members on demand. */
+/** Lists the checks that pass with a warning. Tags do not show warnings, so the members are asked on demand. */
 export class CheckWarnings {
   private readonly pool: Pick<ConnectionPool, "use">;
   private readonly watch: Pick<ClusterWatch, "members" | "selfName" | "isSerfTs">;

@@ -50,7 +50,7 @@ export class ClusterWatch {
   onFailed: ((names: readonly string[]) => void) | undefined;
   /** Called with each new event about members, and its number in the history. */
   onMemberEvent: ((event: MemberEvent, number: number) => void) | undefined;
-  /** Counts the connections to the agent. Each new one may lead to an agent that has restarted. */
+  /** Counts the connections to the agent. A new connection can mean that the agent has restarted. */
   connection = 1;
   private readonly roster: Roster;
   private readonly instanceChanges = new InstanceChanges();
@@ -94,8 +94,8 @@ export class ClusterWatch {
   }
 
   /**
-   * Starts to follow the members' instances, and resolves when they are known. They are read over a connection of
-   * `pool`, because the agent may have to wait for them before it answers.
+   * Starts to follow the members' instances, and resolves when the instances are known. The request uses a connection
+   * of `pool`, because the agent may have to wait for instance lists before it answers.
    */
   async followInstances(pool: ConnectionPool): Promise<void> {
     this.pool = pool;
@@ -143,7 +143,7 @@ export class ClusterWatch {
     return why && `The agent ${why}.`;
   }
 
-  /** The members that were alive before a restart of the agent, and that it has not met since. */
+  /** The members that were alive before the agent restarted, and that the agent has not met again. */
   get missing(): readonly string[] {
     return this.roster.missing;
   }
@@ -331,8 +331,8 @@ export class ClusterWatch {
     this.newer = newer;
     try {
       const list = await this.cluster.members();
-      // The statistics are read after the list. If the list came over a new connection, the event stream has reported
-      // the reconnect by the time they arrive.
+      // The statistics are read after the list. If the list came over a new connection, the event stream reports the
+      // reconnect before the statistics arrive.
       this.latestStats = await this.cluster.stats();
       const current = [
         ...list.filter(({ name }) => !newer.has(name)),

@@ -1,6 +1,6 @@
 import type { SerfClient } from "../client/client.ts";
 
-/** The client's calls that can share one connection, as they delay no other call. The rest use `ConnectionPool`. */
+/** The client's calls that delay no other call, and so can share one connection. The rest use `ConnectionPool`. */
 export type Cluster = Pick<
   SerfClient,
   | "coordinate"

@@ -19,8 +19,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Runs `call` on a connection that no other call uses. An abort of `signal` closes the connection, so no more
-   * connections are in use than callers are waiting.
+   * Runs `call` on a connection that no other call uses. An abort of `signal` closes the connection, so that a
+   * caller that gives up leaves no connection busy.
    */
   async use<T>(signal: AbortSignal, call: (client: SerfClient) => Promise<T>): Promise<T> {
     while (this.idle.size === 0) {
@@ -42,12 +42,12 @@ export class ConnectionPool {
       return result;
     } finally {
       signal.removeEventListener("abort", close);
-      // A failed call's connection is not reused: agents close it for a command that they do not know.
+      // A failed call's connection is not reused: an agent closes the connection after an unknown command.
       if (!this.idle.has(client)) close();
     }
   }
 
-  /** Also ends the calls under way, because a connection would keep the process alive. */
+  /** Closes even the connections that are in use, because an open connection would keep the process alive. */
   close(): void {
     this.isClosed = true;
     for (const client of this.all) client.close();

@@ -5,8 +5,8 @@ import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
 /**
- * The most failed members that wait for their cause to be added to the history. If more fail at once, the causes of the
- * others are read only on request.
+ * The limit of the queue of failed members whose cause of failure is to be added to the history. If more members fail
+ * at once, their causes are read only on request.
  */
 const waitingMax = 32;
 const diagnosisMsMax = 30_000;
@@ -25,7 +25,7 @@ export class Diagnostics {
     this.closed = closed;
   }
 
-  /** Examines the cluster. Concurrent callers share one examination, because it asks many members. */
+  /** Examines the cluster. An examination asks many members, so concurrent callers share it. */
   diagnose(): Promise<Diagnosis> {
     const expected = this.watch.unlisted.map(({ name }) => name);
     this.diagnosis ??= this.pool
@@ -42,7 +42,7 @@ export class Diagnostics {
     return (await this.ask(name, signal).catch(() => undefined)) ?? (last && JSON.parse(last.json).event.failure);
   }
 
-  /** Adds the causes of these members' failures to the history, as a restart of the agent loses them. Never rejects. */
+  /** Adds to the history why these members failed, because the agent forgets that in a restart. Never rejects. */
   async recordFailures(names: readonly string[]): Promise<void> {
     const isBusy = this.waiting.size > 0;
     for (const name of names.slice(0, waitingMax - this.waiting.size)) this.waiting.add(name);

@@ -33,7 +33,7 @@ export function checkExposure({ hasTls, listen, token }: Exposure): Endpoint {
   );
 }
 
-/** Parses the URL at which a reverse proxy serves the dashboard, and ends it with a slash. Throws INVALID_OPTION. */
+/** Parses the URL at which a reverse proxy serves the dashboard, and adds a final slash. Throws INVALID_OPTION. */
 export function readPublicUrl(text: string): URL | undefined {
   if (text === "") return undefined;
   if (/^https?:\/\/[^/?#@]+(\/[\w.~%-]+)*\/?$/i.test(text) && URL.canParse(text))

@@ -48,10 +48,10 @@ export interface DashboardOptions extends WatchOptions {
   readonly readOnly?: boolean;
   /** Certificate and key in PEM. */
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;
-  /** The directory that keeps history and members across restarts. If it is empty, they are only in memory. */
+  /** The directory that keeps history and members across restarts. With "", both are kept only in memory. */
   readonly dataDirectory?: string;
   readonly warn?: (message: string) => void;
-  /** @internal The interval at which the balancers are asked for their pools, and the URLs are judged. */
+  /** @internal The interval at which the balancers are asked for their pools, and changes of URLs are recorded. */
   readonly surveyMs?: number;
   readonly limits?: Partial<Limits>;
 }
@@ -156,8 +156,8 @@ async function openDashboard(
     directory?.repair();
   });
   await watch.followInstances(pool);
-  // Services are judged only after the first survey of the balancers. Until then, a service with an empty pool would
-  // count as up.
+  // Outages are recorded only after the balancers have reported their pools. Until then, a service with an empty pool
+  // would count as up.
   void balancers.survey().then(() => (isInformed = true));
   const runs = new ServedRuns(cluster, watch, closed);
   void recordRuns({ cluster, runs, watch }, closed);

@@ -17,7 +17,7 @@ interface Entry {
 }
 
 /**
- * Reads the instances of the members whose tags do not show everything, when these members change.
+ * Reads a member's instances from the agent when the member changes, unless its tags describe the instances fully.
  *
  * The lists are not saved. If both the server and the agent restart, a failed or missing member has only the instances
  * that its tags show.
@@ -74,7 +74,7 @@ export class InstanceLists {
     for (const name of this.entries.keys()) if (!wanted.has(name) && this.entries.delete(name)) this.revision += 1;
     const due = [...wanted.values()].filter((member) => this.isDue(member));
     for (const status of new Set(due.map((one) => one.status))) {
-      // A pattern cannot express every name, so unusual characters become ".+". It may then match extra members.
+      // A pattern cannot express every name, so unusual characters become ".+". Extra members may then match.
       const names = due.flatMap((one) => (one.status === status ? one.name.replace(/[^\w-]+/g, ".+") : [])).join("|");
       const filter = { instances: true, status, name: names.length > patternLengthMax ? "" : `(?s:${names})` };
       const found = await pool.use(AbortSignal.timeout(callMsMax), (client) => client.members(filter));
@@ -98,8 +98,8 @@ export class InstanceLists {
     const list = { name, stamp: stampOf(member), instances, outdated };
     const isSame = old !== undefined && JSON.stringify(old.list) === JSON.stringify(list);
     const { revision, changedMs } = isSame ? old : { revision: ++this.revision, changedMs: nowMs };
-    // Such lists are polled: no event reports that a list has arrived, or that pools begin or cease to keep an
-    // instance. The longer a list stays the same, the longer the pause.
+    // A list that may change without an event is polled. No event reports that a list has arrived, or that pools begin
+    // or cease to keep an instance. The longer a list stays the same, the longer the pause.
     const mayChange = status === "failed" || outdated !== undefined || instances?.some(({ kept }) => kept);
     const dueMs = mayChange ? nowMs + Math.min(pauseMsMax, (nowMs - changedMs) / 4) : Infinity;
     this.entries.set(name, { list, revision, changedMs, dueMs });
@@ -108,9 +108,9 @@ export class InstanceLists {
 }
 
 /**
- * Whether a member's instances must be read from the agent, because its tags do not show everything. That is so if it
- * has an instance list, if it has failed, or if an instance is "starting" after a restart. In the last two cases, only
- * the agent knows whether pools keep the instances.
+ * Whether a member's instances must be read from the agent, because the member's tags do not show everything. True if
+ * the member has an instance list, has failed, or has an instance that is "starting" after a restart. In the last two
+ * cases, only the agent knows whether pools keep the instances.
  */
 export function needsList({ status, tags }: Member): boolean {
   return (

@@ -1,6 +1,5 @@
-/** Some entries of a journal, in their order. */
 export interface Batch {
-  /** How many entries the reader lost before these, because it was too slow. */
+  /** How many entries before this batch the reader lost by being too slow. */
   readonly missed: number;
   readonly first: number;
   readonly entries: readonly string[];
@@ -68,7 +67,7 @@ export class Journal {
     }
   }
 
-  /** The entries after number `after` that are there now. */
+  /** Returns the stored entries after number `after`, without waiting for new ones. */
   read(after: number, charactersMax = Number.POSITIVE_INFINITY): Batch {
     const missed = Math.max(0, this.forgotten - after);
     const first = after + 1 + missed;

@@ -1,4 +1,4 @@
-/** What the server accepts. Tests use smaller numbers. */
+/** The HTTP server's limits on requests and connections. Tests use smaller numbers. */
 export interface Limits {
   /** Bytes in a request's body. The largest payload that Serf can be configured for has 9 KB. */
   readonly bodyBytesMax: number;
@@ -8,9 +8,7 @@ export interface Limits {
   readonly connectionsMax: number;
   /** Open streams of events, logs and query answers at the same time. */
   readonly streamsMax: number;
-  /**
-   * Requests per second to one route, of all clients together. Clients without the token have a second, equal quota.
-   */
+  /** Requests per second to one route, from all clients. Clients without the token share a separate, equal quota. */
   readonly requestsPerSecond: number;
   /** The burst size of the rate limit: how many requests can come at once after a pause. */
   readonly requestsAtOnceMax: number;

@@ -11,7 +11,7 @@ export interface LogLine {
   readonly line: string;
 }
 
-/** What a reader gets: lines, or how many it lost. */
+/** A reader of the log gets either lines, or the number of lines that it has missed. */
 export type LogPart = readonly LogLine[] | { readonly missed: number };
 
 const journalLimits = { entriesMax: 2_048, charactersMax: 1_000_000 };
@@ -19,8 +19,8 @@ const journalLimits = { entriesMax: 2_048, charactersMax: 1_000_000 };
 const lingerMs = 10_000;
 
 /**
- * Shares the agent's log among any number of readers, because an agent allows each client only one subscription. It is
- * subscribed only while there is a reader.
+ * Shares the agent's log among any number of readers, because an agent allows each client only one subscription. The
+ * subscription is open only while there is a reader.
  */
 export class LogFeed {
   private readonly cluster: Pick<Cluster, "monitor" | "stats">;
@@ -98,7 +98,7 @@ async function copy(lines: AsyncIterable<string>, journal: Journal): Promise<voi
   }
 }
 
-/** Returns the level of a log line. A line without one continues an earlier line, and counts as INFO. */
+/** Returns the level of a log line. A line without a level continues an earlier line, and counts as INFO. */
 function levelOf(line: string): LogLevel {
   const [, level = ""] = /\[([A-Z]+)\]/.exec(line) ?? [];
   return parseLogLevel(level) ?? "INFO";

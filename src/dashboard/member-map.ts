@@ -53,14 +53,14 @@ export class MemberMap {
     for (const { member } of this.entries.values()) yield member;
   }
 
-  /** The JSON of each member that is chosen. */
+  /** Returns the JSON of each member that matches `choice`. */
   render(choice: MemberChoice): readonly string[] {
     const texts: string[] = [];
     for (const { member, json } of this.entries.values()) if (isChosen(member, choice)) texts.push(json);
     return texts;
   }
 
-  /** Applies an event. Returns changes only for the members that it has really changed. */
+  /** Applies an event. The returned changes omit the members that the event has left as they were. */
   apply({ kind, members }: MemberChange): readonly AppliedChange[] {
     const before = new Map(members.map(({ name }) => [name, this.get(name)]));
     const changed = members.filter((member) =>
@@ -100,8 +100,8 @@ export class MemberMap {
   }
 
   /**
-   * Stores a member, and returns whether it has changed. The agent's events carry no suspicion. So a tag update, which
-   * does not end a suspicion, keeps the old one with `keepsSuspicion`.
+   * Stores a member, and returns whether it has changed. `keepsSuspicion` keeps the stored suspicion, which the agent's
+   * events never carry. Set it for a tag update, because a tag update does not end a suspicion.
    */
   private update(member: Member, keepsSuspicion: boolean): boolean {
     const old = this.entries.get(member.name);

@@ -1,6 +1,5 @@
 import { AggregatorRegistry } from "prom-client";
 
-/** A value with its labels. */
 export interface Sample {
   readonly labels?: Readonly<Record<string, string | number | undefined>>;
   readonly value: number;

@@ -124,8 +124,8 @@ export class ClusterMetrics {
   }
 
   /**
-   * Returns the gauges of members and services. Only a member in trouble gets a series of its own, so a large healthy
-   * cluster has few.
+   * Returns the gauges of members and services. Only a member in trouble gets a time series of its own, so a large
+   * healthy cluster has few series.
    */
   private nameTroubles(): readonly Family[] {
     const { history, lists, missing } = this.watch;
@@ -134,8 +134,8 @@ export class ClusterMetrics {
     const those = (test: (member: Member) => boolean) => members.filter(test).map(({ name }) => named(name));
     const failures = history.find({ topic: ["failures"], kind: ["member-failed"], since: Date.now() - recentMs });
     const failed = failures.flatMap(({ json }): Member[] => JSON.parse(json).event.members);
-    // A missing member has failed or left, so it serves nothing and counts as left here. That applies only after the
-    // agent has joined, because until then all members are missing.
+    // A member that the restarted agent has not met again has failed or left, so it serves nothing and counts as left.
+    // That applies only after the agent has joined, because until then the agent has met no member.
     const vanished =
       this.watch.doubt === undefined ? this.watch.unlisted.filter(({ status }) => status === "alive") : [];
     const services = groupServices([
@@ -181,8 +181,8 @@ export class ClusterMetrics {
   }
 
   /**
-   * Returns the agent's telemetry, or nothing. An agent that lacks the command closes the connection, so it is asked
-   * only once.
+   * Returns the agent's telemetry, or nothing. An agent that lacks the command closes the connection, so such an agent
+   * is not asked again.
    */
   private async readTelemetry(): Promise<readonly AgentMetric[]> {
     const { isSerfTs, problem } = this.watch;
@@ -233,8 +233,8 @@ function serviceGauges(services: readonly Service[]): readonly Family[] {
 }
 
 /**
- * Returns the gauges of URLs. The answer that a URL gives is a label only of a separate metric, so that a change of the
- * answer does not restart an alert on the state.
+ * Returns the gauges of URLs. `serf_url_state` has no Prometheus label for the URL's answer, because each new answer
+ * would then restart an alert on the state. A separate metric has that label.
  */
 function siteGauges(sites: readonly Site[]): readonly Family[] {
   return [

@@ -9,7 +9,7 @@ export const flag = v.pipe(
   v.transform((text) => text === "true"),
 );
 
-/** Returns `flag` with a description. That goes before the transformation, as OpenAPI sees only the steps before it. */
+/** Returns `flag` with a description. OpenAPI ignores all steps after the transformation, so the order matters. */
 export function describedFlag(meaning: string) {
   return v.pipe(flag.pipe[0], v.description(meaning), flag.pipe[1]);
 }
@@ -31,7 +31,7 @@ const pairList = v.pipe(
   v.transform((texts) => texts.map((text) => text.split(/=(.*)/s).slice(0, 2) as [string, string])),
 );
 
-/** "role=web", several times, as an object. */
+/** Parses a repeated parameter such as "role=web" into an object. */
 export const pairs = v.pipe(
   ...pairList.pipe,
   v.transform((list) => Object.fromEntries(list)),

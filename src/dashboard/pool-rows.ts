@@ -1,4 +1,4 @@
-/** Turns the verdict on the load balancers into one row for each pool, for the page and the API. No I/O. */
+/** Turns the state of the load balancers into one row for each pool, for the page and the API. No I/O. */
 
 import type { InferOutput } from "valibot";
 import { type Balancers, explainEmptyPool } from "../services/consumers/outages.ts";
@@ -52,7 +52,7 @@ function rowOf(pool: Pool): PoolRow {
 
 function judgePool(pool: Pool): Pick<PoolRow, "state" | "reason"> {
   if (isEmpty(pool)) return { state: "down", reason: explainEmptyPool(pool) };
-  // A balancer may still have the server of an instance that is down. That instance is the trouble, not the pool.
+  // A failing server whose instance is down does not impair the pool, because the fault lies with the instance.
   const failing = pool.servers.filter((one) => isFailing(one) && one.instances.some(({ serving }) => serving));
   const note = whyNotTaken(pool, failing);
   return note ? { state: "impaired", reason: `${showPool(pool)} ${note.reason}` } : { state: "up", reason: "" };

@@ -20,8 +20,8 @@ export const surveyMsDefault = 10_000;
 const followUpMs = 1_500;
 const callMsMax = 25_000;
 /**
- * Not every balancer is announced by a tag. So each survey also asks members whether they run one: this many that were
- * never asked, and `formerMembersMax` of the others.
+ * Not every balancer is announced by a tag, so each survey also asks members whether they run a balancer. A survey asks
+ * at most this many members for the first time, and at most `formerMembersMax` members again.
  */
 const newMembersMax = 256;
 const formerMembersMax = 8;
@@ -40,7 +40,7 @@ export class PoolWatch {
    */
   private refusedConnection: number | undefined;
   private isSurveying = false;
-  /** The services that had an instance for their pools when the last survey began. */
+  /** The services that had a serving instance when the last survey began. */
   private served: ReadonlySet<string> = new Set();
   private followUpMs = Infinity;
 
@@ -56,8 +56,8 @@ export class PoolWatch {
       name: name || `of ${member}`,
       label: name === "" ? `of ${member}` : labelOf({ name, consumer: balancer, service: services[0] ?? "" }),
       reason,
-      // Names only the services that had a serving instance at the survey. For any other service, the pool was empty
-      // for lack of instances, and these may be back by now.
+      // Names only the services that had a serving instance at the survey. The pool of any other service was empty
+      // for lack of instances, and the instances may be back by now.
       services: services.filter((service) => this.served.has(service)),
     }));
     const impaired = rowsIn("impaired").map(({ reason, services: [service = ""] }) => ({ reason, service }));
@@ -67,9 +67,8 @@ export class PoolWatch {
   }
 
   /**
-   * Starts a survey ahead of the regular one in two cases. One is soon after a new trouble, which may last only for a
-   * reload. The other is when the service of an empty pool has instances again. Without this, an outage would seem
-   * longer than it was.
+   * Starts a survey early, so that an outage does not seem longer than it was. That happens soon after a pool has a new
+   * problem, which may end with the balancer's reload. It also happens when an empty pool's service is back.
    */
   followUp(served: ReadonlySet<string>): void {
     const isBack = (service: string) => served.has(service) && !this.served.has(service);
@@ -87,11 +86,11 @@ export class PoolWatch {
     const instances = members.flatMap(servicesOf);
     const serving = instances.filter((one) => one.serving);
     const question = { ...questionAbout(serving), isSurvey: true };
-    // Even with no known balancer, the agent is asked: it adds those that only its data directory remembers.
+    // The agent is asked even if no balancer is known here, because it adds the balancers saved in its data directory.
     const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
     this.found = judgeBalancers(answers, members, instances, names);
-    // A balancer that takes all services names none in its tag. If it stops answering, its pools from the last survey
-    // show which services are affected.
+    // The tag of a balancer for all services names no service. If such a balancer stops answering, its pools from the
+    // last survey show which services are affected.
     const former = this.pools;
     const known = new Set(former.map(({ reason }) => reason));
     this.pools = poolRows(this.found, (name) => {
@@ -114,7 +113,7 @@ export class PoolWatch {
       if (!isKept) hasBalancer.delete(name);
     }
     const unasked = [...alive].filter((name) => !hasBalancer.has(name)).slice(0, newMembersMax);
-    // Skips announced balancers that are already confirmed: a frozen one would delay the survey, and so the alert.
+    // Skips announced balancers that are already confirmed: a frozen balancer would delay the survey and the alert.
     const former = [...hasBalancer.keys()].filter((name) => !announced.includes(name) || !hasBalancer.get(name));
     const due = [...unasked, ...former.slice(0, formerMembersMax)];
     for (const answer of await this.ask(questionAbout([]), watch.doubt === undefined ? due : [])) {
@@ -126,7 +125,7 @@ export class PoolWatch {
     return [...new Set([...announced, ...found])];
   }
 
-  /** If the agent cannot ask the members, they count as not reached. */
+  /** Asks the named members for their pools. If the agent cannot ask them, every member counts as "silent". */
   private async ask(question: RouteQuestion, names: readonly string[]): Promise<readonly MemberRoutes[]> {
     const { connection, isSerfTs } = this.watch;
     const unreached = names.map((member): MemberRoutes => ({ member, absence: "silent", problem: "" }));
@@ -141,8 +140,8 @@ export class PoolWatch {
 }
 
 /**
- * Agents of version 0.6.0 do not send `isBalancer`. There, every plugin other than a balancer has the state "blind": it
- * cannot know where its requests go.
+ * Agents of version 0.6.0 do not send `isBalancer`. In that version, every plugin that is not a balancer has the state
+ * "blind", which means that the plugin cannot know where its requests go.
  */
 function isBalancer(consumer: Consumer): boolean {
   return consumer.isBalancer ?? (consumer.name !== programConsumer && consumer.state !== "blind");

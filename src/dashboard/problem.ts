@@ -29,7 +29,7 @@ const statusByCode: Readonly<Record<string, number>> = {
   CONNECTION_CLOSED: 503,
 };
 
-/** Returns an error's message. If a key operation failed on several members, it adds the reason of only the first. */
+/** Returns an error's message. For a failed key operation, the first member's reason is added as an example. */
 function explain(error: unknown): string {
   const { report } = error as { readonly report?: KeyReport };
   const [first] = report?.messages ?? [];

@@ -2,7 +2,7 @@ import type * as v from "valibot";
 import type { Dashboard } from "./dashboard.ts";
 import { toJson } from "./json.ts";
 
-/** A request to one route, checked. */
+/** A validated request to one route. */
 export interface RouteRequest<Q, B> {
   /** The value of `{name}` in the route's path. Empty if the path has none. */
   readonly name: string;
@@ -10,11 +10,11 @@ export interface RouteRequest<Q, B> {
   /** The checked JSON, or the bytes where the route takes a payload. */
   readonly body: B;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  /** The type of answer that the client prefers, among those of the route. */
+  /** The media type that the client prefers, among the types that the route offers. */
   readonly accepted: string;
   /** Fires when the answer is sent or the client has gone. */
   readonly signal: AbortSignal;
-  /** Counts the answer as an open stream. Throws a Problem at the limit, so call it before anything has an effect. */
+  /** Counts the answer as an open stream. Throws a Problem at the limit, so call it before any side effect. */
   openStream(): void;
 }
 

@@ -27,7 +27,7 @@ interface Cached {
   readonly list: RunList;
   readonly atMs: number;
   readonly pings: number | undefined;
-  /** The number of live members. A change shortens the cache, as a member that joins brings its own run records. */
+  /** The number of live members. If it changes, the list expires sooner, because new members bring run records. */
   readonly members: number;
 }
 

@@ -160,7 +160,7 @@ const deploy = v.optional(
   v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
 );
 
-/** If only members of 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
+/** If only members of version 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
 export const run = v.object({
   id: v.string(),
   name: v.string(),
@@ -172,7 +172,7 @@ export const run = v.object({
   warnings: v.optional(v.array(v.string())),
   startedMs: v.optional(v.number()),
   by: v.optional(v.string()),
-  /** Set while this server can keep further scripts from starting. */
+  /** Set while this server can stop the run, so that no further script starts. */
   stoppable: v.optional(v.boolean()),
   problem: v.string(),
   results: v.array(runRow),

@@ -20,7 +20,7 @@ import { explainFailure, type Run, type RunRow, summarizeRun } from "./page/run.
 import { Problem } from "./problem.ts";
 import { RunListing } from "./run-listing.ts";
 
-/** The most runs and look-ups of results at the same time. Each can hold 32 MiB of output. */
+/** The limit on concurrent runs and look-ups of results, because each of them can hold 32 MiB of output. */
 export const runsAtOnceMax = 4;
 /** How many of the server's own runs stay in memory. Older runs are read from the members. */
 const retainedMax = 16;
@@ -48,7 +48,7 @@ export class ServedRuns {
     this.cluster = cluster;
     this.watch = watch;
     this.closed = closed;
-    // Deploys are listed only from members with an instance list, which every member has from its first deploy on.
+    // Only members with an instance list are asked for deploys. A member gets that list with its first deploy.
     this.listings = {
       runs: new RunListing(cluster, {}),
       deploys: new RunListing(cluster, { tags: { [listTag]: ".+" } }),
@@ -87,7 +87,7 @@ export class ServedRuns {
       signal: this.closed,
       stopSignal: tracker.stopping.signal,
     };
-    // Reads the forgotten members before the run, because a member that returns during the run has still missed it.
+    // Read before the run: a member that the agent has forgotten misses the run even if it returns meanwhile.
     const { unlisted } = this.watch;
     const report = await this.limit(() => start(control));
     tracker.end(withUnlisted(report, unlisted, targets));
@@ -96,11 +96,11 @@ export class ServedRuns {
 
   async find(id: string): Promise<Run> {
     const known = this.retained.get(id);
-    // A retained run whose state is "unknown" is read again, because a missing result may have arrived since.
+    // A retained run whose state is "unknown" is read again, because a missing result may have arrived by now.
     if (known !== undefined && known.view.state !== "unknown") return known.view;
     const tracker = new RunTracker("", false);
     const report = await this.limit(() => this.cluster.runResult(id));
-    // Only the history shows that the run missed targets that the agent had forgotten. The members do not know it.
+    // The members' records do not show that the run missed targets that the agent had forgotten. The history does.
     const events = this.watch.history
       .find({ topic: ["runs"] })
       .map(({ json }) => JSON.parse(json).event as ClusterEvent);
@@ -119,7 +119,7 @@ export class ServedRuns {
     return this.retained.has(id);
   }
 
-  /** The runs that members remember, wherever they began. */
+  /** Lists the runs that the members remember, including runs that this server did not start. */
   list(what: "runs" | "deploys" = "runs"): Promise<RunList> {
     if (!this.watch.isSerfTs) return this.cluster.listRuns();
     return this.listings[what].get([...this.watch.members].filter(({ status }) => status === "alive").length);

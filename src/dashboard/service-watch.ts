@@ -6,9 +6,9 @@ import { judgeStanding, type Standing } from "./page/standing.ts";
 import type { PoolWatch } from "./pool-watch.ts";
 
 export const lookEveryMs = 1_000;
-/** The server spends at most this share of its time on judging services. */
+/** The server spends at most this share of its time on computing the states of the services. */
 const judgingShareMax = 0.005;
-/** The services are judged at least this often, even if that exceeds `judgingShareMax`. */
+/** The services' states are computed at least this often, even if that exceeds `judgingShareMax`. */
 const verdictAgeMsMax = 10_000;
 
 /**
@@ -18,7 +18,7 @@ const verdictAgeMsMax = 10_000;
 const confirmationsMax = 2;
 const confirmAfterMs = 300;
 
-/** Judges the services as the page does, and gives the verdicts to the log of outages. */
+/** Computes the state of each service as the page does, and passes the states to the outage log. */
 export class ServiceWatch {
   private readonly watch: ClusterWatch;
   private readonly balancers: PoolWatch;
@@ -35,7 +35,7 @@ export class ServiceWatch {
     this.closed = closed;
   }
 
-  /** Judges the services if that is due, and passes the verdicts to the outage log. Never rejects. */
+  /** Recomputes the services' states if that is due, and passes the latest states to the outage log. Never rejects. */
   async look(): Promise<void> {
     if (this.isLooking) return;
     this.isLooking = true;

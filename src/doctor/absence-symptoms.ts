@@ -1,4 +1,4 @@
-/** Judges the nodes that should be live members, and are not: failed, forgotten, or in a cluster of their own. */
+/** Finds the nodes that should be live members, but are failed, forgotten, or in a cluster of their own. */
 
 import { formatEndpoint } from "../base/address.ts";
 import type { Examination, NamedAddress } from "../rpc/examination.ts";
@@ -21,7 +21,7 @@ function failed({ agent, members, examinations }: Facts): Symptom[] {
       evidence: `${member.name} (${formatEndpoint(member)}): ${describeFailed(byName.get(member.name))}`,
     }),
   );
-  // Without network tests, the only sign that the asked agent may be cut off is that it lists all others as failed.
+  // An agent that lists all other members as failed may be cut off. Without network tests, that is the only sign.
   const isAlone = examinations.length === 0 && all.length === members.length - 1;
   const causes = `the host is down, or the network between it and ${agent} is cut, which splits the cluster`;
   const silent = all.filter(({ name }) => isAlone || isUnanswered(byName.get(name)?.path));
@@ -45,8 +45,8 @@ function describeFailed({ path, occupant }: Partial<Examination> = {}): string {
 }
 
 /**
- * Returns the members that some report names as failed or unmet, and that the asked agent does not list at all. Each
- * comes with the names of the members that reported it.
+ * Returns the members that the asked agent does not list at all, but that other members report as failed or unmet.
+ * Each returned member is paired with the names of its reporters.
  */
 function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string[]][] {
   const listed = new Set([...facts.members, ...(facts.others ?? [])].map(({ name }) => name));
@@ -60,7 +60,7 @@ function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string
   ]);
 }
 
-/** Finds failed members that only others list. The asked agent does not learn of failures from before it joined. */
+/** Finds failed members that only other agents list. An agent does not learn of failures from before it joined. */
 function failedElsewhere(facts: Facts): Symptom[] {
   return unlisted(facts, "failed").map(([{ name, address }, witnesses]) => ({
     id: "member-failed",
@@ -77,8 +77,8 @@ function forgotten({ agent, missing = [] }: Facts): Symptom[] {
 }
 
 /**
- * Finds members that others knew before a restart, and have not met since. A node that was down for long also remembers
- * members that have left meanwhile. So this is a problem only if most examined members miss the member, else a note.
+ * Finds members that other agents knew before restarting, and have not met again. Such a member may have left while an
+ * agent was down. So the finding is a problem only if most examined members report it. Otherwise it is a note.
  */
 function unmet(facts: Facts): Symptom[] {
   const alive = new Set(facts.members.flatMap(({ name, status }) => (status === "alive" ? name : [])));

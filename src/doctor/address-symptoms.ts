@@ -1,4 +1,4 @@
-/** Judges whether the address of each member leads to that member. */
+/** Finds members whose advertised address does not lead to them. */
 
 import { formatEndpoint } from "../base/address.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
@@ -34,7 +34,7 @@ export function addressSymptoms(facts: Facts): Symptom[] {
 }
 
 /**
- * Judges the members that report a better address than the one they advertise. A machine in two networks may be
+ * Finds the members that report a better address than their advertised address. A machine in two networks may be
  * reachable in both. So the advertised address counts as wrong only if the network tests fail, too.
  */
 function choices(facts: Facts): Symptom[] {
@@ -52,8 +52,8 @@ function choices(facts: Facts): Symptom[] {
     const incoming = paths.filter(({ to }) => to === name);
     const outgoing = paths.filter(({ from, tcp }) => from === name && tcp === "ok");
     const failing = incoming.filter(({ tcp, udp }) => tcp !== "ok" && tcp !== "silent" && !udp).map(({ from }) => from);
-    // HashiCorp Serf members run no tests, so `incoming` can be empty. But they send their acks to the advertised
-    // address, so it is suspect if none of this member's own UDP pings is answered.
+    // HashiCorp Serf members run no tests, so `incoming` can be empty. But they do send acks to the advertised
+    // address. So that address is suspect if none of this member's own UDP pings is answered.
     const unheard = incoming.length === 0 && outgoing.every(({ udp }) => !udp) ? outgoing.map(({ to }) => to) : [];
     if (failing.length + unheard.length === 0)
       return better.isConfigured ? [] : [{ id: "address-doubtful", members, evidence: route }];

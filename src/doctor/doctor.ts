@@ -15,8 +15,8 @@ import { judge } from "./judge.ts";
 
 export const sampleSizeDefault = 200;
 /**
- * The time limits of the two queries that find silent members. The second makes up for a lost packet. Its 0 lets the
- * agent choose the limit, because gossip needs longer in large clusters.
+ * The time limits of the two queries that find silent members. The second query makes up for a lost packet. With 0, the
+ * agent chooses the limit, because gossip needs longer in large clusters.
  */
 const queryTimeoutsMs = [1_000, 0];
 
@@ -75,8 +75,8 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
 }
 
 /**
- * Sends the question `routes` to the members that have sent a report and run serf-ts 0.6.0 or later. The `survey` goes
- * to the agent, to the members that have reported consumers, and to all announced balancers.
+ * Collects `routes` from the members that have sent a report and run serf-ts 0.6.0 or later. Then collects `survey`
+ * from the agent, from the members that have reported consumers, and from all announced balancers.
  */
 async function askConsumers(
   client: SerfClient,

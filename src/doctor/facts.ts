@@ -5,7 +5,7 @@ import { type Balancers, judgeBalancers } from "../services/consumers/outages.ts
 import type { MemberRoutes } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
 
-/** Everything that the doctor has collected. Findings are pure functions of it. */
+/** Everything that the doctor has collected. The findings are computed from these facts alone. */
 export interface Facts {
   readonly agent: string;
   /** In milliseconds since 1970. */
@@ -23,13 +23,13 @@ export interface Facts {
   /** The live members that acknowledged no test query. The queries are sent only if the agent lacks `examine`. */
   readonly silent: readonly string[];
   /**
-   * The result of `list-keys`: how many members answered, and for each key how many of them have it. Collected only if
-   * some members cannot report their keys in an examination.
+   * The result of `list-keys`: how many members answered, and how many members have each key. Collected only if some
+   * members cannot report their keys in an examination.
    */
   readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
-  /** What the balancers among the examined members say about the instances that should get requests. */
+  /** The examined balancers' reports on whether they reach the instances that should get requests. */
   readonly routes?: readonly MemberRoutes[];
-  /** All pools of the balancers. Unlike `routes`, it has no tests of servers in pools with `check=false`. */
+  /** All pools of the balancers. Servers in pools with `check=false` are tested for `routes`, but not here. */
   readonly survey?: readonly MemberRoutes[];
   /** The failed deploys whose instances are down. */
   readonly failedDeploys?: readonly FailedDeploy[];
@@ -48,7 +48,7 @@ export function isUnanswered(path: PathFacts | undefined): boolean {
 
 export type Path = PathFacts & { readonly from: string };
 
-/** Returns all network tests: those that the asked agent ran, and those in the members' reports. */
+/** Returns all network tests, from the asked agent and from the members' reports. */
 export function pathsOf(facts: Facts): Path[] {
   return [
     ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),

@@ -1,4 +1,4 @@
-/** Judges the instances of services, apart from their checks. */
+/** Finds problems with the instances of services. Failed checks are reported by `member-symptoms.ts`. */
 
 import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
@@ -33,15 +33,15 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   ];
 }
 
-/** Reports a member whose list of instances the agent could not fetch, or lacks. A pending update is normal. */
+/** Reports a member whose list of instances the agent could not fetch, or lacks. A pending update is not reported. */
 function unfetched({ instances, name, outdated }: AgentMember, agent: string): Symptom[] {
   if (outdated) return grouped("instances-unfetched", [[`${agent} cannot fetch its list: ${outdated}`, name]]);
   return outdated === "" && !instances ? grouped("instances-unexamined", [["its list has not arrived yet", name]]) : [];
 }
 
 /**
- * Reports the servers that a balancer cannot reach, but not those that are missing from its pool. A missing server may
- * be added soon, and a plugin that cannot add it has its own finding.
+ * Reports the servers that a balancer cannot reach. A server that is missing from a pool is not reported, because it
+ * may be added soon. A plugin that fails to add a server gets a separate finding.
  */
 function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Symptom[] {
   const pairs = balancerPools(viewPools(routes, alive.flatMap(servicesOf))).flatMap((pool) => {
@@ -56,8 +56,8 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
 }
 
 /**
- * Reports empty pools, and balancers that are off or do not answer. If a pool is empty only because its instances are
- * not serving, the cause decides: a failure is a problem, and a cause such as maintenance is a note.
+ * Reports empty pools, and balancers that are off or do not answer. A pool can be empty merely because no instance is
+ * serving. That is a problem if instances have failed, and a note if the cause is, for example, maintenance.
  */
 function poolSymptoms(facts: Facts): Symptom[] {
   const instances = [...facts.members, ...(facts.others ?? [])].flatMap(servicesOf);
@@ -160,8 +160,8 @@ function weightless({ members }: Facts): Symptom[] {
 }
 
 /**
- * Reports agents before 0.5.0, whose plugins miss the instances that tags do not show. Such agents do not report their
- * plugins to other members. So only the asked agent can be skipped for having no plugin that uses instances.
+ * Reports agents before 0.5.0, whose plugins miss the instances that tags do not show. The asked agent is skipped if
+ * none of its plugins uses instances. Other such agents are never skipped, because they do not report their plugins.
  */
 function missed(facts: Facts, alive: readonly AgentMember[]): Symptom[] {
   const mayRead = (name: string) =>

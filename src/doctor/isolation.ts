@@ -1,4 +1,4 @@
-/** Notices that the asked agent is the one that is cut off. Its view of the other members then says nothing about them. */
+/** Detects that the asked agent itself is cut off. Its failed tests then prove nothing about the other members. */
 
 import type { FindingId, Symptom } from "./catalog.ts";
 import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
@@ -16,10 +16,10 @@ const consequences: readonly FindingId[] = [
   "service-down",
   "url-down",
 ];
-/** Matches the errors that mean that a seed's host cannot be reached. A refused connection proves that it can. */
+/** Matches the errors for a seed whose host is unreachable. "Refused" is left out, because the host has answered. */
 const noWay = /network is unreachable|no route to host|timeout|timed out/;
 
-/** Returns the symptoms from `find`. If the agent is cut off, "agent-isolated" replaces the resulting symptoms. */
+/** Returns the symptoms from `find`. If the agent is cut off, "agent-isolated" replaces all symptoms of that fault. */
 export function explainByIsolation(facts: Facts, find: (facts: Facts) => Symptom[]): Symptom[] {
   const { agent, examinations, members } = facts;
   const own = reportsOf(facts).find(({ name }) => name === agent);
@@ -30,7 +30,7 @@ export function explainByIsolation(facts: Facts, find: (facts: Facts) => Symptom
   const tested = remote.filter(({ name }) => paths.get(name) !== undefined);
   const unreached = tested.filter(({ name }) => isUnanswered(paths.get(name)));
   const lacksSeed = own?.faults.some(({ kind, detail }) => kind === "seed-silent" && noWay.test(detail));
-  // At least two addresses must be silent. With only one, the fault is as likely on that machine as on the agent's.
+  // At least two addresses must be silent. A single silent machine is as likely to be at fault as the agent's machine.
   const reachesNone = unreached.length === tested.length && new Set(tested.map(({ address }) => address)).size > 1;
   if (offline === undefined ? !reachesNone : unreached.length === 0 && !(lacksSeed && tested.length === 0))
     return find(facts);

@@ -11,7 +11,7 @@ import { sortNames } from "./names.ts";
 import { networkSymptoms } from "./network-symptoms.ts";
 import { siteSymptoms } from "./site-symptoms.ts";
 
-/** A pure function from the facts to the findings. */
+/** Computes the findings from the facts. No I/O. */
 export function judge(facts: Facts): Diagnosis {
   const symptoms = explainByIsolation(facts, findSymptoms);
   const findings = Object.entries(catalog).flatMap(([id, kind]): Finding[] => {
@@ -29,7 +29,7 @@ export function judge(facts: Facts): Diagnosis {
   return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings };
 }
 
-/** Judges addresses, then the network, then members. Later steps omit symptoms that an earlier problem explains. */
+/** Examines addresses, then the network, then members. Later steps omit symptoms that an earlier problem explains. */
 function findSymptoms(facts: Facts): Symptom[] {
   const membersOf = (symptoms: readonly Symptom[]) =>
     new Set(symptoms.flatMap(({ id, members }) => (catalog[id].severity === "problem" ? members : [])));

@@ -1,12 +1,12 @@
-/** Judges packet loss. One path has too few pings for a verdict, so each member is judged by all of its paths. */
+/** Finds packet loss. A single path between two members has too few pings, so each member's paths are added up. */
 
 import type { Symptom } from "./catalog.ts";
 import type { Path } from "./facts.ts";
 import { listNames } from "./names.ts";
 
 /**
- * The fewest lost pings that are reported. This prevents false alarms for a member with few pings: if the network loses
- * 1 % of its packets, only one member in 3,000 loses this many of 30 pings.
+ * Loss is reported only from this many lost pings on. This prevents false alarms for a member with few pings. If the
+ * network loses 1 % of its packets, only one member in 3,000 loses this many of 30 pings.
  */
 const lostMin = 5;
 /**

@@ -1,4 +1,4 @@
-/** Judges the member list, and the reports of the members about themselves. */
+/** Finds problems in the member list, and in the members' reports about themselves. */
 
 import { isCutOff, isNodeHealthy, isProgram, lacksList, maintenanceOf } from "../base/cluster/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
@@ -7,7 +7,7 @@ import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { balancersOf, type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
-/** The lowest health score that is reported. One lost probe can raise the score by 3, and a good one lowers it by 1. */
+/** The lowest health score that is reported. A lost probe can add 3 to the score, and a good probe subtracts 1. */
 const healthScoreMin = 4;
 const queuedMin = 1_024;
 /** A member is flapping if it has failed and come back this many times. Once is an ordinary restart. */
@@ -20,7 +20,7 @@ export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): S
   return [...finders.flatMap((find) => find(facts)), ...load(facts, missesAcks)];
 }
 
-/** Reports the members in maintenance. This explains why their services are unavailable without a failed check. */
+/** Reports the members in maintenance. That explains why their services are unavailable although no check fails. */
 function maintenance({ members }: Facts): Symptom[] {
   const resting = members.filter((member) => member.status === "alive" && maintenanceOf(member) !== undefined);
   return grouped(
@@ -60,7 +60,7 @@ function faults(facts: Facts): Symptom[] {
   );
 }
 
-/** serf-ts 0.3.0 reports the version 0.1.0. The real 0.1.0 reports nothing. */
+/** serf-ts 0.3.0 wrongly reports its version as 0.1.0. The real 0.1.0 sends no report, so the two cannot clash. */
 function releaseOf(version: string): string {
   return version === "0.1.0" ? "0.3.0" : version;
 }
@@ -180,7 +180,7 @@ function versions({ examinations, members }: Facts): Symptom[] {
   });
   const protocolOf = ({ name, versions }: (typeof members)[number]) =>
     [`protocol ${versions.delegateCurrent}`, name] as const;
-  // A member is pinned if it supports a newer protocol than it is set to use. An upgrade would not help it.
+  // A member is pinned if it is set to use an older protocol than it supports. Upgrading such a member would not help.
   const newest = members.reduce((most, { versions }) => Math.max(most, versions.delegateCurrent), queryProtocolMin);
   const isPinned = ({ versions }: (typeof members)[number]) =>
     versions.delegateCurrent < Math.min(newest, versions.delegateMax);

@@ -1,4 +1,4 @@
-/** Judges the tests of the paths between members. */
+/** Finds network faults in the results of the tests between members. */
 
 import { formatEndpoint } from "../base/address.ts";
 import { closedText, refusedText } from "./address-symptoms.ts";
@@ -20,8 +20,8 @@ interface Break {
 const twoSided: readonly FindingId[] = ["udp-blocked", "tcp-blocked", "large-packets-dropped"];
 
 /**
- * `displaced` names the members whose address does not lead to them. That explains failed tests to these members, so
- * such failures are not reported again, except for "address-unreachable".
+ * `displaced` names the members whose address does not lead to them. Failed tests to these members are already
+ * explained by that, so only "address-unreachable" is reported for them.
  */
 export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
   const reports = reportsOf(facts);
@@ -36,7 +36,7 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
       .filter((to) => alive.has(to) && !known.has(pairKey(from, to)))
       .map((to): Break => ({ id: "udp-blocked", from, to, what: "packets go over TCP instead", mayBeLoss: true })),
   );
-  // Acks go to the advertised address. If that is wrong, UDP fails without being blocked.
+  // Acks go to the advertised address. If that address is wrong, UDP pings fail although UDP is not blocked.
   const reached = new Set(paths.filter(({ tcp }) => tcp === "ok").map(({ to }) => to));
   const lost = new Set(
     tested.filter(({ id, to }) => id === "address-unreachable" && !reached.has(to)).map(({ to }) => to),
@@ -46,7 +46,7 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
   const lossy = new Set(losses.flatMap(({ members }) => members));
   const touches = (names: ReadonlySet<string>, { from, to }: Break) => names.has(from) || names.has(to);
   // Packet loss also delays connections, and makes members fall back to TCP, so such breaks are not reported again.
-  // "tcp-blocked" counts as loss only if some connection to the member worked, because a firewall would stop them all.
+  // "tcp-blocked" counts as loss only if some connection to the member worked, because a firewall lets none through.
   const fitsLoss = (one: Break) =>
     one.mayBeLoss && touches(lossy, one) && (one.id !== "tcp-blocked" || reached.has(one.to));
   const breaks = [...tested, ...streams]
@@ -99,11 +99,11 @@ function judgeTcp({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
       };
 }
 
-/** Attributes each break to the end that has more of them, so that one firewall concerns one member and not all. */
+/** Blames each break on the end with more breaks, so that one member's firewall is not reported for all members. */
 function summarize(id: FindingId, breaks: readonly Break[], place: (name: string) => string): Symptom[] {
   const counts = countPartners(breaks);
   const isAtSender = ({ from, to }: Break) => twoSided.includes(id) && counts.get(from)! > counts.get(to)!;
-  // If both ends have as many breaks, the tests cannot tell them apart.
+  // If both ends have equally many breaks, either end may be at fault, so both are named.
   const isTied = (name: string, other: string) => twoSided.includes(id) && counts.get(name) === counts.get(other);
   const lines = breaks.map((one) => {
     const [name, other] = isAtSender(one) ? [one.from, one.to] : [one.to, one.from];

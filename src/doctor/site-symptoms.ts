@@ -1,4 +1,4 @@
-/** Judges the results that members get when they request the URLs of their instances. */
+/** Derives symptoms from the results that members get when they request the URLs of their instances. */
 
 import { servicesOf } from "../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../services/view/site-remarks.ts";

@@ -18,8 +18,8 @@ export interface AgentMember extends KnownInstances {
     readonly delegateCurrent: number;
   };
   /**
-   * Present while other members report that they cannot reach this one. Unless it refutes them in time, it is marked as
-   * failed. Times are in milliseconds since 1970.
+   * Present while other members report that they cannot reach this member. The member is marked as failed unless it
+   * refutes the suspicion in time. Times are in milliseconds since 1970.
    */
   readonly suspicion?: {
     readonly sinceMs: number;

@@ -11,19 +11,19 @@ export const checksUnsupported = "does not report its checks to other members";
 /** One health check of a node. */
 export interface CheckView {
   readonly name: string;
-  /** The service that it belongs to. Empty for a check of the plugin `check`. */
+  /** The service that the check belongs to. Empty for a check of the plugin `check`. */
   readonly service: string;
   /** The instance of the service, if it has an ID of its own. */
   readonly id?: string;
-  /** "starting" if it has no verdict yet. A check with a warning has passed. */
+  /** "starting" if the check has no verdict yet. A check with a warning has passed. */
   readonly state: "starting" | "up" | "warning" | "down";
-  /** The last result, such as "HTTP 503". While down: the last failure, and how often the check has passed since. */
+  /** The last result, such as "HTTP 503". While down: the last failure, and the number of passes after it. */
   readonly result: string;
-  /** The last 4 KiB of the output or HTTP body of a check that has not passed, if they say more than `result`. */
+  /** The last 4 KiB of the output or HTTP body of a check that has not passed. Absent if `result` says as much. */
   readonly output?: string;
   /** The value of the tag `role` while the check passes, if the check sets that tag. */
   readonly role?: string;
-  /** The last change of state, in milliseconds since 1970. 0 while it is starting. */
+  /** The last change of state, in milliseconds since 1970. 0 while the check is starting. */
   readonly sinceMs: number;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The RPC protocol as one table: every command with its request, its response and the records it streams. Server and
- * client both use it. Field names are those on the wire. As in HashiCorp Serf, an absent or nil field has its zero
+ * client both use it. The fields have their wire names. As in HashiCorp Serf, an absent or nil field has its zero
  * value, and unknown fields are ignored. The folder `bodies` has the larger bodies, by topic.
  */
 
@@ -20,7 +20,7 @@ export type { BodyReader };
 /** The only version of the protocol. */
 export const rpcVersion = 1;
 
-/** The errors that the server returns. The texts are those of HashiCorp Serf, because clients compare them. */
+/** The errors that the server returns. The texts match HashiCorp Serf's, because clients compare them. */
 export const rpcErrors = {
   unsupportedCommand: "Unsupported command",
   unsupportedVersion: "Unsupported IPC version",
@@ -129,7 +129,7 @@ export const commands = {
   "run-payload": runPayload,
   stats: { response: body(v.record(v.string(), textMap)) },
   stop: { request: body(v.object({ Stop: unsigned })) },
-  /** With `Missed`, the agent reports how many records it has dropped for a slow client. Only serf-ts reads it. */
+  /** With `Missed`, the agent reports how many records it has dropped for a slow client. Only serf-ts has `Missed`. */
   stream: { request: body(v.object({ Missed: flag, Type: text })), record: eventRecord },
   tags: { request: body(v.object({ DeleteTags: textList, Tags: textMap })) },
   /** Only serf-ts has this command. `Value` is the last value of a gauge, and the sum of all values otherwise. */
@@ -159,7 +159,7 @@ export function commandDeclaration(name: CommandName): CommandDeclaration {
   return commands[name];
 }
 
-/** Whether a body follows the header of a response. It also follows an error, if the server evaluated the command. */
+/** Whether a body follows the header of a response. Even an error has a body, if the server evaluated the command. */
 export function responseHasBody(command: CommandName, error: string): boolean {
   return commandDeclaration(command).response !== undefined && !errorsWithoutBody.has(error);
 }

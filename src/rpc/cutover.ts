@@ -36,15 +36,15 @@ export interface CutoverStatus {
   readonly node: string;
   readonly service: string;
   readonly healthMs: number;
-  /** Whether the deploy was started with `-force`. Agents before 0.7.0 do not send it. */
+  /** Whether the deploy was started with `-force`. Agents before 0.7.0 omit this field. */
   readonly isForced?: boolean;
-  /** No deploy of the service has succeeded on this member. Agents before 0.7.0 do not send it. */
+  /** True if no deploy of the service has succeeded on this member yet. Agents before 0.7.0 omit this field. */
   readonly isFirst?: boolean;
   readonly old: readonly ListedInstance[];
   readonly fresh: readonly ListedInstance[];
   /**
    * The keys of the instances in `old` and `fresh` whose check fails. The `health` of a drained instance may show only
-   * the drain, and hide the failure. Agents before 0.7.0 do not send it.
+   * the drain, and hide the failure. Agents before 0.7.0 omit this field.
    */
   readonly down?: readonly string[];
   /** The addresses on which balancers listened in the last cutover. They reveal balancers that no tag announces. */

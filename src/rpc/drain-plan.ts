@@ -15,7 +15,7 @@ export interface DrainPlan {
   readonly asks: boolean;
   /** The drain lasts at least this long. Except in a start-first deploy, 0 means that nothing is drained. */
   readonly minimumMs: number;
-  /** The minimum duration if a balancer cannot confirm the drain. If absent, `minimumMs` applies then, too. */
+  /** The minimum duration if a balancer cannot confirm the drain. The default is `minimumMs`. */
   readonly unconfirmedMs?: number;
   /** How long requests in progress may take to finish, counted from when no balancer routes to the instance. */
   readonly requestsMs: number;

@@ -2,7 +2,7 @@
 
 import type { Checked, pathFacts, seedList, selfReport, surroundings } from "./member-reports.ts";
 
-/** The limit on members in one request. The agent examines them at the same time. */
+/** The limit on members in one request. The agent examines all members of a request at the same time. */
 export const examinedMax = 100;
 
 export type PathFacts = Checked<typeof pathFacts>;
@@ -15,7 +15,7 @@ export type Fault = SelfReport["faults"][number];
 
 /**
  * What listens at a member's address, if connections to it are closed without an answer.
- * - `node`: another node, with the same keys and label. `name` is empty if that node advertises another address.
+ * - `node`: another node, with the same keys and cluster label. `name` is empty if it advertises another address.
  * - `hangs-up`: a listener that closes before it has received a byte, so a wrong cluster label cannot be the cause.
  */
 export type Occupant = { readonly kind: "node"; readonly name: string } | { readonly kind: "hangs-up" };
@@ -25,7 +25,7 @@ export interface Examination {
   readonly name: string;
   /** The network tests from the asked agent to the member. Absent for the agent itself and members that have left. */
   readonly path?: PathFacts;
-  /** What listens at the member's address. Present if it closed the TCP connection, and further tests identified it. */
+  /** The listener at the member's address, if it closed the TCP connection and further tests have identified it. */
   readonly occupant?: Occupant;
   readonly report?: SelfReport;
   /** The member lists of this member's `outsideSeeds`, except for seeds that another member has examined. */

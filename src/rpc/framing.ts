@@ -1,6 +1,6 @@
 /**
  * RPC messages are MessagePack maps in sequence, without length prefixes: a header, then a body for some commands.
- * `FrameReader` finds the end of each map while it arrives. So msgpackr only decodes frames that are complete and
+ * `FrameReader` finds the end of each map as bytes arrive. So msgpackr only decodes frames that are complete and
  * within the limits.
  */
 
@@ -29,8 +29,8 @@ export function encodeFrame(frame: { readonly [key: string]: FrameValue }): Uint
 }
 
 /**
- * Makes msgpackr write an integer of up to 64 bits as an integer. It would write a number above 32 bits as a float,
- * which HashiCorp Serf rejects.
+ * Converts a number above 32 bits to a bigint, so that msgpackr writes it as an integer. Otherwise msgpackr would write
+ * a float, which HashiCorp Serf rejects.
  */
 export function uint64(value: number | bigint): number | bigint {
   return typeof value === "number" && value > 0xffff_ffff ? BigInt(value) : value;
@@ -68,8 +68,8 @@ export class FrameReader {
   /** For each unfinished map or array, the number of values that are still to come. The outermost is first. */
   private readonly missing: number[] = [];
   /**
-   * The sum of `missing`. Each value takes at least one byte, so a frame that announces too many is rejected before
-   * they arrive.
+   * The sum of `missing`. Each value takes at least one byte, so a frame that announces too many values is rejected
+   * before the values arrive.
    */
   private missingTotal = 0;
   private failure: Rejected | undefined;

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 
-/** Each member tests its paths to this many others. With up to six members, all paths are tested. */
+/** Each member tests its network paths to this many other members. With up to six members, all paths are tested. */
 export const peersMax = 4;
 /** One member tests at most this many seed addresses. One examination reads at most this many seeds' member lists. */
 export const seedsMax = 32;
@@ -33,13 +33,13 @@ export const pathFacts = v.object({
   udp: v.boolean(),
   /** Present if full-size UDP packets were lost: their size, and the largest tested size that arrived, or 0. */
   sizeLimit: v.exactOptional(v.object({ lostBytes: v.number(), passedBytes: v.number() })),
-  /** If the other member tested at the same time: whether its UDP pings arrived. */
+  /** Whether the UDP pings of the member `to` arrived here. Present only if that member tested at the same time. */
   heard: v.exactOptional(v.boolean()),
   /** If UDP works: the result of a series of small pings. Late answers do not count as lost. */
   loss: v.exactOptional(v.object({ sent: v.number(), lost: v.number() })),
 });
 
-/** Compares a seed's live members with the reporting member's. Only for addresses that no live member advertises. */
+/** How a seed's member list differs from the reporting member's. Only for seeds whose address no live member has. */
 export const seedList = v.object({
   address: v.string(),
   /** How many of the seed's live members the reporting member also lists. Absent if the seed's list was not read. */
@@ -58,15 +58,15 @@ export const surroundings = v.object({
   /** Whether one of the agent's seeds is a live member. */
   hasMemberSeed: v.boolean(),
   failed: listOf(namedAddress, namesMax),
-  /** The members that the agent knew before its restart, and has not heard of since. */
+  /** The members that the agent knew before its restart, and has not heard of again. */
   unmet: listOf(namedAddress, namesMax),
-  /** The agent was in a cluster before its restart, has not joined one since, and is not trying to join. */
+  /** True if the agent was in a cluster before its restart, but has not joined again and is not trying to join. */
   isLeftAlone: v.boolean(),
   /** Why the agent's machine has no network, if the agent can detect that. */
   offline: v.exactOptional(v.string()),
   /**
-   * A better address for the agent to advertise. The current one is not on the route to the members, or is not stable.
-   * `isConfigured`: the operator has chosen the advertised address.
+   * A better address for the agent to advertise. `reason` says whether the advertised address is off the route to the
+   * members, or is not stable. `isConfigured` is true if the operator has chosen the advertised address.
    */
   betterAddress: v.exactOptional(
     v.object({ address: v.string(), reason: v.picklist(["route", "stable"]), isConfigured: v.boolean() }),
@@ -94,7 +94,7 @@ export const selfReport = v.object({
   notes: v.exactOptional(v.array(fault)),
   /** The members that failed and soon came back in the last 10 minutes. */
   flaps: v.array(v.object({ name: v.string(), count: v.number() })),
-  /** The members whose packets go over TCP. */
+  /** The members to which the agent sends its packets over TCP instead of UDP. */
   overTcp: listOf(v.string(), 1_000),
   paths: listOf(pathFacts, peersMax + 1),
   /** Absent if the member or the asked agent runs serf-ts 0.3.0. */

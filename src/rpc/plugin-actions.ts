@@ -19,7 +19,7 @@ export interface PluginInstanceView {
   readonly problem: string;
   /** The number of restarts after failures. */
   readonly restarts: number;
-  /** The instances that depend on this one, if it was started only for them. */
+  /** If this plugin instance was started only as a dependency: the plugin instances that need it. */
   readonly startedFor: readonly string[];
   /** The folder or package of the plugin. Empty for a built-in plugin. */
   readonly from: string;
@@ -57,8 +57,8 @@ export interface PluginFound {
 type Texts = readonly (readonly [key: string, text: string])[];
 
 /**
- * The result of a change. `notice` is a warning for the operator, such as that the change is not saved. Empty if there
- * is none.
+ * The result of a change to a plugin instance. `notice` is a warning for the operator, such as that the change is not
+ * saved, or "".
  */
 export interface PluginChange {
   readonly instance: PluginInstanceView | undefined;

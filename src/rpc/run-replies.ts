@@ -1,11 +1,11 @@
 /**
  * Translates a caller's steps into requests, and a target's records into kinds of reply. In the released protocol,
- * several states share one `Status` and differ only in the text of `Reason`. A caller compares reasons only here.
+ * several states share one `Status` and differ only in the text of `Reason`. Only this file compares those texts.
  */
 
 import { type RunPhase, type RunRecord, type RunRequest, runPhases, runReasons } from "./runs.ts";
 
-/** What a caller asks of one target. "try" changes nothing, and "reserve" keeps the handler for the run. */
+/** What a caller asks of one target. "try" changes nothing, and "reserve" keeps other runs off the handler. */
 export type CallerStep =
   | "try"
   | "reserve"
@@ -19,7 +19,7 @@ export type CallerStep =
   | "release";
 
 export type ReplyKind =
-  /** Replies to "try" and "reserve": the script would run, or the target has the version, so a deploy skips it. */
+  /** Replies to "try" and "reserve": the script would run, or a deploy skips the target because it has the version. */
   | "would-run"
   | "has-version"
   | "renewed"
@@ -39,7 +39,7 @@ export type ReplyKind =
   /** The script has ended. */
   | "ended";
 
-/** The caller puts these words in a reason if a pool would get too small. A result has no other sign of this cause. */
+/** If a pool would get too small, the caller puts these words in the result's reason. No other field shows that. */
 export const belowMinimum = "-min-available is";
 
 export function stepFields(step: CallerStep): Pick<RunRequest, "Action" | "Hold"> {
@@ -80,7 +80,7 @@ export function isBelowMinimum({ reason }: { readonly reason: string }): boolean
   return reason.includes(belowMinimum);
 }
 
-/** Returns why no more scripts may start, if the reply to this step says so. */
+/** Returns why the run may start no more scripts, or undefined if this reply lets the run continue. */
 export function whyRunStops(step: CallerStep, node: string, reply: RunRecord): string | undefined {
   const { Cancelled, Reason } = reply;
   if (!Cancelled) return undefined;
@@ -96,8 +96,8 @@ export function phaseOf({ Reason, Run }: RunRecord): RunPhase | undefined {
 }
 
 /**
- * A target with serf-ts 0.4.0 refuses a signed "try" for its lack of a ticket, even if it trusts the key. Converts that
- * refusal into "would-run", which later versions reply.
+ * A signed "try" has no ticket, so a target with serf-ts 0.4.0 refuses it even if the signing key is trusted. This
+ * function converts that refusal into "would-run", which is the reply of later versions.
  */
 export function withTrustedKey(reply: RunRecord): RunRecord {
   return kindOfReply(reply) === "no-ticket" ? { ...reply, Status: "skipped", Reason: runReasons.wouldRun } : reply;

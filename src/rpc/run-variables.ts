@@ -1,15 +1,15 @@
 /**
  * The environment variables with which `serf` commands in a run's script reach the agent that started the script.
  *
- * They are not SERF_RPC_ADDR and SERF_RPC_AUTH, because `serf agent` reads those as options. A script that restarts its
- * agent would override the new configuration with the old address, which may be open to the network.
+ * SERF_RPC_ADDR and SERF_RPC_AUTH are not used for this, because `serf agent` reads both as options. If a script
+ * restarted its agent, the old address would override the new configuration, and might be open to the network.
  */
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const names = ["SERF_RUN_RPC_ADDR", "SERF_RUN_RPC_AUTH", "SERF_RUN_INHERITED_ADDR"] as const;
 
-/** Returns the variables to add to those that the script inherits. */
+/** Returns the variables to add to the script's inherited environment. */
 export function runVariables(
   address: string,
   authKey: string,
@@ -37,7 +37,7 @@ export function keyIn(environment: Environment, address: string): string {
   return given || (address === ofRun && key) || "";
 }
 
-/** An agent calls this at its start. If a run's script started it, its own scripts must not inherit these variables. */
+/** Called when an agent starts. An agent started by a run's script must not pass these variables to its scripts. */
 export function removeRunVariables(environment: Record<string, string | undefined>): void {
   for (const name of [...names, "SERF_RUN_TOKEN"]) delete environment[name];
 }

@@ -8,7 +8,7 @@ export type RunRecord = RecordOf<"run">;
 
 export type RunFacts = NonNullable<RunRecord["Run"]>;
 
-/** The version of the run protocol. serf-ts 0.3.0 sends none, and removes it from the records that it forwards. */
+/** The version of the run protocol. serf-ts 0.3.0 sends no version, and strips the field from forwarded records. */
 export const runVersion = 3;
 /**
  * The `runVersion` that each feature needs. `holds`: reservations. `deploys`: deploys, the action `stop`, and reusing
@@ -20,8 +20,8 @@ export const drainTimeoutMsDefault = 30_000;
 /** A target keeps a handler reserved for a rolling run for this long after the caller's last request. */
 export const runReservationMs = 25_000;
 /**
- * How long a target stays drained unless the caller renews the drain. It expires sooner than a reservation, because a
- * drain can empty a pool. The time grows with the number of targets, because the caller needs longer to renew them all.
+ * How long a target stays drained unless the caller renews the drain. A drain can empty a pool, so it never outlasts a
+ * reservation. The time grows with the number of targets, because the caller needs longer to renew all their drains.
  */
 export const runDrainLeaseMs = (targets: number): number => Math.min(runReservationMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
@@ -51,14 +51,14 @@ export const runStatuses: readonly RunStatus[] = [
   "skipped",
 ];
 
-/** What a target does until it has a result. It waits for its turn in "waiting", and for its agent in "restarting". */
+/** The phase of a target without a result. "waiting": its turn has not come. "restarting": its agent is restarting. */
 export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "checking";
 
 export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
 
 /**
- * The values, or prefixes, of `Reason` that callers act on. They must not change, because released versions send and
- * expect them. Only `run-replies` compares replies with them.
+ * The values, or prefixes, of `Reason` that callers act on. These texts must not change, because released versions send
+ * and expect them. Only `run-replies.ts` compares replies with these texts.
  */
 export const runReasons = {
   cancelledBy: "cancelled by ",
@@ -93,7 +93,7 @@ export function runRequest(Action: RunRequest["Action"], ID: string, fields: Par
   };
 }
 
-/** Returns why the request must be refused, if the local agent or the target, with this `runVersion`, is too old. */
+/** Returns why an agent with this `runVersion` is too old for the request. That is the local agent or a target. */
 export function whyTooOld(request: RunRequest, version: number): string | undefined {
   if (request.Deploy !== undefined && version < runVersions.deploys) return "a deploy needs serf-ts 0.5.0 or later";
   const flags = {

@@ -1,8 +1,8 @@
 /**
- * The text that an operator signs to order a run. Caller and target each build it from the request, and never parse it.
+ * The text that an operator signs to order a run. Caller and target each build it from the request. Neither parses it.
  *
- * Each target gives the caller a random nonce, and accepts it for one run. The request has a ticket for each target: the
- * hash of the target's name and nonce. So a request cannot be replayed or used on other members, and needs no clock.
+ * Each target gives the caller a random nonce, which is valid for one run. The request has a ticket for each target:
+ * the hash of the target's name and nonce. So a request cannot be replayed or used elsewhere, and needs no clock.
  */
 
 import { createHash } from "node:crypto";

@@ -1,4 +1,4 @@
-/** A deploy's target requests the URLs of its instances. This file encodes, decodes and judges the results. */
+/** A deploy's target requests the URLs of its instances. This file encodes, decodes and evaluates the results. */
 
 import type { UrlResult } from "../base/cluster/service-instance.ts";
 import { readUrlResult } from "../base/cluster/site-url.ts";
@@ -26,8 +26,8 @@ export function decodeVisits({ Urls }: RunRecord): UrlVisit[] | undefined {
 }
 
 /**
- * Judges the visits of URLs that worked before the deploy. Returns why the deploy cannot continue, or undefined. A URL
- * that fails is final, but a missing result may still arrive.
+ * Returns why the deploy cannot continue, or undefined. `visits` has the URLs that worked before the deploy. `isFinal`
+ * is true if a URL fails now, and false if a result is missing, because that result may still arrive.
  */
 export function judgeFormerUrls(
   visits: readonly UrlVisit[],

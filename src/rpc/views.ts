@@ -13,7 +13,7 @@ export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>
 /** The kind of a metric. A "sample" is a distribution of values, mostly times in milliseconds. */
 export type MetricKind = "gauge" | "counter" | "sample";
 
-/** One metric of an agent's telemetry since its start. */
+/** One metric of an agent's telemetry. It covers the time from the agent's start. */
 export interface AgentMetric {
   /** A name of docs/reference/TELEMETRY.md, without "serf-agent.". */
   readonly name: string;

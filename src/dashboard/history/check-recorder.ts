@@ -16,7 +16,7 @@ const checksMax = 4;
 const outputLengthMax = 2_000;
 const lineLengthMax = 300;
 
-/** Adds to the history why checks fail, because a member forgets that when they pass again. */
+/** Adds to the history why a check fails, because its member forgets the reason when the check passes again. */
 export class CheckRecorder {
   private readonly pool: Pick<ConnectionPool, "use">;
   private readonly watch: Pick<ClusterWatch, "history" | "isSerfTs">;

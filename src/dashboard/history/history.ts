@@ -19,7 +19,7 @@ const expiryStepMs = 3_600_000;
 export interface HistoryChoice {
   readonly since?: number | undefined;
   readonly until?: number | undefined;
-  /** The number of an event. Only earlier ones match. */
+  /** Only the events before the event with this number match. */
   readonly before?: number | undefined;
   readonly topic?: readonly Topic[] | undefined;
   readonly kind?: readonly string[] | undefined;
@@ -91,8 +91,8 @@ export class History {
   }
 
   /**
-   * Replaces an event, unless it was dropped. Its file gets a second record with the same number. So the event can be
-   * saved before a check's output is known, and 0.3.0 can still read the file.
+   * Replaces an event, unless it was dropped. This lets an event be saved before a check's output is known. The file
+   * gets a second record with the same number, a form that version 0.3.0 can still read.
    */
   amend(number: number, event: ClusterEvent): void {
     const log = [...this.logs.values()].find(({ entries }) => entries.some((entry) => entry.number === number));
@@ -121,8 +121,8 @@ export class History {
   }
 
   /**
-   * Returns the events by their time, the newest first. An event can be added late, such as the start of a run. So
-   * `before` selects the events that follow the one with this number.
+   * Returns the events sorted by time, the newest first. Their numbers can have another order, because an event such as
+   * a run's start can be added late. So `before` selects by position: the events listed after the one with that number.
    */
   list({ before, ...choice }: HistoryChoice): readonly Entry[] {
     const found = this.find(choice).toSorted(newestFirst);
@@ -179,7 +179,7 @@ function newestFirst(one: Entry, other: Entry): number {
   return other.timeMs - one.timeMs || other.number - one.number;
 }
 
-/** Returns the texts of an event that a search looks in. They include the raw tag changes behind its sentence. */
+/** Returns the texts of an event that a search looks in. These texts include the raw tag changes. */
 function wordsOf(event: ClusterEvent): readonly string[] {
   const described = describeEvent(event);
   const words = [toSentence(described), described.payload ?? ""];

@@ -18,15 +18,15 @@ interface KnownMember {
   readonly instances: Instances;
   /** The keys of the instances that have never been available. */
   readonly unproven: ReadonlySet<string>;
-  /** The instances that the history last reported as down. A removed one stays here until its service recovers. */
+  /** The instances that the history last reported as down. A removed instance stays here until its service recovers. */
   readonly down: readonly Named[];
 }
 
 /** The most maintenance reasons that one event names. Each of a member's thousand instances can have its own. */
 const reasonsMax = 5;
 /**
- * The most instances of a member that are remembered as down. It is twice as many as a member can have, so that only
- * removed instances are forgotten.
+ * The limit on a member's instances that are remembered as down. A member can have only half as many instances, so
+ * only removed instances are ever forgotten.
  */
 const downMax = 2_048;
 
@@ -47,7 +47,7 @@ export class InstanceChanges {
     }
   }
 
-  /** Returns what has changed since the last call for this member. Its first instances count as added. */
+  /** Returns what has changed since the last call for this member. In the first call, all instances count as added. */
   take(member: string, announced: Instances): Change[] {
     const now = announced.filter((one) => !isPlaceholder(one));
     const { down = [], instances: old = [], unproven = new Set() } = this.known.get(member) ?? {};

@@ -9,9 +9,9 @@ import type { Topic } from "./history.ts";
 const membersMax = 100;
 
 /**
- * Divides a change into events. The members of one event share a topic, the same tag changes, and the same explanation
- * of them. Tags that only mirror an instance list or a balancer are ignored. If nothing else has changed, the event
- * gets no topic, which keeps it out of the history.
+ * Divides a change into events. The members of one event share a topic, the same tag changes, and the same text for
+ * these changes. Tags that only mirror an instance list or a balancer are ignored. If nothing else has changed, the
+ * event gets no topic, which keeps it out of the history.
  */
 export function memberEvents(
   { before, kind, members }: AppliedChange,
@@ -46,10 +46,10 @@ function factsOf({ address, port, status, suspicion, unlistedSinceMs }: Member):
   return JSON.stringify([address, port, status, suspicion !== undefined, unlistedSinceMs]);
 }
 
-/** A recovery has the topic of its failure, so that the history keeps both equally long. */
+/** A recovery gets the same topic as the failure before it, so that the history keeps both events equally long. */
 function topicOf(old: Member, now: Member): Topic {
   if (old.status === "failed" || now.status === "failed") return "failures";
-  // A program joins as a new member with each deploy, so its events are as routine as those of instances.
+  // A program joins as a new member with each deploy, so its events go with the routine events of instances.
   if (isProgram(now)) return "instances";
   const troubles = (member: Member) => `${describeFailing(member)} ${member.suspicion?.accusers.length}`;
   return troubles(old) === troubles(now) ? "members" : "health";

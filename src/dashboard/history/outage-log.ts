@@ -13,7 +13,7 @@ const gapMsMax = 15_000;
 const saveEveryMs = { usually: 60_000, duringOutage: 2_000 };
 /** A service without instances counts as retired after this time. */
 const goneMsMax = 86_400_000;
-/** Bounds the size of the log, because members can announce any number of services, which can fail at any rate. */
+/** Bounds the size of the log, because members can announce any number of services, and these can fail often. */
 const limits = { outagesOfService: 100, goneServices: 1_000, spans: 1_000, causeLength: 300 };
 
 const outageRecord = v.union([
@@ -56,7 +56,7 @@ export class OutageLog {
     return this.spans;
   }
 
-  /** Returns the services, each with its outages that had not ended at `sinceMs`, the oldest first. */
+  /** Returns the services with their outages, the oldest first. Outages that ended before `sinceMs` are omitted. */
   list(sinceMs: number): Omit<ServicePast, "deploys">[] {
     return [...this.services].map(([name, entry]) => ({
       name,
@@ -151,15 +151,15 @@ function isOpen(outage: Outage | undefined): boolean {
 }
 
 /**
- * Returns since when a service has had no instance. Each pause in watching splits that outage into partial ones, so
- * this goes back to the first part.
+ * Returns the time at which a service lost its last instance. Each pause in watching splits that outage into parts, so
+ * the result is the start of the first part.
  */
 function goneSinceMs(outages: readonly Outage[]): number {
   const first = outages.findLastIndex((one, at) => at === 0 || one.cause !== gone.cause || !one.isPartial);
   return outages[first]?.fromMs ?? 0;
 }
 
-/** Drops the outages that are too old or too many. The time up to the end of a dropped one then counts as unknown. */
+/** Drops the outages that are too old or too many. All time up to a dropped outage's end then counts as unknown. */
 function dropOldOutages(entry: Entry, nowMs: number): void {
   const isOld = ({ untilMs = nowMs }: Outage) => untilMs < nowMs - historyLimits.ageMsMax;
   while (entry.outages.length > limits.outagesOfService || entry.outages.some(isOld))

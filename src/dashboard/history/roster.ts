@@ -7,7 +7,7 @@ import { member as memberSchema } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
 
-/** How long a member that the agent has forgotten is kept. An agent lists a failed member equally long by default. */
+/** How long the roster keeps a member that the agent has forgotten. By default, agents list failed members as long. */
 const unlistedMsMax = 24 * 3_600_000;
 
 const record = v.object({ set: v.array(memberSchema), remove: v.array(v.string()) });

@@ -12,13 +12,13 @@ import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;
 /**
- * How old the cached list of runs can be, which depends on the number of members. After a sign of a change, the list is
- * read repeatedly for this long.
+ * The greatest age of the cached list of runs, which grows with the number of members. After a sign of a change, the
+ * list is read repeatedly for this long, so that the cache cannot hide the change.
  */
 const listAgeMs = { least: 3_000, perMember: 100 };
 /**
- * Listing runs costs a connection to each member. So a cluster with more members than this is not asked until a ping
- * shows that it has runs.
+ * Listing runs costs a connection to each member. So in a cluster with more members than this, runs are listed only
+ * after a run has announced itself with a ping.
  */
 const askedAtStartMax = 1_000;
 

@@ -44,8 +44,8 @@ export class SiteRecorder {
         if (change === undefined) continue;
         this.remember(change);
         const text = `${site.service} ${titles[change.change]}. ${withAdvice(remark)}`;
-        // This is a "member-update", because after a rollback version 0.7.0 would drop an event of a new kind. That
-        // version shows `changes`, and ignores `site`.
+        // The kind is "member-update", because a dashboard rolled back to version 0.7.0 would drop an event of a new
+        // kind. That version shows `changes`, and ignores `site`.
         const changes = [{ services: [], text }];
         this.history.add("health", { timeMs: nowMs, kind: "member-update", members: [], changes, site: change });
       }

@@ -17,8 +17,8 @@ export class Access {
   /** The value of the cookie. Not the token itself: browsers send a cookie to all ports of a host. */
   private readonly session: string;
   /**
-   * The name depends on the token, so that several dashboards on one host do not overwrite each other's cookie. The
-   * port would not do: behind tunnels, two dashboards can have the same one.
+   * The name depends on the token, so that several dashboards on one host do not overwrite each other's cookie. A name
+   * with the port would not be unique: behind tunnels, two dashboards can have the same port.
    */
   private readonly cookieName: string;
   private readonly scheme: "http" | "https";
@@ -85,7 +85,7 @@ export class Access {
     return this.publicUrl === undefined ? site === "same-origin" : origin === this.publicUrl.origin;
   }
 
-  /** Compares without surrounding white space, because an HTTP header cannot carry any around its value. */
+  /** Ignores white space around the token, because HTTP strips white space from the ends of a header's value. */
   private isToken(given: string): boolean {
     return isEqual(given.trim(), this.token.trim());
   }

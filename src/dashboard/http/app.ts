@@ -77,7 +77,7 @@ function createSite(dashboard: Dashboard, access: Access, limits: Limits): Hono<
 
 /**
  * Guards one route. Each route has its own rate limit, so that a busy client cannot make health checks or scrapes fail.
- * Clients without the token have a separate limit. They get the answer of `refuse`, or are let in without `refuse`.
+ * Clients without the token have a separate limit. `refuse` answers them. If `refuse` is undefined, they are let in.
  */
 function admit(access: Access, limits: Limits, refuse?: (context: Context) => Response): MiddlewareHandler {
   const countClient = limitRate(limits);

@@ -26,7 +26,6 @@ const defaults = Object.entries({
   "X-Frame-Options": "DENY",
 });
 
-/** Adds the headers that every answer has. */
 export const defaultHeaders: MiddlewareHandler = async (context, next) => {
   await next();
   const { headers } = context.res;

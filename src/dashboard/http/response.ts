@@ -1,4 +1,4 @@
-/** Turns answers of routes into responses. */
+/** Turns the `Answer` of a route into an HTTP `Response`. */
 
 import type { Problem } from "../problem.ts";
 import type { Answer } from "../route.ts";

@@ -10,7 +10,7 @@ export interface PageFile {
   readonly body: string | Uint8Array;
 }
 
-/** Bundles the page. `folder` has its sources for the browser. */
+/** Bundles the page. `folder` has the source files of the browser code. */
 export function buildPage(folder: string): {
   readonly files: readonly PageFile[];
   readonly sources: readonly string[];

@@ -161,7 +161,7 @@ function describeSuspicion([first]: readonly Member[]): string {
   return accusers.length === 0 ? "reachable again" : `suspected by ${accusers.join(", ")}`;
 }
 
-/** Returns the entries with only the member `name` and its checks left in each event about members. */
+/** Returns the entries, but removes all members other than `name`, and their checks, from each event. */
 export function historyOf(entries: readonly LogEntry[], name: string): readonly LogEntry[] {
   return entries.map(({ event, number }) => {
     if (!isMemberEvent(event)) return { number, event };

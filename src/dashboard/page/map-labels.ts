@@ -25,7 +25,7 @@ function doOverlap(one: MapLabel, other: MapLabel): boolean {
   return !isBeside && Math.abs(one.y - other.y) < lineHeight;
 }
 
-/** A name beside its point, on the side that has room. Long names are cut. */
+/** Returns a label with a member's name beside its point, on the side where it fits. Long names are cut. */
 export function labelPoint({ name, x, y }: MapPoint, mapWidth: number, ending = ""): MapLabel {
   const lettersMax = mapWidth < 500 ? 14 : 28;
   const text = (name.length > lettersMax ? `${name.slice(0, lettersMax - 1)}…` : name) + ending;
@@ -34,7 +34,7 @@ export function labelPoint({ name, x, y }: MapPoint, mapWidth: number, ending = 
   return { text, x: isRight ? x + gap : x - gap, y: y + 4, anchor: isRight ? "start" : "end", width };
 }
 
-/** Returns name labels for the points, except those that would overlap another label. A large cluster gets none. */
+/** Returns name labels for the points, except those that would overlap another label. A large cluster gets no names. */
 export function labelPoints(
   points: readonly MapPoint[],
   others: readonly MapLabel[],

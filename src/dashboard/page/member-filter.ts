@@ -26,7 +26,6 @@ function searchText(member: Member): string {
   return text;
 }
 
-/** The members that match every part of the filter. */
 export function filterMembers(members: readonly Member[], filter: MemberFilter): readonly Member[] {
   const { protocol, states, tag } = filter;
   const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean);
@@ -45,7 +44,7 @@ function hasTag({ tags }: Member, wanted: string): boolean {
   return wanted === "" || Object.entries(tags).some(([tag, value]) => wanted === tag || wanted === `${tag}=${value}`);
 }
 
-/** The filter as part of the page's address, so that it can be linked. */
+/** Encodes the filter as query parameters of the page's URL, so that a link can select the filter. */
 export function writeFilter({ protocol, states, tag, text }: Partial<MemberFilter>): string {
   const parts = new URLSearchParams();
   if (text) parts.set("text", text);
@@ -86,7 +85,7 @@ const comparisons: Readonly<Record<SortColumn, (one: Member, other: Member) => n
   protocol: (one, other) => one.versions.delegateCurrent - other.versions.delegateCurrent,
 };
 
-/** The most frequent "tag=value" pairs, to be suggested. */
+/** The most frequent "tag=value" pairs, which the tag filter offers as suggestions. */
 export function frequentTags(members: readonly Member[], countMax = 50): readonly string[] {
   const counts = new Map<string, number>();
   for (const { tags } of members) {

@@ -13,13 +13,13 @@ import { instanceKey, servicesOf } from "../../services/instances.ts";
 
 /** A member as the API sends it. */
 export interface Member extends AgentMember {
-  /** Since when the agent has not listed the member. Set only if the agent has forgotten it in a restart. */
+  /** When the member vanished from the agent's list. Set only if the agent has forgotten the member in a restart. */
   readonly unlistedSinceMs?: number;
 }
 
 /**
- * The states that the page shows, the worst first. Three divide the alive members: "unhealthy" has a failing check,
- * "suspected" cannot be reached by other members, and "maintenance" was taken out of service.
+ * The states that the page shows, the worst first. A member with the status "alive" is shown as "unhealthy" if a check
+ * fails, as "suspected" if other members cannot reach it, and as "maintenance" if it was taken out of service.
  */
 export const memberStates = ["failed", "unhealthy", "suspected", "maintenance", "leaving", "alive", "left"] as const;
 
@@ -28,7 +28,7 @@ export const troubleStates: readonly MemberState[] = ["failed", "unhealthy", "su
 
 export type MemberState = (typeof memberStates)[number];
 
-/** The state of a member. An unknown status counts as failed, so that it is looked at. */
+/** An unknown status counts as failed, so that the member gets an operator's attention. */
 export function stateOf(member: Member): MemberState {
   const { status, suspicion } = member;
   if (status !== "alive") return status === "leaving" || status === "left" ? status : "failed";
@@ -57,7 +57,6 @@ export function describeFailing(member: Member): string {
   return text;
 }
 
-/** How many members are in each state. */
 export type StateCounts = Readonly<Record<MemberState, number>>;
 
 export function countStates(members: Iterable<Member>): StateCounts {
@@ -89,7 +88,7 @@ export function groupByTag(members: readonly Member[], tag: string): readonly Ta
     .sort((one, other) => troubled(other) - troubled(one) || other.size - one.size);
 }
 
-/** The tags that all of `some` have, but most members do not: a hint at what affects them. None for a single member. */
+/** The tags that all of `some` share and most members lack, as a hint at a common cause. Empty for a single member. */
 export function commonTags(
   some: readonly Member[],
   members: readonly Member[],

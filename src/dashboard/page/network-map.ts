@@ -6,7 +6,7 @@ export interface NamedCoordinate extends Coordinate {
   readonly name: string;
 }
 
-/** Members with the same value of a tag, or the rest. */
+/** The members that share one value of a tag, or all members that belong to no such group. */
 export interface MapGroup {
   readonly title: string;
   readonly coordinates: readonly NamedCoordinate[];
@@ -48,8 +48,8 @@ export function projectToMap(coordinates: readonly NamedCoordinate[]): readonly 
 const iterations = 60;
 
 /**
- * Returns the eigenvector with the largest eigenvalue, by power iteration. Its largest component is made positive, so
- * that the map does not flip between updates.
+ * Returns the eigenvector with the largest eigenvalue, by power iteration. The vector's largest component is made
+ * positive, so that the map does not flip between updates.
  */
 function mainDirection(matrix: readonly (readonly number[])[]): readonly number[] {
   let direction = matrix.map((_, i) => 1 / (i + 1));
@@ -96,7 +96,7 @@ export function roundLength(limit: number): number {
 
 const groupsMax = 8;
 
-/** Groups the coordinates by the value of `tag`. The most frequent values get a group each, and the rest share one. */
+/** Groups the coordinates by the value of `tag`. The most frequent values get a group each. The rest form one group. */
 export function groupCoordinates(
   coordinates: readonly NamedCoordinate[],
   members: readonly Member[],

@@ -13,7 +13,7 @@ export interface OutputPart {
 const esc = "\x1b";
 /** Matches ANSI style sequences, and the sequences that GCC (`[K`) and tput (`(B`) write along with them. */
 const sequences = new RegExp(`(${esc}(?:\\[[\\d;:]{0,60}m|\\[0?K|\\(B))`);
-/** The style sequences that Anser can parse. Any other is removed, because Anser can drop the text after it. */
+/** The style sequences that Anser can parse. Others are removed, because Anser can drop the text after them. */
 const readable = /^.\[[\d;]*m$/;
 
 /** Reads the colours of a program's output (ANSI SGR). All other control characters become visible. */

@@ -77,8 +77,8 @@ function answersOf(site: Site): string {
 }
 
 /**
- * Returns a stop for each consumer's pool. `pools` has those of HAProxy and nginx, even if they are down. Only
- * `details` has those of templates and programs.
+ * Returns a stop for each consumer's pool. `pools` has the pools of HAProxy and nginx, even pools that are down. The
+ * pools of templates and programs are only in `details`.
  */
 export function balancerStops(
   service: string,

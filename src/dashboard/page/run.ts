@@ -40,7 +40,7 @@ export function progressOf({ results }: Pick<Run, "results">): NonNullable<RunEn
   };
 }
 
-/** For each status of a run or a target, the member state whose shape and colour it gets. Any other is a failure. */
+/** Maps the status of a run or target to a member state, for shape and colour. An unlisted status shows as failed. */
 export const runStates = {
   failed: "failed",
   unknown: "suspected",

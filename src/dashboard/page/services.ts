@@ -11,15 +11,15 @@ import type { Member, MemberState } from "./member.ts";
 export interface Service {
   readonly name: string;
   readonly instances: readonly ListedInstance[];
-  /** How many of them are up or unchecked. */
+  /** How many instances are up or unchecked. */
   readonly available: number;
-  /** How many of them should get requests. */
+  /** How many instances should get requests. */
   readonly serving: number;
-  /** The members that provided it until they left. Empty while it has an instance. */
+  /** The members that provided the service until they left. Empty while the service has an instance. */
   readonly left: readonly Member[];
 }
 
-/** For each health of an instance, the member state whose shape and colour it gets. The worst comes first. */
+/** Maps an instance's health to a member state, for shape and colour. The worst health comes first. */
 export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   failed: "failed",
   down: "unhealthy",
@@ -53,13 +53,13 @@ export function siteRemarks(
     .sort((one, other) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind));
 }
 
-/** Returns the version of an instance, or "". It is unknown during a deploy, and after one that has failed. */
+/** Returns the version of an instance, or "". The version is unknown during a deploy and after a failed deploy. */
 export function versionOf({ tags }: ListedInstance): string {
   const version = tags[versionTag] ?? "";
   return version === unknownVersion ? "version unknown" : version;
 }
 
-/** Returns the different versions on the live members, apart from those that a deploy is changing. */
+/** Returns the distinct versions of the instances, without instances on failed members or drained by a deploy. */
 export function versionsOf(instances: readonly ListedInstance[]): readonly string[] {
   const settled = instances.filter(({ health, reason }) => health !== "failed" && !isServiceDrain(reason));
   const all = new Set(settled.flatMap(({ tags }) => tags[versionTag] || []));

@@ -1,4 +1,4 @@
-/** Judges whether a service is up, and where its trouble lies, for both the page and the outage log. No I/O. */
+/** Decides whether a service is up, and at which stage its requests fail, for the page and the outage log. No I/O. */
 
 import { judgeService } from "../../services/view/service-state.ts";
 import { judgeSites } from "../../services/view/sites.ts";
@@ -23,7 +23,7 @@ export interface Standing {
   readonly place?: "site" | "balancers" | "instances";
 }
 
-/** For each state of a service, the member state whose shape and colour it gets. The worst comes first. */
+/** Maps a service's state to a member state, for shape and colour. The worst state comes first. */
 export const standingMarks: Readonly<Record<Standing["state"], MemberState>> = {
   down: "failed",
   starting: "failed",
@@ -34,8 +34,8 @@ export const standingMarks: Readonly<Record<Standing["state"], MemberState>> = {
 };
 
 /**
- * Judges a service. It looks for the cause in the instances, then the pools, then the URLs, because a failure in one of
- * these also makes the later ones fail.
+ * Returns a service's state and its cause. The instances are examined first, then the pools, then the URLs, because a
+ * failure at one stage also makes the later stages fail.
  */
 export function judgeStanding(service: Service, pools: PoolTroubles | undefined, nowMs: number): Standing {
   const { instances, name, serving } = service;

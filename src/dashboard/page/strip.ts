@@ -20,7 +20,7 @@ export interface Cell extends Span {
   readonly deploys: ServicePast["deploys"];
 }
 
-/** The cells begin at full half hours, so that they do not change between two answers. The last one ends now. */
+/** The cells begin at full half hours, so that they do not shift from poll to poll. The last cell ends now. */
 export function cellsOf({ nowMs, watched }: Past, service: ServicePast | undefined): Cell[] {
   const { deploys = [], outages = [], sinceMs = nowMs } = service ?? {};
   const known = watched.map(({ fromMs, untilMs }) => ({ fromMs: Math.max(fromMs, sinceMs), untilMs }));

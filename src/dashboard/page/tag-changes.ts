@@ -17,7 +17,7 @@ import type { Member } from "./member.ts";
 
 type Tags = Member["tags"];
 
-/** A change that all members of an event have. A new tag has no `from`, and a removed one no `to`. */
+/** A change that all members of an event share. A new tag has no `from`, and a removed tag has no `to`. */
 export interface TagChange {
   readonly tag: string;
   readonly from?: string;
@@ -86,8 +86,8 @@ function undo(now: Tags, changes: readonly TagChange[]): Tags {
 }
 
 /**
- * Explains the changes that concern the whole node. Each statement lists the tags that it accounts for. Those of
- * maintenance include the health tag and `weight`, which maintenance sets for older balancers.
+ * Explains the changes that concern the whole node. Each statement lists the tags that it explains. A statement on
+ * maintenance also lists the health tag and `weight`, which maintenance sets for older balancers.
  */
 function explainNode(
   oldTags: Tags,
@@ -110,7 +110,7 @@ function explainNode(
   return found;
 }
 
-/** The service that one tag announces, with the verdict of its own check. */
+/** Returns the instance that one tag announces. Its health ignores the node's checks and maintenance. */
 function instanceIn({ tag }: TagChange, value: string | undefined): ServiceInstance | undefined {
   if (value === undefined) return undefined;
   return servicesOf({ name: "", address: "", status: "alive", tags: { [tag]: value } })[0];

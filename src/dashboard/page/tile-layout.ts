@@ -4,12 +4,12 @@ export interface TileLayout {
   readonly rows: number;
   readonly width: number;
   readonly height: number;
-  /** The tiles have room for the names. */
+  /** Whether the tiles are large enough to show the members' names. */
   readonly isNamed: boolean;
 }
 
 const named = { width: 132, height: 32 };
-/** The side lengths of tiles without names, in pixels. Even in the smallest, a state's shape is recognizable. */
+/** The side lengths of tiles without names, in pixels. Even in the smallest tile, a state's shape is recognizable. */
 const squares = [32, 24, 18];
 
 /** Chooses the largest tiles with which all members are visible at once, or else the smallest tiles. */

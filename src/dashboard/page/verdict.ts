@@ -16,7 +16,7 @@ export interface Verdict {
 
 const reasonsMax = 2;
 
-/** Returns the cluster's headline. `doubt` is set if `members` may not reflect the cluster now, and says why. */
+/** Returns the cluster's headline. `doubt`, if set, is the reason why `members` may be outdated. */
 export function judgeCluster(
   members: readonly Member[],
   missing: number,

@@ -1,4 +1,4 @@
-/** What `serf tags`, `serf join`, `serf force-leave` and `serf keys` do. */
+/** The routes that do the same as `serf tags`, `serf join`, `serf force-leave` and `serf keys`. */
 
 import * as v from "valibot";
 import { withAnyKey } from "../../rpc/any-key.ts";

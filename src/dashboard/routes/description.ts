@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { describeApi } from "../openapi.ts";
 import { defineRoute, json, type Route } from "../route.ts";
 
-/** The route that describes the others and itself. */
+/** Returns the route that serves the OpenAPI document. The document covers `others` and this route. */
 export function describeRoutes(others: readonly Route[]): Route {
   let description: object | undefined;
   const route = defineRoute({

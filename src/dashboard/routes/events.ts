@@ -6,8 +6,8 @@ import { defineRoute } from "../route.ts";
 import { event, exampleMember } from "../schemas.ts";
 
 /**
- * After this much silence, the stream sends an SSE comment. That keeps proxies from closing it, and reveals a client
- * that has disconnected.
+ * After this much silence, the stream sends an SSE comment. That keeps proxies from closing the stream, and reveals a
+ * client that has disconnected.
  */
 const pauseMs = 15_000;
 

@@ -63,7 +63,7 @@ export const listBalancers = defineRoute({
   handle: (_, { balancers }) => json({ pools: balancers.pools }),
 });
 
-/** Returns the deploys by service and run id. Each has the time of its first event, and the state of its last. */
+/** Returns the deploys by service and run id. A deploy has the time of its first event and the state of its last. */
 function deploysSince(history: History, since: number) {
   const found = new Map<string, Map<string, ServicePast["deploys"][number]>>();
   for (const entry of history.find({ topic: ["runs"], since, text: "deploy" }).toReversed()) {

@@ -73,7 +73,7 @@ export const sendQuery = defineRoute({
     const params = { filterNodes: node, filterTags: tag, requestAck: ack, timeoutMs: timeout, signal };
     const awaited = addressees({ nodes: node, tags: tag }, [...watch.members, ...watch.unlisted]);
     if (accepted === ndjson) openStream();
-    // Uses `query` and not `ask`, because `query` shows whether the agent has accepted it before any answer arrives.
+    // Unlike `ask`, `cluster.query` reports before the first answer whether the agent has accepted the query.
     const answers = await cluster.query(name, body, params);
     return accepted === ndjson
       ? { type: ndjson, body: lines(answers, awaited) }

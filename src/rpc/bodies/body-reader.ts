@@ -6,7 +6,7 @@
 /** Checks a decoded body and fills in absent fields, or describes the first problem. */
 export interface BodyReader<T> {
   (frame: unknown): { readonly value: T } | { readonly problem: string };
-  /** The names of the fields. Undefined if the body has no fixed fields, as that of `stats`. */
+  /** The names of the fields. Undefined for a body without fixed fields, such as the response to `stats`. */
   readonly fields: readonly string[] | undefined;
 }
 

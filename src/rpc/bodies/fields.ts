@@ -5,7 +5,7 @@ import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { withAnyKey } from "../any-key.ts";
 import type { BodyReader } from "./body-reader.ts";
 
-/** Returns a reader with the plain type of the body, so that the package's declarations do not contain the schema. */
+/** Wraps a schema in a `BodyReader`, so that the package's type declarations contain no Valibot types. */
 export function body<T extends object>(schema: v.GenericSchema<unknown, T>): BodyReader<T> {
   const read = (frame: unknown) => {
     const result = v.safeParse(schema, frame, { abortEarly: true });

@@ -16,7 +16,7 @@ const memberRecord = v.object({
   DelegateCur: byte,
   DelegateMax: byte,
   DelegateMin: byte,
-  /** The member's `KnownInstances` as JSON. Only serf-ts sends it, on request, if the tags do not describe them all. */
+  /** The member's `KnownInstances` as JSON. Only serf-ts sends it, on request, if tags omit some instances. */
   Instances: v.exactOptional(v.string()),
   Name: text,
   Port: integer(0, 65_535),

@@ -21,7 +21,7 @@ const formerPools = v.pipe(
   v.maxLength(formerPoolsMax),
 );
 
-/** The facts that a target has about a run, besides its result. */
+/** A target's facts about a run, other than the run's result. */
 const runFactsRecord = v.object({
   Deploy: v.exactOptional(deployRecord),
   Former: v.exactOptional(text),

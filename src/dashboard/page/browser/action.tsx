@@ -8,7 +8,7 @@ interface ActionProps {
   act(): Promise<void>;
 }
 
-/** A button that changes something. It shows the server's error message if the request fails. */
+/** A button that sends a request to the server. It shows the server's error message if the request fails. */
 export function Action({ act, done, label }: ActionProps): JSX.Element {
   const [problem, setProblem] = useState("");
   const [isDone, setDone] = useState(false);

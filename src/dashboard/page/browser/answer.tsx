@@ -11,7 +11,7 @@ export interface Answer<T> {
 }
 
 interface Reading<T> {
-  /** The time until the next request, or undefined for none. `last` is undefined after an error. */
+  /** The time until the next request, or undefined to stop polling. `last` is undefined after an error. */
   readonly againMs?: (last: T | undefined) => number | undefined;
   /** While this is true, polling pauses and the last answer stays. A new path is still fetched. */
   readonly isPaused?: boolean;

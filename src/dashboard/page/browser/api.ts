@@ -94,10 +94,7 @@ export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
   return (await request(`${path}?${options}`, { method: "POST", body })).json();
 }
 
-/**
- * Starts a dry run, and returns it when it has ended. It waits at most three seconds, so that a member that does not
- * answer cannot block the form.
- */
+/** Starts a dry run, and waits at most three seconds for its end, so that a silent member cannot block the form. */
 export async function tryRun(run: RunToStart): Promise<Run> {
   let dry = await startRun(run, true);
   for (let round = 0; round < 15 && dry.state === "running"; round++) {
@@ -154,7 +151,7 @@ function withTargets({ nodes, tags, timeout }: QueryToSend, others: Record<strin
   return options;
 }
 
-/** Sends a request. If the server refuses, it throws an error with the server's message. */
+/** Throws an error with the server's message if the server refuses the request. */
 async function request(path: string, options: RequestInit): Promise<Response> {
   const response = await fetch(`.${path}`, options); // relative: a proxy may serve the page under a path
   if (response.ok) return response;

@@ -49,11 +49,11 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
     [members, missing, doubt, pools, minuteMs],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
-  // Green turns grey while the cluster's state is unknown. It also does in the runs view during an outage, because a
-  // script that has succeeded may have caused that outage.
+  // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,
+  // because a script that has succeeded may have caused that outage.
   const hasNoGreen = doubt !== undefined || (view.path === "runs" && verdict.state === "failed");
   useEffect(() => {
-    // The title of the tab shows the alarm, so that it is visible while the page is in the background.
+    // The title of the tab shows the alarm, so that the alarm is visible while the page is in the background.
     document.title = escapeDisturbing(`${alarm}${title} · Serf`);
   }, [alarm, title]);
   useEffect(() => {

@@ -7,13 +7,13 @@ import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "
 /** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */
 const focusedPollMs = 500;
 const pollMs = 2_000;
-/** If the server takes longer than this to answer, the connection is shown as lost until it does. */
+/** If the server takes longer than this to answer, the connection is shown as lost until the answer comes. */
 const overdueMs = 5_000;
 const answerMsMax = 30_000;
 
 /**
- * Keeps the page's view of the cluster up to date, and goes on by itself after a lost connection. It polls, because all
- * tabs share six connections to a server: with a stream for each, the seventh tab would never load.
+ * Keeps the page's view of the cluster up to date, and resumes after a lost connection. It polls, because a browser's
+ * tabs share six connections to a server. If each tab held a stream open, the seventh tab would never load.
  */
 export class Connection {
   readonly view = new ClusterView();
@@ -29,7 +29,7 @@ export class Connection {
     this.onChange = onChange;
   }
 
-  /** Why the view may not be the state of the cluster. Undefined if it is. */
+  /** Why the view may not reflect the cluster now. Undefined if the view can be trusted. */
   get doubt(): string | undefined {
     if (this.state !== "live" || !this.agent?.connected) return "The connection is lost. This is the last known state.";
     const why = whyNotJoined(this.agent.stats);
@@ -52,8 +52,8 @@ export class Connection {
   }
 
   /**
-   * Fetches the changes, and applies members and agent in one step. Otherwise a member list that has shrunk in a
-   * restart of the agent would be drawn without the warning about missing members.
+   * Fetches the changes, and updates the members and `agent` in one step. A restart of the agent can shrink the member
+   * list, and that list must not be drawn without the warning about missing members.
    */
   private async update(signal: AbortSignal): Promise<void> {
     const { lastId, view } = this;

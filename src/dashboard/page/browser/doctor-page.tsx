@@ -11,7 +11,7 @@ import { Headline, StateMark } from "./state-mark.tsx";
 const verdictStates = { healthy: "alive", incomplete: "suspected", problems: "failed" } as const;
 const severityStates = { problem: "failed", unexamined: "suspected", note: "left" } as const;
 
-/** The findings of `serf doctor`. It asks many members, so it runs only on request. */
+/** Shows the findings of `serf doctor`. An examination asks many members, so it is repeated only on request. */
 export function DoctorPage({ cluster }: { readonly cluster: Verdict }): JSX.Element {
   const [round, setRound] = useState(0);
   // "stale" turns green to grey while the cluster has trouble. The findings may not show that trouble: they get old,

@@ -4,7 +4,7 @@ import { escapeDisturbing } from "../disturbing.ts";
 /** The props that are displayed as text, and so are escaped. Values of fields and URLs of links stay exact. */
 const shown = ["children", "title", "aria-label"];
 
-/** Escapes control and direction characters in all that is drawn, so that no view can forget it. */
+/** Escapes control and direction characters in all rendered text, so that no view can forget to escape them. */
 export function escapeAllTexts(): void {
   options.vnode = ({ props }) => {
     if (typeof props !== "object") return;

@@ -12,7 +12,7 @@ import { SendForm } from "./send-form.tsx";
 /** How many events are shown at first, and added by "Show older events". The browser draws this many quickly. */
 const rowsAtOnce = 200;
 
-/** The choices of the topic filter: the history's topics, separated by spaces, and their label. */
+/** The options of the topic filter. Each has the history's topics, separated by spaces, and the text to show. */
 const groups = [
   ["", "All events"],
   ["failures health", "Failures, checks and suspicions"],
@@ -63,7 +63,7 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
           <button type="button" onClick={save}>
             Export
           </button>
-          {/* Jumps to the form. CSS shows it only on narrow screens, where the form is below the timeline. */}
+          {/* Jumps to the form. CSS shows this button only on narrow screens, where the form is at the bottom. */}
           {!agent?.readOnly && (
             <button type="button" class="to-form" onClick={() => document.getElementById("event-name")?.focus()}>
               Send …
@@ -143,7 +143,7 @@ function EventFilter({ parts }: Pick<EventsPageProps, "parts">): JSX.Element {
   );
 }
 
-/** Formats a time for a `datetime-local` input. The year is padded, as it has leading zeros while it is typed. */
+/** Formats a time for a `datetime-local` input. A half-typed year, such as 0020, needs its leading zeros. */
 function localTime(text: string): string {
   const timeMs = Date.parse(text);
   return Number.isNaN(timeMs) ? "" : fullTime(timeMs).slice(0, -3).replace(" ", "T").padStart(16, "0");

@@ -8,8 +8,8 @@ interface ForceLeaveProps {
   readonly name: string;
   readonly rpcAddress: string;
   /**
-   * False if only the dashboard remembers the member. `serf force-leave` cannot remove it then, so the page does not
-   * show that command.
+   * False if only the dashboard remembers the member. `serf force-leave` cannot remove such a member, so the page does
+   * not show that command.
    */
   readonly isListed: boolean;
 }

@@ -1,4 +1,4 @@
-/** Lists of instances: those of a member, and those of a service with their checks and balancers. */
+/** Shows a member's instances, or a service's instances with their checks and balancers. */
 
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";

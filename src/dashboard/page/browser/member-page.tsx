@@ -19,7 +19,6 @@ interface MemberPageProps {
   readonly connection: Connection;
 }
 
-/** Everything about one member. */
 export function MemberPage({ connection: { agent, view }, name }: MemberPageProps): JSX.Element {
   const member = view.get(name);
   const history = useHistory(`member=${encodeURIComponent(name)}&limit=20`);

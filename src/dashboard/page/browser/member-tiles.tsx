@@ -39,8 +39,8 @@ export function MemberTiles({ members }: { readonly members: readonly Member[] }
 }
 
 /**
- * A roving tabindex: the tab key reaches one tile, and the arrow keys move from there. It changes the DOM directly,
- * because drawing thousands of tiles for each key press takes too long. `start` is the index of the first drawn tile.
+ * A roving tabindex: the tab key reaches one tile, and the arrow keys move from there. The hook edits the DOM,
+ * because redrawing thousands of tiles for each key press takes too long. `start` is the index of the first drawn tile.
  */
 function useArrowKeys(columns: number, start: number, count: number, scrollTo: (index: number) => void) {
   const list = useRef<HTMLUListElement>(null);
@@ -86,7 +86,7 @@ function useArrowKeys(columns: number, start: number, count: number, scrollTo: (
 const namedTiles = new WeakMap<Member, JSX.Element>();
 const plainTiles = new WeakMap<Member, JSX.Element>();
 
-/** Returns a cached element for a member, because Preact does not redraw an element that is the same object. */
+/** Caches each member's tile, because Preact skips redrawing an element if it gets the same object again. */
 function tileOf(member: Member, isNamed: boolean): JSX.Element {
   const known = isNamed ? namedTiles : plainTiles;
   const tile = known.get(member) ?? <Tile key={member.name} member={member} isNamed={isNamed} />;

@@ -89,7 +89,7 @@ function Label({ class: name, label }: { readonly class?: string; readonly label
   );
 }
 
-/** A failed or suspected member, and those that cannot reach it. */
+/** A failed or suspected member (`to`), and the members that cannot reach it (`accusers`). */
 interface Trouble {
   readonly state: MemberState;
   readonly to: MapPoint;

@@ -19,7 +19,7 @@ export function Output({ as: Box = "pre", text }: OutputProps & { readonly as?: 
   );
 }
 
-/** Draws a text with its ANSI colours. A colour that the text leaves on does not affect what follows it. */
+/** Draws a text with its ANSI colours. A colour that the text does not reset ends with the text. */
 export function Coloured({ text }: OutputProps): JSX.Element {
   return useMemo(() => <span>{readOutput(text).map(drawPart)}</span>, [text]);
 }

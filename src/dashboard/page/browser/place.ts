@@ -19,12 +19,12 @@ function decodePart(part: string): string {
   }
 }
 
-/** The address of a view, for links. */
+/** Returns the URL fragment that links to a view. */
 export function linkTo(path: readonly string[], parts = ""): string {
   return `#/${path.map(encodeURIComponent).join("/")}${parts === "" ? "" : `?${parts}`}`;
 }
 
-/** Changes the address without a new entry in the browser's history. */
+/** Changes the page's URL without a new entry in the browser's history. */
 export function replacePlace(link: string): void {
   history.replaceState(null, "", link);
   dispatchEvent(new HashChangeEvent("hashchange"));

@@ -12,9 +12,9 @@ interface RetireServiceProps {
   readonly agent: AgentInfo | undefined;
 }
 
-/** Offers to retire a service whose members have all left, by removing them from the member list. */
+/** Offers to retire a service whose members have all left, by removing these members from the member list. */
 export function RetireService({ agent, all, service: { left, name } }: RetireServiceProps): JSX.Element {
-  // `serf force-leave` cannot remove a member that only the dashboard remembers, so no command is shown for it.
+  // `serf force-leave` cannot remove a member that only the dashboard remembers, so such a member gets no command.
   const commands = left
     .filter(({ unlistedSinceMs }) => unlistedSinceMs === undefined)
     .map((member) => forceLeaveCommand(member.name, agent?.rpcAddress ?? "", true));

@@ -30,7 +30,7 @@ export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
   );
 }
 
-/** The last deploy of each service, while it runs or if it has failed. */
+/** Shows the last deploy of each service, if that deploy is running or has failed. */
 export function OpenDeploys({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
   const { value } = useAnswer<ListedRuns>("/v1/deploys", { againMs: () => 5_000 });
   const exists = ({ deploy }: RunEntry) => members.some((one) => instancesOf(one, deploy!.service).length > 0);

@@ -31,7 +31,7 @@ const deployFields = [
 export interface DeployChoice {
   readonly service: string;
   readonly handler: string;
-  /** The version to fill in. If it is not empty, the form asks at once whether to deploy it. */
+  /** The version to fill in. If it is not empty, the form immediately asks the operator to confirm the deploy. */
   readonly version: string;
 }
 
@@ -76,7 +76,7 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
     setOutcome({ isBusy: true });
     setOutcome(await step().catch((error: Error) => ({ problem: error.message })));
   };
-  /** Finds the targets with a dry run. Starts the run if they equal `confirmed`, or else asks for confirmation. */
+  /** Finds the targets with a dry run. If they equal `confirmed`, starts the real run. If not, asks the operator. */
   const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
     const { id, results, warnings } = await tryRun(run);
     const targets = results.map(({ node }) => node);

@@ -85,8 +85,8 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
 }
 
 /**
- * Returns the text after a member's name. It rewords "stopped after 1 failure", which is about the whole run but would
- * seem to be about that member.
+ * Returns the text after a member's name. The reason "stopped after 1 failure" is reworded, because it describes the
+ * whole run but would seem to describe that member.
  */
 function reasonOf({ reason, status }: RunRow): string {
   return status === "skipped" && reason.startsWith("stopped after")

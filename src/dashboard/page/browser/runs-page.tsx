@@ -9,7 +9,7 @@ import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
 import { RunForm } from "./run-form.tsx";
 
-/** Starts runs, and lists those of the past. */
+/** The page that starts runs and lists past runs. */
 export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Element {
   const history = useHistory("topic=runs&limit=200");
   const listed = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 5_000 });

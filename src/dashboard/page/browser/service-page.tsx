@@ -71,11 +71,11 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
 
 interface PartProps extends Pick<ServicePageProps, "connection"> {
   readonly service: JudgedService;
-  /** The service's deploys, and the plain runs of the handlers that these deploys used, the newest first. */
+  /** The service's deploys, and all runs of the same handlers that were not deploys, the newest first. */
   readonly deploys: readonly RunEntry[];
 }
 
-/** Shows the state of the service, and the buttons to deploy a version or go back to a former one. */
+/** Shows the state of the service, and the buttons to deploy a version or go back to a former version. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
   const { left, name, standing } = service;
   const [choice, setChoice] = useState<DeployChoice>();

@@ -33,7 +33,7 @@ export function StateShape({ state }: { readonly state: MemberState }): JSX.Elem
   );
 }
 
-/** A state as shape and word. */
+/** Draws a state's shape with its name beside it. */
 export function StateMark({ label, state }: { readonly state: MemberState; readonly label?: string }): JSX.Element {
   return (
     <span class={`state ${state}`}>

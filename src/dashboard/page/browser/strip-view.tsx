@@ -14,8 +14,8 @@ interface StripProps {
 }
 
 /**
- * Draws a service's last 24 hours as a row of cells. The cell of an outage is shorter, and that of a deploy has a mark,
- * so that the row is readable without colours.
+ * Draws a service's last 24 hours as a row of cells. A cell with an outage is shorter, and a cell with a deploy has a
+ * mark, so that the row is readable without colours.
  */
 export function Strip({ past, service }: StripProps): JSX.Element {
   const cells = cellsOf(past, service);

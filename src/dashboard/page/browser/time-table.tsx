@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { milliseconds } from "../format.ts";
 import { type MapGroup, medianTime } from "../network-map.ts";
 
-/** The median round-trip times between groups of members. Slower ones are darker. */
+/** The median round-trip times between groups of members. Cells with longer times are darker. */
 export function TimeTable({ groups }: { readonly groups: readonly MapGroup[] }): JSX.Element {
   const rows = useMemo(
     () => groups.map((one) => groups.map((other) => medianTime(one.coordinates, other.coordinates))),

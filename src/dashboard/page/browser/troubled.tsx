@@ -15,7 +15,7 @@ interface TroubledProps {
   readonly members: readonly Member[];
 }
 
-/** Who is affected: the members in trouble, the latest first, since when, and what they have in common. */
+/** Lists the members in trouble, the latest first, with the start of each trouble and the tags that they all share. */
 export function Troubled({ members }: TroubledProps): JSX.Element {
   const { common, troubled } = useMemo(() => {
     const found = members.filter((member) => troubleStates.includes(stateOf(member)));

@@ -1,13 +1,13 @@
 import type { Plugin } from "./plugin.ts";
 
 interface BuiltInPlugin {
-  /** Repeats the description of the declaration, so that listing plugins does not load them. */
+  /** A copy of the plugin's own description, so that plugins can be listed without being loaded. */
   readonly description: string;
   /** The plugin controls programs by signals, which Windows lacks. */
   readonly needsUnix?: true;
   /**
-   * Without options, the plugin only answers calls from other plugins. So an instance that exists only for them gets
-   * its thread at the first call.
+   * Without options, the plugin only answers calls from other plugins. So a plugin instance that exists only for those
+   * calls gets its thread at the first call.
    */
   readonly startsOnDemand?: true;
   load(): Promise<{ readonly plugin: Plugin }>;

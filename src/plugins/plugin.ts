@@ -37,8 +37,8 @@ export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
   /** The options. Files and commands use the names in snake_case: `checkCommand` becomes `check_command`. */
   readonly options: D;
   /**
-   * The plugins that this one needs. Each runs before this plugin starts, as one instance that all plugins share.
-   * `context.use` calls them.
+   * The plugins that this one needs. Each is started before this plugin, as one plugin instance that all
+   * plugins share. `context.use` calls them.
    */
   readonly buildsOn?: readonly string[];
   /**
@@ -75,9 +75,7 @@ export interface RunningPlugin {
    * context end automatically. The time limit is 10 seconds.
    */
   stop?(ending: PluginEnding): void | Promise<void>;
-  /**
-   * The functions that other plugins can call. Arguments and results pass between threads, so they must be plain data.
-   */
+  /** The functions that other plugins can call. Arguments and results must be plain data, to pass between threads. */
   readonly api?: PluginApi;
   /**
    * The code of the declared actions. Each gets the remaining words of the command line. A returned string is printed
@@ -90,7 +88,7 @@ export interface RunningPlugin {
 /**
  * Why a plugin must stop.
  *
- * - "removed": the operator disabled or removed the instance. Undo changes in files that the plugin does not own.
+ * - "removed": the operator disabled or removed the plugin instance. Undo changes in files the plugin does not own.
  * - "stopped": the plugin may start again later. The agent ends, options change, or a plugin that it needs has stopped.
  *
  * `stop` is not called if the plugin fails or the machine stops.

@@ -1,4 +1,4 @@
-/** The only imports of plugins from `src/host`. */
+/** Plugins import from `src/host` only through this file. */
 
 export { replaceFile } from "../host/files/replace-file.ts";
 export { forEachLimited } from "../host/for-each-limited.ts";

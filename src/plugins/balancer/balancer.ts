@@ -29,7 +29,7 @@ import { type Report, Updater } from "./updater.ts";
 const watchMs = 2_000;
 /** How often to check whether the leaving servers still have connections. */
 const sweepMs = 250;
-/** The delay after a failure. It doubles with each one, and returns to the minimum after a minute without any. */
+/** The delay before a retry. It doubles with each failure, and resets after a minute without failures. */
 const retryMsMin = 500;
 const retryMsMax = 30_000;
 const healthyMs = 60_000;
@@ -54,7 +54,7 @@ export class Balancer<O extends CommonOptions> {
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
   private sweepIsSet = false;
-  /** The running program has servers that its file will get only with the next update. */
+  /** Whether servers have changed in the running program, but not yet in its configuration file. */
   private isFileBehind = false;
 
   static async load<O extends CommonOptions>(kind: BalancerKind<O>, context: PluginContext<O>) {
@@ -116,7 +116,7 @@ export class Balancer<O extends CommonOptions> {
     });
   }
 
-  /** Waits for unfinished work before it stops the program. Otherwise that work would start the program again. */
+  /** Waits for unfinished work, and then stops the program. Otherwise that work would start the program again. */
   private async stop(ending: PluginEnding): Promise<void> {
     await Promise.race([this.turn, sleep(settleMsMax, undefined, { ref: false })]);
     await this.kind.program.process.stop();
@@ -143,10 +143,7 @@ export class Balancer<O extends CommonOptions> {
     }
   }
 
-  /**
-   * Removes and moves servers without waiting until the member list is quiet. It also adds some, if that needs no
-   * reload.
-   */
+  /** Removes and moves servers without waiting for the delayed update. Also adds servers, if that needs no reload. */
   private async changeAtOnce(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;
@@ -171,7 +168,7 @@ export class Balancer<O extends CommonOptions> {
     if (this.known.self().status !== "alive" && !program.process.isChild) await this.update();
   }
 
-  /** The options that the program runs with. After a refused change, these are the former ones. */
+  /** The options that the program runs with. After a refused change, these are the options from before that change. */
   private get appliedOptions(): O {
     return this.updater.reconciler.state.applied?.options ?? this.context.options;
   }
@@ -208,7 +205,7 @@ export class Balancer<O extends CommonOptions> {
     const { applied } = reconciler.state;
     const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, this.appliedOptions));
     const fixed = applied ? await renderer.renderFixed(applied) : "";
-    // Update the file first. A deploy must learn whether that fails, before it relies on the running program's servers.
+    // Update the file first. A deploy must learn of a failed update before relying on the running program's servers.
     void this.inTurn(async () => this.isFileBehind && this.update());
     // An update under way may have been rendered from an earlier member list, and could still add a server.
     const isLate = Promise.race([this.turn.then(() => false), sleep(turnMsMax, true, { ref: false })]);
@@ -234,7 +231,7 @@ export class Balancer<O extends CommonOptions> {
 
   /**
    * After a failed update, the file can lack changes that the program has received over its socket. Returns the routes
-   * of these endpoints according to the file, or undefined if no such change concerns them.
+   * of these endpoints according to the file, or undefined if no such change affects the endpoints.
    */
   private async findInStaleFile(endpoints: ReadonlySet<string>, isDrain: boolean): Promise<Route[] | undefined> {
     const { kind, report, updater } = this;

@@ -1,11 +1,11 @@
 /**
  * A reload with an address that cannot be opened does harm. HAProxy closes all its ports for two seconds, and meanwhile
- * neither program could start with its file. So after a refused reload, the plugin remembers which addresses were
- * blocked, and looks at them before the next one.
+ * neither HAProxy nor nginx could start with the new file. So after a refused reload, the plugin remembers the blocked
+ * addresses, and tests them before the next reload.
  *
- * The plugin cannot test the addresses before the first reload: the program itself may listen on one, or open it in a
- * way that the agent cannot. For the same reason, the plugin tries a reload again as soon as anything about the blocked
- * addresses has changed.
+ * The plugin cannot test an address before the first reload: the balancer itself may listen there, or may be able to
+ * open an address that the agent cannot. For the same reason, the plugin tries a reload again as soon as anything about
+ * the blocked addresses has changed.
  */
 
 import { connect, createServer } from "node:net";
@@ -18,7 +18,7 @@ const stateFileName = "blocked.json";
 const bindSchema = v.object({ address: v.string(), settings: v.string() });
 const stateSchema = v.object({ worker: v.optional(v.number()), binds: v.array(bindSchema) });
 
-/** `address` is `HOST:PORT`, with an empty host or `*` for all. */
+/** `address` is `HOST:PORT`, where an empty host or `*` means all interfaces. */
 export type Bind = v.InferOutput<typeof bindSchema>;
 
 export interface Reload {
@@ -26,8 +26,8 @@ export interface Reload {
   /** The addresses on which the running program already listens, as far as that is known. */
   readonly open: readonly Bind[];
   /**
-   * The process id of the worker, which changes with each successful reload. While it stays the same, an address that
-   * was saved as blocked does not count as open, even if `open` lists it.
+   * The process ID of the balancer's worker, which changes with each successful reload. While the ID stays the same, an
+   * address that was saved as blocked does not count as open, even if `open` lists that address.
    */
   readonly worker?: number | undefined;
 }

@@ -12,11 +12,10 @@ const startMsMax = 15_000;
 const stopMsMax = 7_000;
 const retainedLinesMax = 50;
 
-/** The name of a program, and the functions that receive its output and its end. */
 export interface ChildOptions {
   /** The name in messages, such as "HAProxy". */
   readonly title: string;
-  /** The signal that stops the program after its last client. */
+  /** The signal that makes the program finish serving its clients, and then exit. */
   readonly stopSignal: NodeJS.Signals;
   /** Returns the error messages among the last lines of output, joined into one line. */
   explain(lines: readonly string[]): string;
@@ -99,17 +98,14 @@ export class ChildProgram implements BalancerProcess {
     this.isStopping = true;
     const { process: child } = this;
     if (child === undefined) return;
-    // Only signal the master process. It stops each worker after its last client.
+    // Signal only the master process, which lets each worker finish serving its clients.
     signalProcess(child.pid, this.options.stopSignal);
     const patience = new Promise((resolve) => setTimeout(resolve, stopMsMax).unref());
     await Promise.race([child.ended, patience]);
   }
 }
 
-/**
- * Calls `ask` every 25 ms, and resolves to the first result that is not undefined. Rejects with `error` after the
- * timeout.
- */
+/** Calls `ask` every 25 ms, and resolves to its first defined result. Rejects with `error` after the timeout. */
 export async function until<T>(ask: () => Promise<T | undefined>, timeoutMs: number, error: () => Error): Promise<T> {
   const giveUpAtMs = performance.now() + timeoutMs;
   for (;;) {
@@ -125,7 +121,7 @@ export async function commandOf(pid: number): Promise<string> {
   return readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
 }
 
-/** Returns a folder for the files of a child: the data folder of the instance, or else a temporary one. */
+/** Returns a folder for a child process's files: the plugin instance's data folder, or else a temporary folder. */
 export async function childFolder(
   title: string,
   dataDirectory: PluginContext["dataDirectory"],

@@ -1,4 +1,4 @@
-/** Finds pools and instances that would take each other's requests or file. Neither program refuses that. */
+/** Finds pools and plugin instances that claim the same requests or file. HAProxy and nginx do not refuse that. */
 
 import { realpath } from "node:fs/promises";
 import { resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** The configuration file of a load balancer. It never gets a text that the program's check refuses. */
+/** Reads and writes a load balancer's configuration file. A text that fails the balancer's check is never written. */
 
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
@@ -30,7 +30,7 @@ export async function protectConfigFile(file: ConfigFile, digest: string | undef
 
 /**
  * Implements `Surroundings.write`. `hasWorked` means that this configuration has worked before. An error of the check
- * is then ignored if the current file gets the same error, because its cause is in the operator's other files.
+ * is then ignored if the current file gets the same error: the cause must be in the operator's other files.
  */
 export async function writeConfigFile(
   { program, config, rightsFor, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,

@@ -1,10 +1,10 @@
 /**
- * Finds out which inputs a load balancer has loaded if the file of saved-state.ts is missing. That happens after an upgrade,
- * and without a data folder.
+ * Finds out which inputs a load balancer has loaded, for when the state file (see saved-state.ts) is missing. The file
+ * is missing after an upgrade, and if the plugin has no data folder.
  *
  * A starting plugin without saved members keeps the servers in its file, if it uses the built-in template. A changed
  * option `service` or `tag` then takes effect only after the agent has joined. A changed `bind` waits for the join too,
- * if `service` or `tag` changes with it, or at the first start.
+ * if `service` or `tag` has also changed, or at the first start.
  */
 
 import * as v from "valibot";
@@ -22,7 +22,7 @@ export interface Source<O> {
   readonly declarations: OptionDeclarations;
   readonly known: KnownMembers;
   render(inputs: Inputs<O>): Promise<string>;
-  /** Returns the pools with only the members that the agent knows now, without the saved ones. */
+  /** Returns the pools built from the agent's current member list, without the members saved on disk. */
   liveModel(options: O): PoolsModel;
 }
 
@@ -69,7 +69,7 @@ export async function importState<O>(
  * the same inputs with the listening addresses that `text` has.
  *
  * Returns undefined if neither renders `text`, or if the current pools may select other servers than those in `text`.
- * Otherwise the clients of an old address could reach the service of a new one.
+ * Otherwise the clients of an old address could reach a service that is meant for a new address.
  */
 export async function guessInputs<O extends PoolsOptions>(
   source: Source<O>,

@@ -1,6 +1,6 @@
 /**
- * A load balancer that runs as a service outlives its agent. If a pool has servers only on this machine, they keep serving
- * from the agent's leave until its next process has checked them.
+ * A load balancer that runs as a system service outlives its agent. If all servers of a pool are on this machine, they
+ * stay in the pool when the agent leaves, until the restarted agent has checked them.
  */
 
 import { spawnSync } from "node:child_process";
@@ -16,7 +16,7 @@ import { ownerOf, type PoolModel, type PoolsModel, serverName } from "./pools.ts
 import type { BalancerKind, CommonOptions } from "./program.ts";
 import { readWrittenServers } from "./written-servers.ts";
 
-/** On a busy machine, Docker and the check can each take several seconds. */
+/** The longest wait for the first health checks. On a busy machine, Docker and a check can each take seconds. */
 const firstCheckMsMax = 10_000;
 const pollMs = 100;
 const systemdMsMax = 1_000;
@@ -42,7 +42,7 @@ export class LastServers<O extends CommonOptions> {
     return this.isShutdown ? undefined : { ...(self.inPools ?? self), status: "alive" };
   }
 
-  /** Delays the first update while it would empty a pool only because this machine's instances are not checked yet. */
+  /** Delays the first update until this machine's instances are checked, if a pool would otherwise become empty. */
   async awaitFirstChecks(model: () => PoolsModel, signal: AbortSignal): Promise<void> {
     const { kind, known } = this;
     const writtenMs = (await stat(kind.config).catch(() => undefined))?.mtimeMs ?? 0;

@@ -14,7 +14,7 @@ export interface Inputs<O = object> {
   readonly certificates: string;
 }
 
-/** The facts that one update has learnt about a candidate. */
+/** A possible content of the configuration file, and how far one update has got with it. */
 export interface Candidate<O = object> {
   readonly inputs?: Inputs<O> | undefined;
   /** Whether an operator's command has just asked for this candidate, and waits for the result. */
@@ -22,7 +22,7 @@ export interface Candidate<O = object> {
   text?: string;
   /**
    * - "stopped": the candidate has failed before it was written to the file.
-   * - "refused": the program has rejected it, and keeps its old configuration.
+   * - "refused": the program has rejected the candidate, and keeps its old configuration.
    * - "unheard": the reload itself has failed, for example because the reload command returned an error.
    */
   outcome?: "loaded" | "stopped" | "refused" | "unheard" | undefined;
@@ -37,7 +37,7 @@ export interface Facts<O = object> {
   /** Set while the file has a text from new inputs, which the program is not known to have loaded. */
   readonly trial: { readonly mayStay: boolean } | undefined;
   readonly wanted: Candidate<O>;
-  /** The same object as `wanted` if their inputs are equal. */
+  /** The candidate from the inputs that worked last. It is the same object as `wanted` if the inputs are equal. */
   readonly applied: Candidate<O> | undefined;
   readonly former: Candidate<O> | undefined;
 }
@@ -48,13 +48,14 @@ export type Step<O = object> = readonly ["render" | "write" | "load" | "set-serv
 /**
  * Returns undefined when the update is complete.
  *
- * - The program runs: render, write and load the applied inputs. Then do the same with the wanted ones.
+ * - The program runs: render, write and load the applied inputs. Then do the same with the wanted inputs.
  * - The applied inputs are not loaded: set their servers over the socket.
  * - The wanted inputs do not render, or the check refuses them: touch nothing.
- * - Their reload fails: write the applied inputs, or else the former file. If the check refuses both, keep the new file.
+ * - The reload of the wanted inputs fails: write the applied inputs, or else the former file. If the check refuses
+ *   both, keep the new file.
  * - The reload of a fully checked file does not reach the program, or an operator changes the file while the program is
  *   stopped: keep the new file.
- * - A child is down: start it with the first that works of wanted, applied and former file.
+ * - A child process is down: start it with the first candidate that works, in the order wanted, applied, former.
  */
 export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Facts<O>): Step<O> | undefined {
   if (wanted.outcome === "loaded") return undefined;
@@ -70,7 +71,7 @@ export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Fact
   };
   // Servers come first, because a change of configuration can take long to fail.
   if (runs && trial === undefined) return advance(applied) ?? setServers() ?? advance(wanted);
-  // A service that is not running yet reads the file when it starts.
+  // Keep the new file: a balancer that missed the reload because it is not running reads the file when it starts.
   if (runs && trial?.mayStay && wanted.outcome === "unheard") return setServers();
   const lastResort = applied === undefined || applied.outcome === "stopped" ? former : undefined;
   return advance(wanted) ?? advance(applied) ?? advance(lastResort) ?? setServers();

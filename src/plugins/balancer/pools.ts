@@ -1,7 +1,4 @@
-/**
- * Turns members into the pools of servers of a load balancer. Checks names, ports and weights, which other members
- * choose.
- */
+/** Turns members into a load balancer's pools. Validates names, ports and weights, as they come from other members. */
 
 import { createHash } from "node:crypto";
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
@@ -57,12 +54,12 @@ export type PoolChoice = ResolvedOptions<typeof poolOptions>;
 
 export type PoolsOptions = PoolChoice & { readonly pools: readonly PoolChoice[] };
 
-/** The options of a single pool that cannot stand beside `pools`. A command that sets `pools` removes them. */
+/** The options for a single pool, which cannot be combined with `pools`. A command that sets `pools` removes them. */
 export const replacedByPools = ["name", "bind", "service", "tag", ...Object.keys(siteOptions)];
 
 /** A member or one of its instances as a server of a pool. */
 export interface PoolServer {
-  /** See `serverName`. An instance with an ID of its own adds ":ID". */
+  /** The member's `serverName`, followed by ":ID" for an instance whose ID differs from its service's name. */
   readonly name: string;
   readonly address: string;
   readonly port: number;
@@ -77,7 +74,7 @@ export interface PoolServer {
 
 export interface PoolServers {
   readonly servers: readonly PoolServer[];
-  /** Invalid tags, and the members that are omitted because of them. */
+  /** Messages about invalid tags and omitted members. */
   readonly problems: readonly string[];
 }
 
@@ -113,10 +110,7 @@ export function poolsOf<P extends PoolChoice>(
   return [{ ...options, name: options.name === "" ? instance : options.name }];
 }
 
-/**
- * Checks the pools together. Returns the problem, or undefined. With `needsBind`, each pool needs an address for
- * clients.
- */
+/** Returns the first mistake in the pools' options, or undefined. With `needsBind`, each pool must have `bind`. */
 export function poolsProblem(options: PoolsOptions, needsBind: boolean): string | undefined {
   const { pools, bind, tag, name } = options;
   if (pools.length > 0 && (bind.length > 0 || tag !== "" || name !== ""))
@@ -133,7 +127,7 @@ export function poolsProblem(options: PoolsOptions, needsBind: boolean): string 
     : sitesProblem(poolsOf(options, "the pool"));
 }
 
-/** A pool in a template. */
+/** A pool with its servers, as a template receives it. */
 export type PoolModel<P extends PoolChoice = PoolChoice> = P & {
   readonly servers: readonly (PoolServer & {
     /** The rest of the server's line, after the address. */
@@ -149,7 +143,7 @@ export interface PoolsModel<P extends PoolChoice = PoolChoice> {
   readonly servers: ReadonlyMap<string, string>;
 }
 
-/** Sources of servers besides the healthy members. `former` and `failOpen` are looked up by the name of a pool. */
+/** Sources of servers other than healthy members. `former` and `failOpen` are looked up by the name of a pool. */
 export interface FurtherServers {
   /** The servers that were read from the existing file. Each is used only while its member is unknown. */
   readonly former?: ReadonlyMap<string, readonly PoolServer[]>;
@@ -159,9 +153,7 @@ export interface FurtherServers {
   readonly lastResort?: PluginMember | undefined;
 }
 
-/**
- * Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server.
- */
+/** Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server. */
 export function modelOf<P extends PoolChoice>(
   members: readonly PluginMember[],
   pools: readonly P[],
@@ -229,7 +221,7 @@ function isOutOfService(member: PluginMember, endpoint: Endpoint): boolean {
   return isDrained || (there.length > 0 && there.every(isInOwnMaintenance));
 }
 
-/** Returns the member of a server. `members` has them by `serverName`. */
+/** Returns the member of a server. The keys of `members` come from `serverName`. */
 export function ownerOf(server: string, members: ReadonlyMap<string, PluginMember>): PluginMember | undefined {
   return members.get(server) ?? members.get(server.replace(/:[^:]*$/, ""));
 }
@@ -251,7 +243,7 @@ export function serverName(memberName: string): string {
   return `${memberName.replace(/[^A-Za-z0-9_.:-]/gu, "_").slice(0, 100)}-${hash}`;
 }
 
-/** A name that is a valid word in every configuration. */
+/** The option type for a name that needs no quoting in any balancer's configuration. */
 export function configName(): OptionType<string> {
   return {
     name: "name",

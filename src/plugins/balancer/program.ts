@@ -1,4 +1,4 @@
-/** What the common code of load balancers needs of HAProxy and nginx. */
+/** The interfaces that the plugins for HAProxy and nginx implement for the shared balancer code. */
 
 import type { OptionDeclarations } from "../../base/options/options.ts";
 import type { CheckedFile } from "../files/checked-file.ts";
@@ -16,7 +16,7 @@ export interface CommonOptions extends PoolsOptions, Pace {
   readonly keepSilent: boolean;
 }
 
-/** Permissions for the configuration file. If they are absent, an existing file keeps its own. A new one gets 0644. */
+/** Permissions for the configuration file. By default, an existing file keeps its own, and a new file gets 0644. */
 export interface ConfigRights extends Pick<CheckedFile, "mode" | "owner"> {
   /** Says why the file cannot have the rights that it should have. */
   readonly warning?: string;
@@ -33,13 +33,13 @@ export interface BalancerKind<O> {
   readonly template: string;
   readonly declarations: OptionDeclarations;
   model(members: readonly PluginMember[], options: O, further?: FurtherServers): PoolsModel;
-  /** Returns the variables of the template besides the pools. With `isShown`, they must not contain secrets. */
+  /** Returns the template's variables other than the pools. With `isShown`, the variables must not contain secrets. */
   variables(options: O, isShown: boolean, template: string): object | Promise<object>;
   /** Removes the plugin's temporary files when it stops. */
   remove(): Promise<void>;
 }
 
-/** The result of a check. Without `problem` and `isComplete`, the agent lacks the rights to check everything. */
+/** The result of a configuration check. With neither `problem` nor `isComplete`, missing rights cut it short. */
 export interface Verdict {
   readonly problem?: string | undefined;
   readonly isComplete?: boolean;
@@ -50,7 +50,7 @@ export interface Verdict {
 /** The process of a load balancer: a child of the plugin, or a service that another program manages. */
 export interface BalancerProcess {
   readonly isChild: boolean;
-  /** Always true for a service, because its manager restarts it. */
+  /** Always true for a system service, because the service manager restarts it. */
   readonly runs: boolean;
   /** Further information for operators. Can be empty. */
   readonly note: string;
@@ -58,7 +58,7 @@ export interface BalancerProcess {
   stop(): Promise<void>;
 }
 
-/** Decides about the open connections of servers that are out of their pools. */
+/** The facts that decide whether to close the open connections of servers that are out of their pools. */
 export interface Departures {
   /**
    * Returns the status of the server's member, or "failed" if the member is unknown. With "alive", the server is out
@@ -67,7 +67,7 @@ export interface Departures {
   statusOf(server: string): "alive" | "left" | "failed";
   answers(address: string, port: number): Promise<boolean>;
   /**
-   * Whether the agent's port on the server's member does not refuse connections. A member that has left may then be
+   * False if the agent's port on the server's member refuses connections. Otherwise a member that has left may be
    * running again, without having joined yet.
    */
   mayBeBack(server: string): Promise<boolean>;
@@ -77,7 +77,7 @@ export interface Departures {
 export interface RunningServer {
   /** The name of its backend or upstream. */
   readonly pool: string;
-  /** As `formatEndpoint` writes it. */
+  /** The address and port, in the form of `formatEndpoint`. */
   readonly endpoint: string;
   /** See `RouteState`. A server that the program's own check has taken down is still "routed", as it can return. */
   readonly state: "routed" | "doubtful" | "out";
@@ -115,22 +115,22 @@ export interface BalancerProgram {
   readonly leavingCount?: number;
   /** Checks the whole configuration, with this file in place of the plugin's. */
   check(path: string): Promise<Verdict>;
-  /** Returns why the text would take requests away from another part of the configuration. */
+  /** Returns a message if the text would take requests away from another part of the configuration. */
   findClash?(text: string): Promise<string | undefined>;
   /**
    * Changes the servers to those of `text` without a reload, or returns why a reload is needed. `running` is the text
    * that the program serves. `isUrgent` means that the caller cannot fall back on a reload. Never rejects.
    */
   setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined>;
-  /** Starts the program, or makes it read its file, which has `text`. Rejects with a NotApplied if it refuses. */
+  /** Starts or reloads the program, whose file contains `text`. Rejects with NotApplied if the program refuses. */
   reload(text: string, running: string, why: string): Promise<void>;
   /** Returns why a reload with `text` would be refused again, because an address is blocked. See blocked-binds.ts. */
   whyBlocked(text: string, running: string): Promise<string | undefined>;
   /** Returns the reason if the program is known not to serve the text `running`, or else undefined. Never rejects. */
   whyNotServing(running: string): Promise<string | undefined>;
   /**
-   * Asks the running program whether it routes to these endpoints. `running` is the text that the plugin believes it to
-   * serve, which can be wrong. `fixed` is that text rendered without members, so it has only the hard-coded servers.
+   * Asks the running program whether it routes to these endpoints. `running` is the configuration that the program
+   * should have, but may not. `fixed` is that configuration rendered without members, so with only hard-coded servers.
    * Rejects if the program runs, but does not answer.
    */
   findServers?(endpoints: ReadonlySet<string>, running: string, fixed: string): Promise<RunningServers>;

@@ -6,8 +6,8 @@ import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts
 import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
 
 /**
- * After a failed reload, the same change pauses for this multiple of the time that the reload took. Drains must wait
- * during a reload, so constant attempts would hold them up.
+ * After a failed reload, the same change is not retried for this multiple of the time that the reload took. Drains must
+ * wait during a reload, so constant attempts would delay them.
  */
 const pauseFactor = 10;
 
@@ -44,7 +44,7 @@ export interface Surroundings<O> {
   nowMs(): number;
 }
 
-/** The candidates that may replace a wanted one that fails. "all" means the applied and the former one. */
+/** The candidates to try if the candidate `wanted` fails. "all" means `applied` and `former`. See next-step.ts. */
 export type Fallback = "all" | "former" | "none";
 
 /** Brings a load balancer and its file up to date. Calls of its methods must not overlap. */
@@ -86,7 +86,7 @@ export class Reconciler<O> {
   }
 
   /**
-   * Sets the servers of the rendered text in the running program, before its file has them. Resolves to false without
+   * Gives the running program the servers of the rendered text, without writing the file. Resolves to false without
    * an attempt if the program's state is unknown, or if `render` fails.
    */
   async addServers(render: () => Promise<string>): Promise<boolean> {
@@ -139,8 +139,8 @@ export class Reconciler<O> {
     if (!hasWorked && this.trial === undefined) await this.expectChance(one);
     let next = state;
     await world.write(text, hasWorked, async ({ isComplete = false, isStopped = false }) => {
-      // A stopped program may need this change to start. But the change is not fully checked, so it stays in the file
-      // only if an operator has ordered it.
+      // A fully checked change may stay in the file. If the program is stopped, so may a partly checked change that an
+      // operator has ordered, because the program may need that change to start.
       const isOrdered = one.isOrdered || (isSame(state.pending?.inputs, inputs) && state.pending!.mayStay);
       const mayStay = isComplete || (isStopped && isOrdered);
       const before = state.pending?.before ?? this.file ?? "";
@@ -150,11 +150,11 @@ export class Reconciler<O> {
     });
     this.state = next;
     this.file = text;
-    // If the new text fails, the applied text must return to the file. So its steps must be possible again.
+    // If the new text fails, the applied text must return to the file. So reset the applied candidate.
     if (!hasWorked && applied) Object.assign(applied, { outcome: undefined, hasServersSet: undefined });
   }
 
-  /** Throws if the change is likely to fail again. It then stays out of the file, where it could prevent a restart. */
+  /** Throws if the change is likely to fail again. Writing such a change to the file could prevent a restart. */
   private async expectChance({ inputs, text = "" }: Candidate<O>): Promise<void> {
     const { pause, world } = this;
     if (!world.program.process.runs) return;

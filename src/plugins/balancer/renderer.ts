@@ -19,11 +19,11 @@ import { mayServeOtherClients, readWrittenServers, type WrittenServers } from ".
 
 /**
  * `SilentMembers` tracks the pools of both the applied and the current options. This prefix marks the names of the
- * applied ones. It cannot clash, because no pool's name has a colon.
+ * applied options' pools. A marked name cannot clash, because no pool's name has a colon.
  */
 const appliedMark = "applied:";
 
-/** Options that an operator's older template would ignore. A template supports one if it uses any of `variables`. */
+/** Options that an operator's older template would ignore. A template that uses any of `variables` supports them. */
 const templateNeeds = [
   { what: "the options of sites", isUsedBy: isSite, variables: "blocks|frontends|host|certificate|forwarded" },
   {
@@ -41,7 +41,7 @@ const templateNeeds = [
 export class Renderer<O extends CommonOptions> {
   readonly silent: SilentMembers;
   readonly last: LastServers<O>;
-  /** The servers read from the existing file. Set while the agent waits to join and the saved members may lack some. */
+  /** The servers read from the existing file. Set until the agent joins, if the saved members may be incomplete. */
   written: WrittenServers | undefined;
   /** The options that the program runs with. Undefined if they equal the current options, or are unknown. */
   private applied: O | undefined;
@@ -140,7 +140,7 @@ export class Renderer<O extends CommonOptions> {
 
   /**
    * Renders a built-in template directly, so that the plugin `template` needs no thread for it. An operator's template
-   * must go through that plugin, because it needs that plugin's options, such as `env`.
+   * must go through that plugin, whose options, such as `env`, apply to it.
    */
   private renderBuiltIn(text: string, data: Readonly<Record<string, unknown>>): string {
     if (!this.compiled.has(text)) this.compiled.set(text, compileTemplate(text));
@@ -148,8 +148,8 @@ export class Renderer<O extends CommonOptions> {
   }
 
   /**
-   * Keeps the servers of the existing file in `written`, if the known members may lack some of them. Returns false if
-   * the file may have servers that cannot be kept in this way.
+   * Copies the existing file's servers to `written`, if some may belong to members that are not known yet. Returns
+   * false if the file may have servers that cannot be kept in this way.
    */
   takeServersOf(text: string, applied: O | undefined): boolean {
     const { config, model } = this.kind;
@@ -161,8 +161,8 @@ export class Renderer<O extends CommonOptions> {
     const written = readWrittenServers(text);
     if (!written?.size) return written !== undefined;
     this.written = written;
-    // If a pool of the file is missing now and another one is empty, the pool may only have been renamed. The file does
-    // not show that, so the renamed pool would lose its servers.
+    // If a pool of the file is missing now and a current pool is empty, the two may be one renamed pool. The file does
+    // not show a renaming, so that pool would lose its servers.
     const { pools } = this.model(options);
     const isGone = (name: string) => pools.every((pool) => pool.name !== name);
     return !([...written.keys()].some(isGone) && pools.some(({ servers }) => servers.length === 0));

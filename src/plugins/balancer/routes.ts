@@ -1,4 +1,4 @@
-/** The actions `routes` and `reach`: what the running load balancer does with some endpoints. */
+/** The actions `routes` and `reach`: they show whether the running load balancer sends requests to given endpoints. */
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
@@ -26,10 +26,10 @@ export const routeActions = {
 /** The time limit for a test connection. It is long enough that one lost packet does not make a server unreachable. */
 const connectMsMax = 2_500;
 const testsAtOnceMax = 128;
-/** No connection test starts after this time. It could end after the agent has stopped waiting for the answer. */
+/** Connection tests must start within this time. A later test could end after the agent has stopped waiting. */
 const lastTestMs = 750;
 
-/** Returns the endpoints that the words name. A member stands for its servers, unless another member has them too. */
+/** Resolves `words` to endpoints. A member's name stands for its endpoints that no other member shares. */
 export function endpointsIn(
   words: readonly string[],
   members: readonly PluginMember[],
@@ -84,7 +84,7 @@ export function routesOf(
   return [...routes.values()];
 }
 
-/** Sets `isReachable` by test connections from the balancer's machine, only to servers that it routes to anyway. */
+/** Sets `isReachable` by connecting from the balancer's machine. Tests only servers that the balancer routes to. */
 export async function withReachability(
   routes: readonly Route[],
   { pools }: PluginContext<object>,
@@ -107,8 +107,8 @@ export async function withReachability(
 }
 
 /**
- * Lets the balancer's own check outrank a connection that has failed, because a firewall can admit only the balancer.
- * The route then has `checkMs`, so that a deploy in place waits for the next result.
+ * If a test connection has failed, uses the balancer's own health check instead: a firewall may block all but the
+ * balancer. The route then has `checkMs`, so that an in-place deploy waits for the check's next result.
  */
 export function withOwnChecks(routes: readonly Route[], running: readonly RunningServer[]): Route[] {
   const checks = new Map(running.map(({ endpoint, ownCheck, pool }) => [`${pool} ${endpoint}`, ownCheck]));
@@ -151,9 +151,8 @@ export function withSettings(routes: readonly Route[], { pools }: PoolsModel): R
 }
 
 /**
- * Counts for each pool its members, and its servers that `routes` does not list. `ifHealthy` has the same pools as
- * `wanted`, as if all members were healthy. A server also counts as unlisted if the operator's template has it under
- * another name.
+ * Counts each pool's members, and the pool's servers that `routes` does not list. `ifHealthy` has the same pools as
+ * `wanted`, as if all members were healthy. Servers also count as unlisted if the operator's template renames the pool.
  */
 export function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
   const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
@@ -182,7 +181,7 @@ export function announcementOf(
 
 /**
  * Returns the address of a `bind` entry as ":PORT" or "ADDRESS:PORT". Returns nothing for a host name or a Unix socket.
- * Nor does it for the IPv6 wildcard "::", because that port may be closed at the member's own address.
+ * Also returns nothing for the IPv6 wildcard "::", because that port may be closed at the member's own address.
  */
 function frontendOf(bind: string): string[] {
   const [address = ""] = bind.split(/[\s,]/);

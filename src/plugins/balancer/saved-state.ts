@@ -1,6 +1,6 @@
 /**
- * The state file that records what a load balancer has loaded. It describes the program, so it stays when the plugin's
- * instance is removed.
+ * The state file that records what a load balancer has loaded. The file describes the balancer and not the plugin, so
+ * it stays when the plugin instance is removed.
  */
 
 import * as v from "valibot";
@@ -9,17 +9,15 @@ import { readPluginState, type StateFolder, savePluginState } from "../files/plu
 import { digestOf } from "../members/known-members.ts";
 import type { State } from "./reconciler.ts";
 
-/**
- * serf-ts 0.4.0 uses this name too. After a downgrade it overwrites the file, so the next upgrade finds no stale state.
- */
+/** serf-ts 0.4.0 uses this name too. So a downgrade overwrites the file, and the next upgrade finds no stale state. */
 export const stateFileName = "pools.json";
 
 export interface SavedState<O> extends State<O> {
-  /** The options with which the instance was disabled or removed, until it has started again. */
+  /** The options that the plugin instance had when it was disabled or removed. Cleared when it starts again. */
   readonly retired?: O | undefined;
 }
 
-/** Adds the defaults of options that were saved without them. */
+/** Returns a schema for saved options, which fills in the default of each missing option. */
 export function savedOptions(declarations: OptionDeclarations) {
   return v.pipe(
     v.record(v.string(), v.unknown()),
@@ -29,7 +27,7 @@ export function savedOptions(declarations: OptionDeclarations) {
 
 /**
  * Returns the saved state for the file `config`, or undefined if there is none. The state is empty if another program
- * has changed the file since. `text` is the file's current content.
+ * has changed `config` after the state was saved. `text` is the current content of `config`.
  */
 export async function readBalancerState<O>(
   folder: StateFolder,

@@ -1,4 +1,4 @@
-/** The options of a site, by which pools share an address. Their values need no quoting for HAProxy or nginx. */
+/** The options of a site, which let pools share an address. The allowed values need no quoting for HAProxy or nginx. */
 
 import { isIP } from "node:net";
 import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options/options.ts";
@@ -53,7 +53,7 @@ export interface Site extends ResolvedOptions<typeof siteOptions> {
   readonly mode?: "http" | "tcp";
 }
 
-/** Whether the pool is a site: it sets one of `siteOptions`. These never affect the configuration of other pools. */
+/** Whether the pool is a site: it sets one of `siteOptions`. These options never affect other pools' configuration. */
 export function isSite(pool: Site): boolean {
   const { host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies, forwarded } = pool;
   const given = [host, path, certificate, certificateKey, redirectFrom, redirectHost, trustedProxies];
@@ -93,7 +93,7 @@ function network(): OptionType<string> {
   return { name: "string", readText: (given) => ({ value: given }), check };
 }
 
-/** One string or a list. Commas separate entries too, and empty ones are ignored. */
+/** The option type for one string or a list. Commas separate entries too, and empty entries are ignored. */
 function words(type: OptionType<string>): OptionType<readonly string[]> {
   return {
     name: "list of strings",

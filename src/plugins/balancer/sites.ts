@@ -2,7 +2,7 @@
 
 import { isSite, type Site } from "./site-options.ts";
 
-/** The requests that a pool claims at an address. An empty host or path stands for all. */
+/** The requests that a pool claims at an address. An empty host or path matches every request. */
 export interface Route {
   readonly pool: Site;
   /** The normalized address, which is equal for all its spellings. See `addressKey`. */
@@ -72,8 +72,8 @@ export function frontendsOf(pools: readonly Site[]): Frontend[] {
 }
 
 /**
- * If a pool without `host` serves the path of ACME challenges, adds a route to it for each host that would otherwise
- * redirect its challenges. So a new site needs no change of that pool.
+ * A pool without `host` can serve the path of ACME challenges. Adds a route to that pool for each host whose challenges
+ * would otherwise be redirected. So a new site needs no change of that pool.
  */
 function withChallenges(routes: readonly Route[]): Route[] {
   const own = routes.filter(({ path }) => path === challengePath);
@@ -83,7 +83,7 @@ function withChallenges(routes: readonly Route[]): Route[] {
   return [...routes, ...(general ? [...lacking].map((host) => ({ ...general, host })) : [])];
 }
 
-/** Returns, by the pool's name, its entries of `bind` that are not in a frontend. */
+/** Returns each pool's `bind` entries that none of `frontends` covers, by the pool's name. */
 export function ownBinds(pools: readonly Site[], frontends: readonly Frontend[]): Record<string, readonly string[]> {
   const ownOf = (bind: string) => {
     const own = addressesOf(bind).filter(({ key }) => frontends.every((frontend) => frontend.key !== key));

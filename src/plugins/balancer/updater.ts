@@ -1,9 +1,9 @@
 /**
- * One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result.
+ * One update of a load balancer: it collects the inputs, runs the reconciler, and reports success or failure.
  *
  * If a change cannot be applied, `serf plugin configure` has one of three results:
  *
- * - It fails, and the old file stays: the program refuses the reload, or its reload command fails after an incomplete
+ * - It fails, and the old file stays: the program refuses the reload, or the reload command fails after an incomplete
  *   check.
  * - The new file stays, and the plugin retries: the operator's other files do not fit the old file, the reload command
  *   fails after a complete check, or the program is stopped.
@@ -102,7 +102,7 @@ export class Updater<O extends CommonOptions> {
     );
   }
 
-  /** Only the first update has a `cause`, the reason for the plugin's start. It rejects if that start must fail. */
+  /** `cause` is why the plugin starts. Only the first update has a cause, and rejects if the start must fail. */
   async update(cause?: StartCause): Promise<Report> {
     const { reconciler, renderer } = this;
     const { kind, context, known, config } = this.parts;
@@ -124,7 +124,7 @@ export class Updater<O extends CommonOptions> {
     return this.report(failure, follows, clash === undefined);
   }
 
-  /** Marks the file as that of a disabled or removed instance, or removes the mark. */
+  /** Saves whether the configuration file belongs to a disabled or removed plugin instance. */
   async setRetired(isRetired: boolean): Promise<void> {
     const { context, folder, config } = this.parts;
     this.retired = isRetired ? context.options : undefined;
@@ -145,7 +145,7 @@ export class Updater<O extends CommonOptions> {
     const isOfRemoved = retired !== undefined && !isSame(retired, context.options);
     if (!kind.program.process.isChild || !(isCommand || isOfRemoved) || (waits && !wanted.error))
       return reconciler.update(wanted, fallback);
-    // A child must not open the ports of a removed instance, or those of a start that is about to fail.
+    // A child must not open the ports of a removed plugin instance, or any ports if its start is about to fail.
     const result = await reconciler.update(wanted, "none");
     return isDiskFull(wanted.error) && !isOfRemoved ? reconciler.update(wanted, fallback) : result;
   }
@@ -174,7 +174,7 @@ export class Updater<O extends CommonOptions> {
 
   /**
    * Renders the current inputs, and looks for a clash with other pools, plugin instances or files. A clash makes a
-   * change fail. If the options were saved earlier and there are no other applied ones to serve, it is merely reported.
+   * change fail. It is only reported if the options were saved earlier and the balancer has no others to fall back on.
    */
   private async findWanted(isCommand: boolean): Promise<{ wanted: Candidate<O>; clash?: string | undefined }> {
     const { reconciler, renderer, parts } = this;

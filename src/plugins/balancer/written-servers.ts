@@ -1,4 +1,4 @@
-/** Reads the servers back from a file of the built-in template for HAProxy or nginx, of any version. */
+/** Reads the servers back from a file that any version of the built-in HAProxy or nginx template has produced. */
 
 import { parseEndpoint } from "../../base/address.ts";
 import type { PoolChoice, PoolServer, PoolsModel } from "./pools.ts";
@@ -20,7 +20,7 @@ export function readWrittenServers(text: string): WrittenServers | undefined {
   let pool = "";
   for (const line of text.split("\n")) {
     pool = poolLine.exec(line)?.[1] ?? pool;
-    // nginx has a placeholder in an empty pool, and blocks that are called "server".
+    // Skip nginx's `server {` blocks, and the placeholder server of an empty pool.
     if (!/^\s*server [^{]/.test(line) || line.includes("# nobody:")) continue;
     const server = readServer(line);
     if (server === undefined) return undefined;
@@ -50,8 +50,8 @@ export function mayHaveOtherChoice(former: string, content: string, { pools }: P
 }
 
 /**
- * Whether the servers in the text may be wrong for the current pools of the same names. They are wrong if the `former`
- * pool selected its servers by another service, tag or port. If the former pools are unknown, a pool with a new
+ * Whether the servers in the text may be wrong for the current pools of the same names. The servers are wrong if the
+ * `former` pool had another service, tag or port. If the former pools are unknown, a pool with a new
  * address counts as changed, because that address may be meant for another service.
  */
 export function mayServeOtherClients(text: string, { pools }: PoolsModel, former: PoolsModel | undefined): boolean {

@@ -20,7 +20,6 @@ export const checkPluginOptions = {
 export type TaggedCheckOptions = ResolvedOptions<typeof taggedCheckFields>;
 export type CheckPluginOptions = ResolvedOptions<typeof checkPluginOptions>;
 
-/** Returns the mistake in the options, or undefined. */
 export function checkCheckOptions({ checks }: CheckPluginOptions): string | undefined {
   if (checks.length === 0) return `checks: give at least one, such as [{"http": "http://127.0.0.1:8080/health"}]`;
   for (const [index, check] of checks.entries()) {

@@ -1,6 +1,6 @@
-/** A tag that shows whether a service is up. Limits how often it changes. */
+/** A tag that shows whether a service is up, with a limit on how often the tag changes. */
 
-/** How often a service can come back within an hour without a delay. */
+/** How often a service can recover within an hour before its tag is set to "up" with a delay. */
 const returnsFree = 3;
 const hourMs = 3_600_000;
 /** Once a service has come back `returnsFree` times in an hour: the minimum time from one recovery to the next. */

@@ -14,8 +14,8 @@ export interface PluginMember extends KnownInstances {
   /** Only for this node: true while it still looks for its cluster. The list then lacks members that may be alive. */
   readonly isJoining?: boolean;
   /**
-   * @internal The version of this member to build pools from, if it differs. It includes the member's instances.
-   * While the member's agent restarts, it shows the state from before the restart.
+   * @internal If set, pools are built from this copy of the member, which includes the member's instances.
+   * While the member's agent restarts, the copy shows the state from before the restart.
    */
   readonly inPools?: PluginMember | undefined;
 }
@@ -52,7 +52,7 @@ export interface PluginMembers {
   list(): readonly PluginMember[];
   /**
    * Calls the listener after every change of the list, but not before `start` has returned. Returns a function that
-   * removes it.
+   * removes the listener.
    */
   onChange(listener: () => void): () => void;
 }
@@ -110,7 +110,7 @@ export interface PluginQueryResult {
 export interface PluginQueries {
   /**
    * Answers queries with that name. If `answerer` returns undefined or throws, no answer is sent. An error is logged.
-   * Each name can have one answerer. Returns a function that removes it.
+   * Each name can have one answerer. Returns a function that removes the answerer.
    */
   answer(
     name: string,

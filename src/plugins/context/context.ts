@@ -8,7 +8,7 @@ import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from
  * @internal Why a plugin starts.
  *
  * - "change": an operator has changed its options. If the start fails, the agent restores the old options.
- * - "addition": an operator has installed or enabled it, and it has not run since.
+ * - "addition": an operator has installed or enabled it, and it has not run yet.
  * - "restart": nobody waits for the result. The agent has started, or the running plugin has failed.
  */
 export type StartCause = "change" | "addition" | "restart";
@@ -32,7 +32,7 @@ export type RemoteApi<A> = {
 
 /** A plugin's access to its agent. */
 export interface PluginContext<O = unknown> {
-  /** The name of this instance: the plugin's name, or the name given by `-as`. */
+  /** The name of this plugin instance: the plugin's name, or the name given by `-as`. */
   readonly instance: string;
   readonly options: O;
   readonly members: PluginMembers;
@@ -44,8 +44,8 @@ export interface PluginContext<O = unknown> {
   readonly agent: PluginAgent;
   readonly logger: PluginLogger;
   /**
-   * Returns the data folder of this instance, which survives restarts. The first call creates it. Rejects if the agent
-   * has no plugin directory.
+   * Returns the data folder of this plugin instance, which survives restarts. The first call creates the folder.
+   * Rejects if the agent has no plugin directory.
    */
   dataDirectory(): Promise<string>;
   readonly scheduler: PluginScheduler;
@@ -65,11 +65,11 @@ export interface PluginContext<O = unknown> {
      * the metrics show them.
      */
     reportKept(names: readonly string[], endpoints: readonly string[]): void;
-    /** Reports whether a load balancer serves the pools of this instance. */
+    /** Reports whether a load balancer serves the pools of this plugin instance. */
     reportServing(serving: Serving): void;
-    /** Announces this plugin's balancer to the cluster. It keeps using its servers while the agent is down. */
+    /** Announces this plugin's balancer to the cluster, as a balancer can keep routing while its agent is down. */
     announce(balancer: AnnouncedBalancer | undefined): void;
-    /** Returns the other instances of this plugin that take precedence if both want the same file or address. */
+    /** Returns the instances of the same plugin that take precedence over this one for a file or an address. */
     rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;
   };
   /** Aborted when the plugin must stop. */
@@ -81,7 +81,7 @@ export interface PluginContext<O = unknown> {
   setStatus(text: string): void;
   /** Reports a temporary problem, such as a failing check. It is shown until the plugin clears it with undefined. */
   setProblem(text: string | undefined): void;
-  /** Reports that the plugin has failed. The instance stops and is started again after a delay. */
+  /** Reports that the plugin has failed. The plugin instance stops and is started again after a delay. */
   fail(error: unknown): void;
   /** Returns the functions of another plugin, which must be in `buildsOn`. */
   use<A extends PluginApi>(name: string): RemoteApi<A>;

@@ -50,13 +50,11 @@ export interface PluginLogger {
 /** Timers of the plugin. They are cancelled when the plugin stops. */
 export interface PluginScheduler {
   /**
-   * Calls `fire` once after the delay, unless the plugin stops first. Returns a function that cancels it. An error
-   * fails the plugin.
+   * Calls `fire` once after the delay, unless the plugin stops first. Returns a function that cancels the timer. An
+   * error in `fire` fails the plugin.
    */
   after(delayMs: number, fire: () => void | Promise<void>): () => void;
-  /**
-   * Calls `fire` repeatedly. The interval starts when the previous call has finished. Returns a function that ends it.
-   */
+  /** Calls `fire` repeatedly, `intervalMs` after each call has finished. Returns a function that cancels the timer. */
   every(intervalMs: number, fire: () => void | Promise<void>): () => void;
   /**
    * Returns a function that schedules `work`, and combines many calls into one run. The work runs when `quietMs` have
@@ -74,7 +72,7 @@ export interface StartedProcess {
   readonly pid: number;
   /** Sends a signal. Default: SIGTERM. */
   kill(signal?: string): void;
-  /** Resolves when the program and its child processes have ended. Those that outlive it by 8 seconds are killed. */
+  /** Resolves when the program and its children have ended. Children that outlive it by 8 seconds are killed. */
   readonly ended: Promise<{ readonly exitCode: number | null; readonly signal: string | null }>;
 }
 
@@ -94,8 +92,8 @@ export interface PluginProcesses {
    */
   shell(line: string, options?: RunOptions): Promise<ProcessResult>;
   /**
-   * Starts a long-running program. Its lines go to `onLine`, or by default to the logger. It ends when the plugin
-   * stops.
+   * Starts a long-running program, which ends when the plugin stops. Each line of its output goes to `onLine`, or by
+   * default to the logger.
    */
   start(
     command: readonly [string, ...string[]],

@@ -11,11 +11,11 @@ export interface Asking {
   readonly isUdp: boolean;
   /** The maximum length of a UDP message, even if the client accepts more. */
   readonly udpBytesMax: number;
-  /** Whether questions about other names are forwarded to resolvers. */
+  /** Whether questions about names outside the zone are forwarded to resolvers. */
   readonly forwards: boolean;
   /** The agent has not joined yet. Unknown names then get SERVFAIL, so clients ask elsewhere and cache no NXDOMAIN. */
   readonly isJoining?: boolean;
-  /** Returns a number from 0 to 1, without 1. */
+  /** Returns a number that is at least 0 and less than 1. */
   readonly random: () => number;
 }
 

@@ -23,13 +23,13 @@ export interface ForwarderOptions {
   readonly scheduler: PluginScheduler;
   readonly logger: PluginLogger;
   readonly servers: () => Promise<readonly Endpoint[]>;
-  /** The limit for each attempt. */
+  /** The time limit for each attempt to ask a resolver. */
   readonly timeoutMs: number;
 }
 
 /**
- * The most questions that may wait for a resolver at once. Each has its own socket, so that a forged answer must match
- * both port and id.
+ * The most questions that may wait for a resolver at once. Each question has its own socket, so that a forged answer
+ * must match both port and ID.
  */
 export const forwardedMax = 256;
 /** How often to ask a server that does not answer. The second attempt follows after the other servers. */
@@ -44,9 +44,7 @@ const unansweredMax = 2;
  * names that the others do not.
  */
 const silentMs = 60_000;
-/**
- * Errors after which another server may succeed. The C library, c-ares and dnsmasq also try the next server after them.
- */
+/** Errors after which the next server is tried, as in the C library, c-ares and dnsmasq. That server may succeed. */
 const failures: readonly number[] = [rcodes.SERVFAIL, rcodes.NOTIMP, rcodes.REFUSED];
 /** The record types of loop probes. No real record has them, but resolvers forward them like any other (RFC 3597). */
 const probeTypes = { min: 0xf000, max: 0xffff };
@@ -56,8 +54,8 @@ const probeTypes = { min: 0xf000, max: 0xffff };
  */
 const failedMs = 1_000;
 /**
- * The most repeats of one question that are forwarded over TCP. Further ones wait for the first question's answer.
- * Otherwise a loop would open so many connections that those of real clients are closed.
+ * The most repeats of one question that are forwarded over TCP. Further repeats wait for the first question's answer.
+ * Otherwise a loop would open so many connections that real clients' connections are closed.
  */
 const tcpRepeatsMax = 16;
 
@@ -86,7 +84,7 @@ class Repeats {
     this.resolve(server);
   }
 
-  /** Resolves when a repeat may go on: to "all" servers, to the one that has answered, or to undefined for none. */
+  /** Resolves to the servers that a repeat may be sent to: "all", the server that has answered, or undefined (none). */
   async admit(): Promise<Endpoint | "all" | undefined> {
     const { onNext } = this;
     this.count += 1;
@@ -193,13 +191,13 @@ export class Forwarder {
     return failure;
   }
 
-  /** Asks one server, and probes it if the question is repeated meanwhile. */
+  /** Asks one server. If the same question arrives again meanwhile, tests that server for a forwarding loop. */
   private async askWatching(server: Endpoint, asked: Asked, repeats: Repeats, isLast: boolean) {
     const attempt = new AbortController();
     const onLoop = (): undefined => {
       repeats.areHeld = true;
-      // Give up on a looping server, unless it is the last. Then fail only the questions that it passes back, because
-      // it may still get an answer from another resolver.
+      // Give up on a looping server, unless it is the last. The last server may still get an answer from another
+      // resolver, so fail only the questions that it passes back.
       if (isLast) repeats.release();
       else attempt.abort();
     };
@@ -294,7 +292,7 @@ const askOverUdp: Ask = ({ address, port }, question, accept, fail) => {
   // Ignore other messages, which may be forged. The real answer may still follow.
   socket.on("message", (bytes) => isOpen && accept(bytes));
   socket.on("connect", () => isOpen && socket.send(question, (error) => error !== null && fail()));
-  // Pass no callback: Node would report a failure, such as a missing route, to it and not as an "error" event.
+  // Pass no callback: with a callback, Node emits no "error" event for a failure such as a missing route.
   socket.connect(port, address);
   return () => {
     if (isOpen) socket.close();
@@ -334,7 +332,7 @@ function probeFor({ message: original, request, isUdp }: Asked): Asked {
   return { message, request: { ...request, question: { ...request.question, type, bytes } }, isUdp };
 }
 
-/** Counts UDP and TCP separately, because some resolvers only answer over UDP. */
+/** Returns a resolver's key in `unanswered`. UDP and TCP get separate keys, as some resolvers answer only over UDP. */
 function keyOf(server: Endpoint, isUdp: boolean): string {
   return `${isUdp ? "udp" : "tcp"} ${formatEndpoint(server)}`;
 }

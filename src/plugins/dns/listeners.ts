@@ -8,8 +8,8 @@ import type { PluginScheduler } from "../plugin.ts";
 import { requestBytesMax } from "./request.ts";
 
 /**
- * A received message. `reply` must be called once. Without bytes, a TCP connection is closed and a UDP client gets no
- * answer.
+ * A received message. `reply` must be called once. `reply(undefined)` closes a TCP connection, and leaves a UDP client
+ * without an answer.
  */
 export interface Incoming {
   readonly bytes: Uint8Array;

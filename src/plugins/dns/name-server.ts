@@ -15,7 +15,7 @@ export interface NameServerOptions {
   /** Networks whose clients get answers. */
   readonly clients: readonly Network[];
   readonly limiter: RateLimiter;
-  /** Undefined if questions about other names are refused. */
+  /** Undefined if questions about names outside the zone are refused. */
   readonly forwarder: Forwarder | undefined;
   readonly udpBytesMax: number;
   readonly random: () => number;

@@ -16,7 +16,7 @@ const labelBytesMax = 63;
 /** Includes a length byte before each label and the empty label of the root. */
 const nameBytesMax = 255;
 /**
- * Control characters and line separators. The zone uses no names with them, because they are unreadable in logs and
+ * Control characters and line separators. The zone has no names with these characters, which are unreadable in logs and
  * commands.
  */
 const unreadable = /[\p{Cc}\u2028\u2029]/u;
@@ -41,7 +41,7 @@ function toAsciiLabel(label: string): string {
   if (!beyondAscii.test(label)) return label;
   const text = Buffer.from(label, "latin1").toString("utf8");
   if (!hostLetters.test(text)) return label;
-  // Add a second label. Without it, Node interprets digits of other scripts as an IPv4 address.
+  // Append the DNS label "x". Without it, Node interprets digits of other scripts as an IPv4 address.
   const [, ascii] = /^([a-z0-9_-]+)\.x$/.exec(domainToASCII(`${text}.x`)) ?? [];
   return ascii !== undefined && ascii.length <= labelBytesMax ? ascii : label;
 }
@@ -57,7 +57,6 @@ function foldLabel(label: string): string {
   return label.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/[\\.]/g, "\\$&");
 }
 
-/** Returns the length of the name in a message. */
 export function nameBytes(labels: Labels): number {
   return labels.reduce((sum, label) => sum + 1 + label.length, 1);
 }
@@ -74,7 +73,7 @@ export function parseName(text: string): Labels | undefined {
  * Returns the labels for the name of a node, a role, a tag or its value. Uses the ASCII form if there is one. Dots
  * separate labels.
  * Names that are invalid in DNS or longer than `bytesMax` are replaced by their hash: `serf-` and 16 digits of SHA-256.
- * Invalid are an empty label, more than 63 bytes without a dot, and a line feed.
+ * A name is invalid if it has an empty label, more than 63 bytes without a dot, or a line feed.
  */
 export function labelsFor(text: string, bytesMax: number): Labels {
   const labels = parseName(text);

@@ -69,7 +69,7 @@ export class Placing {
     return [...labels, word, ...this.options.zone];
   }
 
-  /** Returns the name itself and the names between it and the zone. */
+  /** Returns the name itself and its parent names below "node.ZONE", "role.ZONE" or "tag.ZONE". */
   private placesAt(labels: Labels, kind: EntryKind): readonly Place[] {
     const countBetween = Math.max(0, labels.length - this.options.zone.length - 2);
     const between = Array.from({ length: countBetween }, (_, index) => placeAt(labels.slice(index + 1), "between"));

@@ -48,7 +48,7 @@ export class RateLimiter {
       return known;
     }
     if (this.networks.size >= networksMax) {
-      // Remove the oldest entry only if its allowance is full again.
+      // Remove the oldest entry only if its token bucket has refilled, which takes a second.
       const [oldest, { usedAtMs }] = this.networks.entries().next().value!;
       if (this.nowMs() - usedAtMs < 1000) return this.others;
       this.networks.delete(oldest);
@@ -64,7 +64,7 @@ export class RateLimiter {
   }
 }
 
-/** Returns undefined for loopback. */
+/** Returns the address's /24 (IPv4) or /56 (IPv6) network, or undefined for loopback. */
 function networkOf(address: string): string | undefined {
   const bytes = ipToBytes(address.replace(/%.*$/, ""));
   if (bytes === undefined) return "";

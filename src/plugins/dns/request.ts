@@ -81,7 +81,7 @@ export interface Malformed {
 
 /**
  * Parses a question. Returns undefined for messages that must not be answered: those without a complete header, and
- * answers. Otherwise two servers could answer each other forever.
+ * responses. If responses were answered, two servers could answer each other forever.
  */
 export function readRequest(bytes: Uint8Array): Request | Malformed | undefined {
   if (bytes.length < headerBytes) return undefined;

@@ -49,7 +49,7 @@ const ownUdpBytesMax = 1_232;
 /** The offset of the name at the end of the data, by record type. */
 const nameStarts: Readonly<Partial<Record<number, number>>> = { [types.NS]: 0, [types.PTR]: 0 };
 
-/** Encodes data without pointers. */
+/** Encodes a record's data without name compression. */
 export function encodeData(record: Exclude<Described, { type: "A" | "AAAA" | "SRV" }>): RecordData {
   const message = encode({ answers: [{ ...record, name: ".", class: "IN", ttl: 0 } as Answer] });
   const type = message.readUInt16BE(headerBytes + 1);

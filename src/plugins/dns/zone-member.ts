@@ -52,7 +52,7 @@ export class ZoneMember {
     this.services = services;
   }
 
-  /** Returns a service's hosts for A and AAAA records. These have no weight, so instances of weight 0 are left out. */
+  /** Returns a service's hosts for A and AAAA records. Omits instances of weight 0, as these records have no weight. */
   targetsOf(service: string): readonly RecordTarget[] {
     return (this.services.get(service) ?? []).filter(({ weight }) => weight !== 0).map((one) => this.targetOf(one));
   }

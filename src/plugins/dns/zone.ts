@@ -5,7 +5,7 @@
  * ```
  * NODE.node.ZONE          A AAAA SRV TXT    one member, with its tags as TXT records
  * SERVICE.service.ZONE    A AAAA SRV        the available instances of that service
- * HEX.addr.ZONE           A AAAA            the address of such an instance, if its member has another
+ * HEX.addr.ZONE           A AAAA            the address of such an instance, if it differs from its member's
  * ROLE.role.ZONE          A AAAA SRV        the members with that role
  * VALUE.KEY.tag.ZONE      A AAAA SRV        the members with that value of a tag
  * KEY.tag.ZONE            A AAAA SRV        the members with that tag, for any value
@@ -29,7 +29,7 @@ import {
 } from "./zone-member.ts";
 
 export interface ZoneOptions extends MemberOptions {
-  /** How long clients may cache an answer, also one for a name that does not exist. */
+  /** How long clients may cache an answer, including the answer that a name does not exist. */
   readonly ttlSeconds: number;
 }
 

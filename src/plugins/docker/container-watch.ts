@@ -1,6 +1,6 @@
 /**
- * Tracks the containers that have serf labels. Their state comes from the container list of the engine (Docker or
- * Podman). An event of the engine triggers a new reading of that list.
+ * Tracks the containers that have Docker labels for serf. Their state comes from the container list of the engine
+ * (Docker or Podman). An event of the engine triggers a new reading of that list.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -23,7 +23,7 @@ const changes = /^(start|restart|kill|died?|stop|destroy|(un)?pause|rename|healt
 interface Known {
   readonly name: string;
   readonly container: Container | undefined;
-  /** Why the last inspection has failed. `container` is then from an earlier one. */
+  /** Why the last inspection has failed. `container` is then from an earlier inspection. */
   readonly failure?: string;
   /** Whether the agent could see the container's main process in /proc at the last inspection. */
   readonly isVisible?: boolean;
@@ -119,7 +119,7 @@ export class ContainerWatch {
 
   /**
    * While the engine does not answer, forgets the containers whose processes have ended. A restarting Docker gives
-   * their ports to other containers before its API answers again.
+   * those containers' ports to other containers before its API answers again.
    */
   private followProcesses(): void {
     const ended = [...(this.known ?? [])].filter(
@@ -136,7 +136,7 @@ export class ContainerWatch {
 
   private async inspect(id: string, name: string): Promise<Known> {
     const before = this.known?.get(id);
-    // Always inspect a container that uses another one's network: its ports can change without an event of its own.
+    // Always inspect a container that uses another container's network: its ports can change without an event.
     const isIndependent = !before?.container?.HostConfig.NetworkMode.startsWith("container:");
     if (before && isIndependent && this.current.has(id)) return { ...before, name };
     this.current.add(id);

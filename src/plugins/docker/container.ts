@@ -7,7 +7,7 @@ import type { PluginServiceOptions } from "../plugin.ts";
 import type { Container } from "./engine.ts";
 import { readLabels } from "./labels.ts";
 
-/** A container that still runs this long after its stop timeout has ignored the signal. */
+/** If a container still runs this long after its stop timeout, it has ignored the stop signal. */
 const killMsMax = 5_000;
 const verdicts: Record<string, PluginServiceOptions["health"]> = {
   starting: "starting",
@@ -16,8 +16,8 @@ const verdicts: Record<string, PluginServiceOptions["health"]> = {
 };
 
 /**
- * Returns a container's state, such as "running", "healthy" or "stopping". `signals` has the time at which it last got
- * each signal. `seenMs` is when the engine last listed the container.
+ * Returns a container's state, such as "running", "healthy" or "stopping". `signals` has the time at which the
+ * container last got each signal. `seenMs` is when the engine last listed the container.
  */
 export function stateOf(
   { State, Config }: Container,
@@ -32,7 +32,7 @@ export function stateOf(
   return State.Health.Status in verdicts ? State.Health.Status : "running";
 }
 
-/** Returns a container's instances. A paused or stopping one has none, so it must pass a new check when it resumes. */
+/** Returns a container's instances. A paused or stopping container has none, so resuming needs a new passed check. */
 export function instancesIn(container: Container, id: string, state: string, nodeAddress: string) {
   const { services, problems } = readLabels(container.Config.Labels);
   const instances: PluginServiceOptions[] = [];

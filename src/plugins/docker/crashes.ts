@@ -14,7 +14,7 @@ export class Crashes {
   /** By container ID, least recently seen first. Entries expire by age, as a crashing container is often not listed. */
   private readonly histories = new Map<string, History>();
 
-  /** `restarts` is the engine's count, which includes no restart by an operator. */
+  /** `restarts` is the engine's restart count for the container. Restarts by an operator do not raise it. */
   record(id: string, restarts: number, nowMs: number): void {
     const before = this.histories.get(id) ?? { restarts, crashesMs: [] };
     const added = Array.from({ length: Math.min(crashesMax, restarts - before.restarts) }, () => nowMs);

@@ -57,7 +57,7 @@ export class Engine {
     this.signal = signal;
   }
 
-  /** Adopts the engine's version of the API: engines drop old versions, and paths without one are deprecated. */
+  /** Adopts the engine's API version: engines drop old versions, and paths without a version are deprecated. */
   async ping(): Promise<void> {
     const { headers } = await this.request("/_ping", (response) => response.destroy());
     this.prefix = /^\d+\.\d+$/.test(String(headers["api-version"])) ? `/v${headers["api-version"]}` : "";

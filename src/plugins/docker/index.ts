@@ -30,7 +30,7 @@ export const plugin = definePlugin({
   },
   async start(context) {
     const registrar = new Registrar(context);
-    // When the machine boots, Docker may start after the agent. So a restart of the plugin does not wait for it.
+    // When the machine boots, Docker may start after the agent. So a restarting plugin does not wait for Docker.
     if (context.pools?.cause === "restart") context.scheduler.after(0, () => registrar.watch.readAll());
     else await registrar.list();
     return { actions: { list: () => registrar.list() } };
@@ -38,16 +38,16 @@ export const plugin = definePlugin({
 });
 
 interface Entry {
-  /** The engine's ID, which outlasts a rename. */
+  /** The container's ID in the engine, which stays the same after a rename. */
   readonly id: string;
   readonly name: string;
   readonly state: string;
   readonly startedMs: number;
-  /** The services that the container's labels name, even those without an instance. */
+  /** The services that the container's Docker labels name, including services without an instance. */
   readonly services: readonly string[];
   readonly instances: readonly PluginServiceOptions[];
   readonly problems: readonly string[];
-  /** Whether a service's port is published without a fixed host port. Docker then picks a free one at each start. */
+  /** Whether a service's port is published without a fixed host port. Docker then picks a free port at each start. */
   readonly hasAnyPort: boolean;
 }
 
@@ -151,7 +151,7 @@ class Registrar {
     const named = containers.flatMap(({ name, problems }) =>
       problems.map((problem) => `container ${name}: ${problem}`),
     );
-    // The agent logs this text, and cuts it if it is long. So begin with the count and the command that shows all.
+    // The agent logs this text, and cuts it if it is long. So begin with the count and a command that lists them.
     if (named.length > 1) named.unshift(`${named.length} problems, which "serf plugin ${context.instance} list" shows`);
     context.setProblem([watch.problem ?? [], named].flat().map(escapeUnprintable).join("; ") || undefined);
     const count = containers.flatMap(({ instances }) => instances).length;

@@ -1,6 +1,6 @@
 /**
- * Reads the labels of a container. Labels can come from an untrusted image, so no label can choose a command, a file or
- * the host that a check connects to. The agent refuses requests for `serf.url` that lead to a local address.
+ * Reads a container's Docker labels. Labels can come from an untrusted image, so no label can choose a command, a file
+ * or the host that a check connects to. The agent refuses requests for `serf.url` that lead to a local address.
  */
 
 import { isIP } from "node:net";
@@ -18,12 +18,12 @@ type Labels = Readonly<Record<string, string>>;
  */
 const fall = 2;
 
-/** Returns the `serf.*` labels without the empty ones, so that a container can cancel a label of its image. */
+/** Returns the `serf.*` Docker labels that are not empty. So an empty value cancels a label from the image. */
 function ownLabels(labels: Labels) {
   return Object.entries(labels).filter(([key, value]) => key.startsWith("serf.") && value !== "");
 }
 
-/** Whether a container has serf labels. One from `docker compose run` inherits them, but only runs a one-off task. */
+/** Whether a container has `serf.*` labels. False for one-off tasks of `docker compose run`, which inherit labels. */
 export function isLabelled(labels: Labels): boolean {
   return ownLabels(labels).length > 0 && labels["com.docker.compose.oneoff"] !== "True";
 }

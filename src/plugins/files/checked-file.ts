@@ -26,7 +26,7 @@ export interface CheckedFile {
   readonly content: string | Uint8Array;
   /** Permissions. Default: those of the replaced file, or 0644 for a new one. */
   readonly mode?: number;
-  /** User and group ids. Default: those of the replaced file, each as far as the system permits it. */
+  /** User and group ids. Default: the replaced file's user and group, as far as the system permits. */
   readonly owner?: FileOwner;
   /** Checks the new content in a temporary file beside the target. Returns the problem, or undefined. */
   readonly check?: (temporaryPath: string) => Promise<string | undefined>;
@@ -34,7 +34,7 @@ export interface CheckedFile {
   readonly confirm?: () => Promise<string | undefined>;
   /** Writes into the existing file. A mount point, such as /etc/hosts in a container, cannot be replaced. */
   readonly inPlace?: boolean;
-  /** Gets one warning if the file loses its owner, group or mode. Default: standard error, which a plugin's log shows. */
+  /** Called once if the file loses its owner, group or mode. Default: writes to standard error (the plugin's log). */
   readonly warn?: (message: string) => void;
 }
 
@@ -49,8 +49,8 @@ const modeDefault = 0o644;
 const warned = new Set<string>();
 
 /**
- * Writes the content to a temporary file beside the target, checks it, and renames it. Rejects with errors of the
- * system. The old content then stays, except with `inPlace`.
+ * Writes the content to a temporary file beside the target, checks it, and renames it. Rejects on a file system
+ * error. The old content then stays, except with `inPlace`.
  */
 export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> {
   const { path } = file;

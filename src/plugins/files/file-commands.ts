@@ -1,4 +1,4 @@
-/** Commands for a rendered file: a check before it is written, and then a reload or a signal. */
+/** Commands for a rendered file: a check before the file is written, and a reload or a signal afterwards. */
 
 import { readFile } from "node:fs/promises";
 import { constants } from "node:os";
@@ -21,9 +21,7 @@ export async function runOn(
   return describeFailure(result);
 }
 
-/**
- * Replaces `{{file}}`, with or without quotes, by "$FILE". The path is not part of the command, so it needs no quoting.
- */
+/** Replaces `{{file}}`, quoted or not, by "$FILE". Passed in this variable, the path needs no shell quoting. */
 function withFile(line: string): string {
   return line.replace(/(["']?)\{\{\s*file\s*\}\}\1/g, system.shellVariable("FILE"));
 }

@@ -27,9 +27,7 @@ import { isSwitchedOff } from "./switched-off.ts";
 export interface ManagedFile {
   /** The absolute path of the file. */
   readonly destination: string;
-  /**
-   * Returns the content. If it throws or rejects, the error is shown as the file's problem, and the old content stays.
-   */
+  /** Returns the content. If this call fails, the error is shown as the file's problem, and the old content stays. */
   render(): string | Uint8Array | Promise<string | Uint8Array>;
   /** For a file that other programs edit too: returns the part that this plugin generates. Can throw like `render`. */
   ownPart?(content: Buffer): Buffer;
@@ -73,7 +71,7 @@ type Surroundings = Pick<
 >;
 
 const retryMs = 10_000;
-/** Far larger than any configuration file. */
+/** The size limit for a rendered file, far above the size of any real configuration file. */
 const contentBytesMax = 16 * 1024 * 1024;
 
 export class FileKeeper {
@@ -81,7 +79,7 @@ export class FileKeeper {
   private readonly files = new Map<string, ManagedFile>();
   private readonly problems = new Map<string, string>();
   private readonly owed: OwedReloads;
-  /** For each file that was written but not reloaded yet: the old content, which its program still uses. */
+  /** For each file that was written but not reloaded yet: the old content, which the file's program still uses. */
   private readonly loaded = new Map<string, string>();
   /** @internal The files whose last reload failed because their program was not running. */
   readonly switchedOff = new Set<string>();
@@ -138,8 +136,8 @@ export class FileKeeper {
   }
 
   /**
-   * Returns the new content and the changes of these files, or of all, without writing them. Rejects if one cannot be
-   * rendered.
+   * Returns the new content and the changes of the given files (default: all), without writing them. Rejects if a file
+   * cannot be rendered.
    */
   async preview(destinations: readonly string[] = this.destinations): Promise<string> {
     const shown = destinations.map((destination) =>
@@ -270,7 +268,7 @@ export class FileKeeper {
 
   private async oweReload({ destination, reload, signal }: ManagedFile): Promise<undefined> {
     const isOwed = Boolean(reload || signal);
-    // Remember the content that the program has loaded. For a new file it is empty, and the written content counts.
+    // Remember the content that the program has loaded. If the file is new, `readContents` uses the written content.
     if (isOwed && !this.loaded.get(destination)) this.loaded.set(destination, await readOrEmpty(destination));
     return this.owed.set(destination, isOwed);
   }
@@ -346,9 +344,7 @@ export function fileProblem({
   return signalNumber(signal ?? "") === undefined ? `${destination}: there is no signal "${signal}"` : undefined;
 }
 
-/**
- * Whether the file could not be replaced, but perhaps written: it is a mount point, or its folder accepts no new files.
- */
+/** Whether the error may mean a mount point or a read-only folder. Writing into the file itself may then succeed. */
 function isIrreplaceable(error: unknown): boolean {
   return ["EBUSY", "EROFS", "EACCES", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "");
 }

@@ -1,9 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { PluginProcesses } from "../plugin.ts";
 
-/**
- * Returns the ids of "user", "user:group" or ":group", which can be names or numbers. Rejects if a name does not exist.
- */
+/** Resolves "user", "user:group" or ":group" to IDs. Each part is a name or a number. Rejects for an unknown name. */
 export async function findOwner(
   text: string,
   current: { readonly uid: number; readonly gid: number },
@@ -37,7 +35,7 @@ async function findEntry(
   throw new Error(`there is no ${database === "passwd" ? "user" : "group"} ${JSON.stringify(name)} on this machine`);
 }
 
-/** Asks `getent`, which also knows users of network directories. Without it, reads the file. */
+/** Asks `getent`, which also knows users of network directories. Without `getent`, reads /etc/passwd or /etc/group. */
 async function lookUp(
   database: "passwd" | "group",
   name: string,

@@ -7,7 +7,7 @@ const namedEndpoint = /\b[a-z][\w-]{0,63}:(\d{1,5})\b/gi;
 /** A program may listen on the default ports of HTTP and HTTPS although its file does not name them. */
 const webPorts = [80, 443];
 
-/** Returns how often the text has each port without an IP address before it, as in "web-1:8000". */
+/** Counts how often each port occurs in the text without a preceding IP address, as in "web-1:8000". */
 export function countBarePorts(text: string): ReadonlyMap<number, number> {
   const counts = new Map<number, number>();
   const rest = text.replace(ipEndpoint, "").replace(ipWithPortField, "");
@@ -16,8 +16,8 @@ export function countBarePorts(text: string): ReadonlyMap<number, number> {
 }
 
 /**
- * Returns the ports on which the program that uses this file may listen. `instances` are the endpoints of its backend
- * servers, which are skipped.
+ * Returns the ports on which the program that uses this file may listen. Skips `instances`, the endpoints of the
+ * program's backend servers.
  */
 export function findOwnPorts(text: string, instances: ReadonlySet<string>): number[] {
   const ofInstances = new Set([...instances].map((endpoint) => endpoint.replace(/.*:/, "")));

@@ -3,9 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { createTwoFilesPatch } from "diff";
 
-/**
- * The time limit of a comparison. The time grows with the product of the lengths if two files have nothing in common.
- */
+/** The time limit of a diff. For two entirely different files, its time grows with the product of their lengths. */
 const compareMsMax = 2_000;
 
 /** The declaration of the action `render`. */

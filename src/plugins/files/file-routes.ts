@@ -8,7 +8,7 @@ export interface FileContents {
   readonly path: string;
   /** The last content that the program has been given. */
   readonly loaded: string;
-  /** The content on the disk, if that can be newer. A program that has restarted has this one. */
+  /** The content on disk, if that can be newer than `loaded`. A program that has restarted uses this content. */
   readonly written?: string;
   /** The content as rendered from the current members. */
   readonly wanted: string;
@@ -16,8 +16,8 @@ export interface FileContents {
 
 /**
  * Reports an endpoint as "routed" if the program has loaded it, and as "missing" if only the wanted content has it.
- * For a drain, reports only endpoints that the wanted content drops, because a template may list an instance in any
- * state.
+ * For a drain, reports only endpoints that the wanted content drops, because a template may also list drained
+ * instances.
  */
 export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): Route[] {
   const { loaded, path, wanted, written = loaded } = file;
@@ -41,7 +41,7 @@ function mentionsIn(text: string, byPort: boolean): (endpoint: string) => number
   return (endpoint) => Number(endpoints.has(endpoint)) + (ports.get(parseEndpoint(endpoint)!.port) ?? 0);
 }
 
-/** Finds each IP address, and takes the next number as its port, since some formats have them in separate fields. */
+/** Finds each IP address, and takes the next number as its port, because some formats put the port in its own field. */
 function endpointsInText(text: string): Set<string> {
   const matches = text.matchAll(/(\b\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:]{2,39}\])(?=\D{1,80}(\d{1,5})\b)/g);
   return new Set(Array.from(matches, ([, address, port]) => `${address}:${port}`));

@@ -1,6 +1,6 @@
 import type { PluginLogger } from "../plugin.ts";
 
-/** Warns about entries that a plugin leaves out of a file. Each is logged once, as long as it stays omitted. */
+/** Warns about entries that a plugin leaves out of a file. An entry that stays omitted is logged only once. */
 export class OmissionWarnings {
   private readonly logger: PluginLogger;
   private known: ReadonlySet<string> = new Set();

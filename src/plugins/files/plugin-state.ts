@@ -1,4 +1,4 @@
-/** Small JSON files that keep a plugin's state across restarts. A plugin must work without them, so nothing rejects. */
+/** Small JSON files that keep a plugin's state across restarts. The files are optional, so no function here rejects. */
 
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Runs `haproxy -c` on the whole configuration, also for an agent that may not read the certificates. */
+/** Runs `haproxy -c` on the whole configuration, even if the agent lacks the right to read the certificates. */
 
 import { access, constants, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes">;
 
 export async function checkConfig(context: Context, path: string): Promise<Verdict> {
   const { baseConfig, config, run } = context.options;
-  // Messages name the real file, because the operator does not know the temporary one.
+  // Messages name the real file, because the operator does not know the temporary file.
   const refusal = (problem: string) => ({ problem: problem.replaceAll(path, config || "haproxy.cfg") });
   const whole = await runCheck(context, [...baseConfig, path]);
   if (whole === undefined) return { isComplete: true };

@@ -9,7 +9,7 @@ import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";
 
 /**
  * This file has the process id of a master process that has outlived a killed agent. A failed start of a new HAProxy
- * replaces the sockets of that master, which then cannot be asked for its id.
+ * replaces that master's sockets, so the file is then the only way to learn the id.
  */
 const stateFileName = "orphan.json";
 
@@ -64,13 +64,13 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   }
 
   async hasPredecessor(): Promise<boolean> {
-    // Another process may have this id now.
+    // Check the command line, because another process may have this id now.
     return this.predecessor !== undefined && (await commandOf(this.predecessor)).includes(this.masterSocket);
   }
 
   /**
-   * If the agent was killed, its HAProxy may still run. With these arguments, it passes its ports to the new one, and
-   * ends after its last client.
+   * If the agent was killed, the old HAProxy may still run. Returns the arguments with which the new HAProxy takes over
+   * the ports. The old HAProxy then finishes serving its clients, and exits.
    */
   private async findTakeover(): Promise<readonly string[]> {
     const { masterSocket, socket } = this.place;

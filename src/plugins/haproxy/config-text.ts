@@ -13,7 +13,7 @@ export interface ConfigServer {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** The settings after the address, without the weight. Those of `default-server` come first. */
+  /** The settings after the address, without the weight. The settings of `default-server` come first. */
   readonly settings: string;
 }
 
@@ -36,9 +36,9 @@ export interface ConfigText {
   readonly canMarkDown: boolean;
   /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
   readonly persists: boolean;
-  /** Some check needs more than a connection from this process to the server's port, such as an HTTP answer or TLS. */
+  /** Whether a health check needs more than the plugin's plain test connection, such as an HTTP answer or TLS. */
   readonly hasDeepChecks: boolean;
-  /** With `source`, HAProxy connects from another address than the plugin, so a firewall can treat it differently. */
+  /** With `source`, HAProxy connects from another address than the plugin, so a firewall can tell the two apart. */
   readonly hasSource: boolean;
 }
 
@@ -56,7 +56,7 @@ export function serverKey(backend: string, name: string): string {
 
 /**
  * Separates the servers of a configuration from the rest. A server line that the runtime socket cannot express stays in
- * the rest. HAProxy reads `base` first; only its defaults for servers matter here.
+ * the rest. `base` is the text that HAProxy reads first. Only the defaults for servers in `base` matter here.
  */
 export function readConfig(text: string, base = ""): ConfigText {
   const rest: string[] = [];
@@ -111,7 +111,7 @@ export function bindsOf(text: string): Bind[] {
   );
 }
 
-/** Returns an address of the text that two sections open. The system would give each a part of its clients. */
+/** Returns an address in the text on which two sections listen. The system would split the clients between them. */
 export function findSharedAddress(text: string, base: string): string | undefined {
   // Ignore everything from the first `.if` on, because only HAProxy knows which conditions hold.
   const keysIn = (whole: string) =>
@@ -137,7 +137,7 @@ class Section {
   defaults: readonly string[] = [];
   isSticky = false;
   private ownName: string | undefined;
-  /** The default settings by the name of their section `defaults`. "" has those of the last one. */
+  /** The default settings by the name of their section `defaults`. The key "" stands for the latest such section. */
   private readonly known = new Map<string, Pick<Section, "defaults" | "isSticky">>();
 
   read(line: string): void {

@@ -1,4 +1,4 @@
-/** The default template. pools.ts has already checked the names and addresses of members. */
+/** The default template. Members' names and addresses need no quoting here, as pools.ts has checked them. */
 export const defaultTemplate = `# Written by the plugin {{instance}} of serf from the members of the cluster. Changes made here are lost.
 {{#if opensSocket}}
 global

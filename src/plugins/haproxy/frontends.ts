@@ -20,7 +20,7 @@ export async function siteVariables(pools: readonly Site[], config: string) {
   const folder = join(dirname(config), `${basename(config)}.certificates`);
   const frontends = frontendsOf(pools);
   const described = frontends.map(async (frontend) => ({
-    // The colon prevents a clash with the name of a pool, which cannot have one.
+    // The colon prevents a clash with a pool's name, which cannot contain a colon.
     name: `sites:${frontend.key.replace("*:", "").replace(/[^\w.:-]/g, "_")}`,
     mode: frontend.routes[0]!.pool.mode,
     bind: [frontend.address, frontend.settings, await certificatesOf(frontend, folder)].filter(Boolean).join(" "),

@@ -22,8 +22,8 @@ import { ServerFinder } from "./server-finder.ts";
 
 const refusal = "HAProxy goes on with its old configuration: ";
 /**
- * Stands for the files in `baseConfig` if they cannot be read. The socket cannot express a quoted setting. So every
- * change of servers causes a reload, in which they get the real defaults of those files.
+ * A stand-in for the text of `baseConfig` if its files cannot be read. The quoted setting cannot be sent over the
+ * socket, so every change of servers forces a reload. The reload gives the servers the real defaults of those files.
  */
 const unknownBase = 'defaults\ndefault-server "unknown"';
 /**
@@ -46,7 +46,6 @@ export interface HaproxyProcess extends BalancerProcess {
 
 type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes" | "logger" | "dataDirectory" | "pools">;
 
-/** HAProxy for the common code of load balancers. */
 export class Haproxy implements BalancerProgram {
   readonly title = "HAProxy";
   readonly process: HaproxyProcess;
@@ -58,7 +57,7 @@ export class Haproxy implements BalancerProgram {
   /** The text of the files in `baseConfig` at the time when the plugin first saw this worker. */
   private loadedBase: { readonly worker: number | undefined; readonly text: string } | undefined;
   /**
-   * Whether commands for the worker go through the master process. They do if the worker has no socket, or if a failed
+   * Whether commands for the worker go through the master process. True if the worker has no socket, or if a failed
    * reload has replaced the socket's file. The alternative, a reload, would leave an old worker with the old servers.
    */
   private usesMaster = false;
@@ -99,7 +98,7 @@ export class Haproxy implements BalancerProgram {
 
   async setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined> {
     const base = await this.readBase();
-    // If the file could not be read at the start, only the socket knows the servers.
+    // If the file was unreadable at the start, assume that only servers differ. The socket reports the running servers.
     const known = running === "" && isUrgent && this.hasSocket ? text : running;
     const wanted = readConfig(text, base);
     const loaded = readConfig(known, base);
@@ -201,7 +200,7 @@ export class Haproxy implements BalancerProgram {
   private async needsMaster(): Promise<boolean> {
     const { masterSocket, socket } = this.process;
     if (masterSocket === "" || (await workerAt(askSocket, socket)) !== undefined) return false;
-    // The master's socket needs the level "admin". With a lower one, HAProxy would ignore the commands.
+    // The master's socket needs the level "admin". With a lower level, HAProxy would ignore the commands.
     return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
   }
 
@@ -212,13 +211,13 @@ export class Haproxy implements BalancerProgram {
     return worker;
   }
 
-  /** Like `readBase`, but resolves to undefined if this user has never been able to read the files. */
+  /** Like `readBase`, but resolves to undefined if the agent has never been able to read the files. */
   async readKnownBase(): Promise<string | undefined> {
     const base = await this.readBase();
     return base === unknownBase ? undefined : base;
   }
 
-  /** Returns the text of the files in `baseConfig`, or the last one that this user could read. */
+  /** Returns the text of the files in `baseConfig`. If they are unreadable, returns their last known text. */
   private async readBase(): Promise<string> {
     try {
       const files = await listFiles(this.context.options.baseConfig);

@@ -25,7 +25,7 @@ import { askSocket } from "./runtime-socket.ts";
 import { rightsForService } from "./secret-file.ts";
 import { HaproxyService } from "./service.ts";
 
-/** The path of a Unix socket can have 107 bytes. HAProxy adds a suffix while it creates the socket. */
+/** Below the system's limit of 107 bytes, because HAProxy adds a suffix to the path while it creates the socket. */
 const socketPathBytesMax = 90;
 
 export const plugin = definePlugin({
@@ -85,7 +85,7 @@ export const plugin = definePlugin({
   },
 });
 
-/** Returns the variables of the template besides the pools. */
+/** Returns the template's variables other than the pools. */
 function variablesOf(options: HaproxyOptions, process: HaproxyProcess) {
   const { isChild } = process;
   const { socket } = isChild ? process : options;

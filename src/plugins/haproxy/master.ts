@@ -1,4 +1,4 @@
-/** Talks to the master process of HAProxy. It starts a worker for each configuration and passes it the open ports. */
+/** Talks to HAProxy's master process, which starts a worker for each configuration and hands over the open ports. */
 
 import { until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
@@ -42,8 +42,8 @@ export function askThroughMaster(socket: string, commands: string): Promise<stri
 }
 
 /**
- * Makes the master process read its files again. Resolves when a worker runs with them. Rejects with the error message
- * if HAProxy keeps its old configuration. `complaint` returns messages that did not come over the socket.
+ * Makes the master process read its files again. Resolves when a new worker runs. Rejects with the error message if
+ * HAProxy keeps its old configuration. `complaint` returns HAProxy's error messages that did not come over the socket.
  */
 export async function reloadMaster(socket: string, complaint: () => string): Promise<void> {
   const before = await askMaster(socket);

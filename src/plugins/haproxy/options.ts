@@ -160,7 +160,7 @@ export function serverSettings({ weight }: PoolServer, pool: HaproxyPool): strin
   const parts = [
     `weight ${weight}`,
     ...(pool.check ? [`check inter ${pool.checkIntervalMs}ms`] : []),
-    // Close idle connections soon, because HAProxy cannot delete a server that has some.
+    // Close idle connections soon, because HAProxy cannot delete a server that has idle connections.
     "pool-purge-delay 1000ms",
     ...(pool.maxconn > 0 ? [`maxconn ${pool.maxconn}`] : []),
     ...(pool.serverOptions === "" ? [] : [pool.serverOptions]),

@@ -1,4 +1,4 @@
-/** Keeps the state of the roster for the next process of the plugin. Without a data folder, there is none. */
+/** Saves the servers' states and weights (see roster.ts) for the plugin's next start, if there is a data folder. */
 
 import * as v from "valibot";
 import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";

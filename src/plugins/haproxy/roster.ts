@@ -2,8 +2,8 @@
  * Adds, changes and deletes servers of the running worker over its socket, without a reload. Make only one call at a
  * time.
  *
- * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
- * so that its next process can tell such a server from one that an operator has drained, also after a crash.
+ * The plugin keeps the states and weights that an operator sets. It takes a server out with both `drain` and weight 0.
+ * So after a restart or a crash, the plugin can tell its own drains from an operator's.
  *
  * HAProxy assumes that a server is up when it returns to its pool, and after a reload. If the server was down, the
  * plugin first tests a connection. If that fails, the server stays down until HAProxy's own check passes. A restart of
@@ -11,8 +11,8 @@
  *
  * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
  * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
- * `on-marked-down`, `track` or `option persist`, sticky clients reach the server until it has no request. They also
- * reach it while the plugin is stopped.
+ * `on-marked-down`, `track` or `option persist`, sticky clients reach the server until it has no request. Sticky
+ * clients also reach a leaving server while the plugin is stopped.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
@@ -27,10 +27,10 @@ import {
   showStats,
 } from "./runtime-socket.ts";
 
-/** How long HAProxy can refuse to delete a server without clients. It closes idle connections meanwhile. */
+/** How long to retry deleting a server without clients. HAProxy refuses until it has closed the idle connections. */
 const deletionMs = 10_000;
 const deleteAgainMs = 1_000;
-/** Limits the memory for servers that left while they were down, and never return. */
+/** The most servers to remember as having left their pool while they were down. Some of them never return. */
 const leftDownMax = 10_000;
 
 export interface RosterOptions {
@@ -73,17 +73,17 @@ function drainCommands(key: string, marksDown: boolean): string {
   return `disable agent ${key}; set server ${key} state drain${marksDown ? markDown : ""}`;
 }
 
-/** Enables the checks that `drainCommands` has disabled. HAProxy skips one that the server does not have. */
+/** Enables the checks that `drainCommands` has disabled. HAProxy skips a check that the server does not have. */
 function enableChecks(key: string, marksDown: boolean): string {
   return `${marksDown ? `enable health ${key}; ` : ""}enable agent ${key}`;
 }
 
-/** Returns the commands that set the state, and bring the server up until its first failed check, like a new one. */
+/** Returns the commands that set the state. Like a new server, the server then counts as up until a check fails. */
 function startAs(key: string, admin: "ready" | "drain"): string {
   return `set server ${key} state maint; set server ${key} state ${admin}`;
 }
 
-/** Whether the server has this setting, and no later one that turns it off. */
+/** Whether the server's settings have the word `on`, and no `off` after it. */
 function hasSetting({ settings }: ConfigServer, on: string, off = `no-${on}`): boolean {
   const words = settings.split(" ");
   return words.lastIndexOf(on) > words.lastIndexOf(off);
@@ -95,7 +95,7 @@ interface WorkerServer extends ServerState {
 
 /**
  * Returns the servers that must stay down after a reload, because they fail a check that needs more than a connection.
- * It skips backends without any working server, because the reload may correct their check.
+ * Skips backends without any working server: their check may be misconfigured, and the reload may correct that.
  */
 function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>): string[] {
   if (!wanted.hasDeepChecks) return [];
@@ -114,7 +114,7 @@ function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServe
 interface Leaving {
   /** The time at which its connections may be closed, if its member has left or failed. */
   closeMs: number;
-  /** This plugin has drained it, and not an operator. */
+  /** Whether this plugin, and not an operator, has drained the server. */
   isOwn: boolean;
   readonly marksDown: boolean;
   /** The server's weight before it was taken out. */
@@ -150,9 +150,9 @@ export class Roster {
   }
 
   /**
-   * Returns the state for the plugin's next process. It also brings up the servers that the plugin has marked as down,
-   * because serf-ts 0.5.0 and earlier would not, after a downgrade. They stay drained. Rejects if HAProxy does not
-   * answer.
+   * Returns the state for the plugin's next process. Also marks as up the servers that the plugin has marked as down:
+   * after a downgrade, serf-ts 0.5.0 and earlier would leave them down. These servers stay drained. Rejects if HAProxy
+   * does not answer.
    */
   async handOver(): Promise<RosterState> {
     const drained: string[] = [];
@@ -212,8 +212,8 @@ export class Roster {
   }
 
   /**
-   * Changes the worker's servers to those of the wanted configuration. `loaded` is the configuration that it has
-   * loaded. New servers come first, so that no pool is empty meanwhile.
+   * Changes the worker's servers to those of the wanted configuration. `loaded` is the worker's current
+   * configuration. Adds servers before it removes any, so that no pool is empty meanwhile.
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
     const states = await this.readStates();
@@ -317,7 +317,7 @@ export class Roster {
 
   /**
    * Keeps a leaving server drained, although an operator can change its state at any time. If the operator sets
-   * `maint`, the server becomes the operator's, and gets its weight and checks back.
+   * `maint`, the plugin leaves the server to the operator, and restores the server's weight and checks.
    */
   private async hold(key: string, { admin, weight, down }: WorkerServer, leaving: Leaving): Promise<void> {
     const { ask } = this.options;
@@ -367,7 +367,7 @@ export class Roster {
     const { settings } = server;
     const { admin, weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
-    // A server that leaves the state `maint` is up. The state `drain` keeps requests away until it is down.
+    // HAProxy marks a server as up when it leaves `maint`. So `drain` keeps requests away until it is marked down.
     const markDown = startsDown ? [`set server ${key} state drain`, `set server ${key} health down`] : [];
     const commands = [
       `add server ${key} ${formatEndpoint(server)} weight ${weight} ${settings}`.trimEnd(),
@@ -409,7 +409,7 @@ export class Roster {
     return answer === "" ? undefined : `server ${key} does not come back: ${answer}`;
   }
 
-  /** Returns the reason for a reload if HAProxy refuses for too long. */
+  /** Tries to delete the server. If HAProxy has refused for `deletionMs`, returns that as the reason for a reload. */
   private async delete(key: string, leaving: Leaving): Promise<string | undefined> {
     const { ask, nowMs } = this.options;
     if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;

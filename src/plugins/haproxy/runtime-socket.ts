@@ -42,7 +42,7 @@ export interface ServerState {
   readonly admin: "ready" | "drain" | "maint";
 }
 
-/** A server in the answer to `show servers state`. Returns the value in a column. */
+/** One server's row in the answer to `show servers state`, as a function from a column's name to its value. */
 type Row = (column: string) => string;
 
 function readRows(text: string): readonly Row[] {
@@ -78,7 +78,7 @@ export function readServersState(text: string): readonly ServerState[] {
   }));
 }
 
-/** How long a server stays down. It is "untilCommand" if no check is enabled or under way. */
+/** How long a server stays down: until a check passes, or, if no check is enabled or under way, until a command. */
 export type Downtime = "untilCheck" | "untilCommand";
 
 /** Returns the servers that are down outside the state `maint`, by key, from the answer to `show servers state`. */
@@ -106,9 +106,9 @@ export interface ServerStats {
 }
 
 /**
- * Returns the command that shows the statistics of one server of a backend, or of all. It uses the backend's number,
+ * Returns the command that shows the statistics of one or all servers of a backend. It uses the backend's number,
  * because a frontend can have the same name. HAProxy first tries the argument as a name. The plus sign prevents a
- * match, because no name has one.
+ * match, because no name contains "+".
  */
 export function showStats(backendId: number, id = -1): string {
   return `show stat +${backendId} 4 ${id}`;
@@ -140,7 +140,7 @@ export function readStats(text: string): ReadonlyMap<string, ServerStats> {
   );
 }
 
-/** Whether a check keeps new requests from the server. A state or weight that an operator set on it does not count. */
+/** Whether a check keeps new requests from the server. An operator's drain or weight 0 does not count. */
 function isKeptOutByCheck(row: Row): boolean {
   const status = row("status");
   // NOLB: the check has asked for no new requests, as with `http-check disable-on-404`.

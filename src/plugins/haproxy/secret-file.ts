@@ -1,6 +1,6 @@
 /**
- * With `run=service`, makes the configuration file unreadable for other users if it has a password. That needs proof
- * that HAProxy can still read the file, because it could otherwise neither reload nor start. The plugin never makes the
+ * With `run=service`, makes a configuration file with a password unreadable for other users. The plugin does so only if
+ * HAProxy is sure to keep access, because HAProxy could otherwise neither reload nor start. The plugin never makes the
  * file readable for everyone again.
  */
 
@@ -23,7 +23,7 @@ interface Reader {
   readonly readsAll: boolean;
 }
 
-/** Returns the rights for a file with this text, or a warning if it must stay open. */
+/** Returns the rights for a file with this text, or a warning if the file must stay readable for everyone. */
 export async function rightsForService(
   text: string,
   { config, statsAuth, template }: HaproxyOptions,

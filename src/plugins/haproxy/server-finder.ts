@@ -1,4 +1,4 @@
-/** Asks the workers of the running HAProxy what they do with some endpoints. */
+/** Asks the workers of the running HAProxy whether they send requests to given endpoints. */
 
 import { readFile } from "node:fs/promises";
 import { canonicalIp, formatEndpoint } from "../../base/address.ts";
@@ -50,7 +50,7 @@ export class ServerFinder {
     this.sockets = sockets;
   }
 
-  /** `text` and `base` only say which backends belong to the plugin, and how they treat sticky clients. */
+  /** The servers come from the workers. `text` and `base` identify the plugin's backends and their sticky rules. */
   async find(endpoints: ReadonlySet<string>, text: string, base: string, fixed: string): Promise<RunningServers> {
     const paths = [this.sockets.masterSocket, this.sockets.socket].filter((path) => path !== "");
     if (paths.length === 0)
@@ -62,7 +62,7 @@ export class ServerFinder {
     for (let attempt = 1; workers !== undefined; attempt++) {
       const before = workers;
       const answer = askWorkers(before, endpoints, config, readConfig(fixed));
-      // An error counts only if the workers are still the same.
+      // Ignore an error for now. It is thrown below if the workers have not changed meanwhile.
       await answer.catch(() => undefined);
       workers = await this.listWorkers();
       if (JSON.stringify(workers) === JSON.stringify(before)) return answer;
@@ -125,7 +125,7 @@ async function askWorkers(
   fixed: ConfigText,
 ): Promise<RunningServers> {
   const found = new Map<string, Required<RunningServer>>();
-  // One at a time, because the master process accepts only ten connections.
+  // Ask one worker at a time, because the master process accepts only ten connections.
   for (const worker of reachable) {
     for (const server of await askWorker(worker, endpoints, config, fixed)) {
       const key = `${server.pool} ${server.endpoint} ${server.isFixed}`;
@@ -138,8 +138,8 @@ async function askWorkers(
 }
 
 /**
- * Asks one worker about its servers at the endpoints. It reads their states before their request counts, so that a
- * server reported as out and without requests cannot get another one.
+ * Asks one worker about its servers at the endpoints. Reads the states before the request counts, so that a
+ * server reported as out and without requests cannot get another request.
  */
 async function askWorker(
   { isOld, ask }: Worker,
@@ -195,8 +195,8 @@ async function askWorker(
 }
 
 /**
- * Returns the result of HAProxy's own check, unless it has failed. A check at another port or address is ignored, as it
- * proves nothing about the endpoint. With `source` it counts anyway, because the plugin's test proves nothing either.
+ * Returns the result of HAProxy's own check, unless it has failed. A check at another port or address proves nothing
+ * about the endpoint, and is ignored. With `source` such a check counts, as the plugin's test proves nothing either.
  */
 function ownCheckOf(check: string, server: ConfigServer | undefined, config: ConfigText): RunningServer["ownCheck"] {
   if (/(^| )(port|addr) /.test(server?.settings ?? "") && !config.hasSource) return undefined;

@@ -1,4 +1,4 @@
-/** An HAProxy that another program runs, such as systemd. The plugin makes it reload its file and verifies that. */
+/** An HAProxy that another program runs, such as systemd. The plugin triggers and verifies its reloads. */
 
 import { until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
@@ -11,7 +11,7 @@ import { askSocket, readWorker } from "./runtime-socket.ts";
 
 export class HaproxyService implements HaproxyProcess {
   readonly isChild = false;
-  /** Always true, because the service manager restarts it. */
+  /** Always true, because the service manager restarts HAProxy. */
   readonly runs = true;
   note = "";
   private readonly options: HaproxyOptions;

@@ -7,7 +7,7 @@ const networksInLineMax = 32;
 
 /**
  * Returns lines that set `txn.serf_client` and `txn.serf_scheme`. Each proxy appends its client to X-Forwarded-For, so
- * an entry counts only if all later ones are trusted. The lines avoid `set-src`, because in some versions of HAProxy
+ * an entry counts only if all later entries are trusted. The lines avoid `set-src`, because in some versions of HAProxy
  * its effect outlasts the request.
  */
 export function proxyRules(networks: readonly string[]): string[] {

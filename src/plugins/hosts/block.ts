@@ -9,7 +9,7 @@ interface Place {
   readonly end: number;
 }
 
-/** Returns the marks of an instance's block. Each instance has its own block. */
+/** Returns the first and last line of a block. Each plugin instance has its own block. */
 export function blockMarks(instance: string): { readonly begin: string; readonly end: string } {
   return {
     begin: `# BEGIN serf plugin ${instance}: this block is written by the agent`,

@@ -1,6 +1,6 @@
 /**
- * Chooses the names for a hosts file. Members choose them freely, and the file takes precedence over DNS, so they are
- * checked strictly.
+ * Selects the names for a hosts file. The rules are strict, because a member can call itself anything, and the file
+ * takes precedence over DNS.
  */
 
 import { isIP } from "node:net";
@@ -27,15 +27,15 @@ const aliasesMax = 32;
 const label = "[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?";
 const hostName = new RegExp(`^${label}(?:\\.${label})*$`);
 /**
- * Names with a fixed meaning that programs rely on. If the last part is a number, also as in 0x7f, the whole name is an
- * address.
+ * Names with a fixed meaning that programs rely on. A name whose last part is a decimal or hexadecimal number is read
+ * as an IP address.
  */
 const reserved =
   /^(localhost|.*\.localhost|localhost\.localdomain|localdomain|broadcasthost|ip6-\w+|.*\.arpa|(.*\.)?(\d+|0x[0-9a-f]*))$/;
 
 /**
- * Returns one line for each member with a valid name. `elsewhere` is the file without the block, whose names take
- * precedence.
+ * Returns one line for each member with a valid name. `elsewhere` is the file without the plugin's block. The names in
+ * `elsewhere` take precedence.
  */
 export function hostLines(members: readonly PluginMember[], rules: NameRules, elsewhere: string): HostLines {
   const taken = namesIn(elsewhere);
@@ -64,7 +64,7 @@ export function hostLines(members: readonly PluginMember[], rules: NameRules, el
 
 /**
  * Finds the owner of each node name in lower case. Serf distinguishes Web and web, but a hosts file does not. The node
- * whose name is in lower case has precedence, and otherwise the first one.
+ * whose name is already in lower case wins. Without such a node, the first node wins.
  */
 function ownersOf(members: readonly PluginMember[]): ReadonlyMap<string, PluginMember> {
   const owners = new Map<string, PluginMember>();

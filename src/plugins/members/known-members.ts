@@ -21,9 +21,9 @@ import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
 
 type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory" | "pools">;
 
-/** Without `start_wait`, the time that an agent waits to be joined if it has no cluster to look for. */
+/** The default of `start_wait` for an agent that has no cluster to look for, and so waits for others to join it. */
 const aloneWaitMs = 10_000;
-/** After this node's restart: how long a saved member stays listed without being seen. It may have left meanwhile. */
+/** After this node's restart: how long an unseen saved member stays listed. The member may have left meanwhile. */
 const unmetMsMax = 15_000;
 
 /** An object of strings. `v.record` is not used, because it would drop keys such as a tag named "constructor". */
@@ -64,10 +64,10 @@ export class KnownMembers {
   private readonly saved: Saved;
   private readonly startWaitMs: number | undefined;
   private readonly digests = new Map<string, string>();
-  /** After this node's own restart, treats each saved member as restarting too, since all may restart together. */
+  /** After this node's own restart, treats each saved member as restarting too, as all may restart together. */
   private readonly restarts: Restarts<PluginMember>;
   private readonly expected = new Map<string, PluginMember>();
-  /** The saved members whose current instances have not arrived since the start. */
+  /** The saved members whose current lists of instances have not been fetched yet. */
   private readonly unfetched: Map<string, PluginMember>;
   private reading: Promise<void> | undefined;
   private readonly listeners: (() => void)[] = [];
@@ -100,7 +100,7 @@ export class KnownMembers {
     context.members.onChange(() => this.list());
   }
 
-  /** Whether the agent's list may lack members because it has just started. The wait never begins again. */
+  /** Whether the member list may be incomplete because the agent has just started. Once false, this stays false. */
   get isWaiting(): boolean {
     const { members } = this.context;
     this.isOver ||= members.self().isJoining ? this.isCutShort : this.isTimeUp || members.list().length > 1;
@@ -137,8 +137,8 @@ export class KnownMembers {
   }
 
   /**
-   * Returns saved members that the agent has not seen since its start: all if it is still alone after the start wait,
-   * or else those that a pool keeps. Their services may still work, if only gossip is blocked.
+   * Returns the saved members that the agent has not seen yet, and that a pool keeps. If the agent is still alone after
+   * the start wait, returns all unseen members. Their services may still work, as perhaps only gossip is blocked.
    */
   unmet(): readonly PluginMember[] {
     const isAlone = !this.isWaiting && !this.isCutShort && this.context.members.list().length === 1;
@@ -148,8 +148,8 @@ export class KnownMembers {
   }
 
   /**
-   * Calls the listener when the members change, and when the start wait times out. That timer starts with this call,
-   * so that the listener cannot miss it.
+   * Calls the listener when the members change, and when the start wait times out. The wait's timer starts with this
+   * call, so that the listener cannot miss the timeout.
    */
   onChange(listener: () => void): void {
     this.context.members.onChange(listener);
@@ -172,8 +172,8 @@ export class KnownMembers {
   }
 
   /**
-   * Whether an existing file may have servers that `list` lacks: an earlier version of serf-ts has written it, or
-   * another program has changed it since. Always false once the start wait is over.
+   * Whether an existing file may have servers that `list` lacks: an earlier version of serf-ts has written the
+   * file, or another program has changed it. Always false once the start wait is over.
    */
   mayHaveOtherServers(path: string, content: string | Uint8Array): boolean {
     if (!this.isWaiting || content.length === 0) return false;
@@ -186,7 +186,7 @@ export class KnownMembers {
     return `${path} stays as it is, because its members are not saved and ${this.reasonToWait}. To write it now, set start_wait=0s`;
   }
 
-  /** Notes that a file was made from `list`. */
+  /** Records the digest of a file that was rendered from the members in `list`. */
   wrote(path: string, content: string | Uint8Array): void {
     this.digests.set(path, digestOf(content));
   }
@@ -213,7 +213,7 @@ export class KnownMembers {
     return this.saving;
   }
 
-  /** Call this when the plugin stops. A removed instance forgets its members. */
+  /** Call this when the plugin stops. If the plugin instance is removed, its saved members are deleted. */
   async stop(ending: PluginEnding): Promise<void> {
     await this.save();
     const { path } = this;
@@ -253,8 +253,8 @@ export class KnownMembers {
     const self = this.list().find(({ name }) => name === this.self().name)!;
     const restart = isRestarting(self) ? { atMs: Date.now(), self } : undefined;
     if (this.isWaiting) return { ...this.saved, restart, files: { ...this.saved.files, ...files } };
-    // Save the unseen members that a pool keeps as "failed". The next start then does not write them into files as
-    // alive, but can test whether their services still answer.
+    // If a pool keeps an unseen member, save it as "failed". The next start then does not write it into files as
+    // alive, but can test whether its services still answer.
     const unmet = this.unmet().flatMap((one) =>
       this.failOpenNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );

@@ -24,7 +24,7 @@ export interface MemberChoice {
   readonly tag?: string;
 }
 
-/** Declares an option that names a service. Empty stands for none. */
+/** Declares an option that names a service. An empty value means no service. */
 export function serviceOption(doc: string): Option<string> {
   const check: OptionType<string>["check"] = (given) =>
     typeof given === "string" && (given === "" || isServiceName(given.toLowerCase()))

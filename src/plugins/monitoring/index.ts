@@ -161,7 +161,7 @@ function checkOptions(given: Options): string | undefined {
   return nagiosProblem(given);
 }
 
-/** Checks the operator's values. Each of them must fit into one line of the file. */
+/** Checks the options for Nagios. Each value must fit into one line of the Nagios file. */
 function nagiosProblem({ nagiosServices, nagiosUse, nagiosGroupPrefix }: Options): string | undefined {
   for (const { description, checkCommand, use } of nagiosServices) {
     if (description.trim() === "" || checkCommand.trim() === "")

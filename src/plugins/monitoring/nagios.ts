@@ -15,7 +15,7 @@ import { groupByTag, withTagsOf } from "./targets.ts";
 export interface NagiosService {
   readonly description: string;
   readonly checkCommand: string;
-  /** A service as `serf services` names it. If set, each of its instances is checked. If empty, each host is. */
+  /** A name from `serf services`. Nagios checks each instance of that service, or each host if this is empty. */
   readonly service?: string;
   readonly tag: string;
   readonly use: string;
@@ -32,8 +32,8 @@ export interface NagiosRules {
 const heading = "# Written by the agent from the members of the cluster (serf plugin monitoring): changes are lost.\n";
 
 /**
- * Renders the file, and returns the omitted members with the reason. Replaces characters in names that have a meaning
- * in Nagios or end a line.
+ * Renders the file, and returns the omitted members with the reason. In names, replaces the characters that are
+ * special to Nagios or end a line.
  */
 export function nagiosFile(
   members: readonly PluginMember[],
@@ -127,7 +127,7 @@ function define(kind: string, directives: readonly Directive[]): string {
 
 /**
  * Quotes a value. In Nagios, `;` begins a comment unless written as `\;`, and a backslash at the end of a line
- * continues it. Parts that are quoted already stay unchanged. `!` and `$` keep their meaning: they separate arguments
+ * continues it. Already escaped parts stay unchanged. `!` and `$` keep their meaning: they separate arguments
  * and mark macros.
  */
 function quote(value: string): string {

@@ -15,7 +15,6 @@ export interface PrometheusRules extends PortRule {
   readonly labelTags: readonly string[];
 }
 
-/** An entry of the file. */
 interface TargetGroup {
   readonly targets: readonly string[];
   readonly labels: Readonly<Record<string, string>>;

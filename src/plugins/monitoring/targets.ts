@@ -1,4 +1,4 @@
-/** Turns members into monitoring targets. Checks addresses and ports, which members choose freely. */
+/** Turns members into monitoring targets. Validates addresses and ports, as they come from other members. */
 
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
@@ -22,7 +22,7 @@ export function targetsOf(member: PluginMember, { port, portTag }: PortRule): re
   return ports?.map((each) => formatEndpoint({ address, port: each }));
 }
 
-/** Returns the member with the tags of one of its instances on top of its own. */
+/** Returns the member with an instance's tags added. The instance's tags take precedence. */
 export function withTagsOf({ tags }: Pick<AnnouncedInstance, "tags">, member: PluginMember): PluginMember {
   return { ...member, tags: { ...member.tags, ...tags } };
 }

@@ -1,4 +1,4 @@
-/** Builds the `server` blocks of the built-in template: for sites, and for pools with an address to themselves. */
+/** Builds the `server` blocks of the built-in template: for sites, and for pools that share no address. */
 
 import { digestOf } from "../members/known-members.ts";
 import type { siteVariables } from "./frontends.ts";

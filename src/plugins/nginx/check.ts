@@ -1,4 +1,4 @@
-/** Runs `nginx -t` on a new file of a service, without touching the live one. */
+/** With `run=service`, runs `nginx -t` on a new version of the plugin's file, without touching the live file. */
 
 import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
@@ -11,7 +11,7 @@ import type { ConfigFile, ConfigTree } from "./config-tree.ts";
 /** Runs `nginx -t`. */
 export type Test = (main: string, prefix: string) => Promise<Verdict>;
 
-/** Tests the file in a section `http` of its own. */
+/** Tests the file alone, inside a minimal `http` section. */
 export function testAlone(test: Test, path: string): Promise<Verdict> {
   return inFolder(async (folder) => {
     const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);

@@ -10,7 +10,6 @@ import { confirmReload, explain, workersOf } from "./workers.ts";
 
 const formerMsMax = 7_000;
 
-/** The files of a child. */
 export interface NginxPlace {
   readonly program: string;
   readonly config: string;
@@ -56,10 +55,10 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     return test(path, this.folder);
   }
 
-  /** Stops an nginx that still runs because its agent was killed. It frees its ports and ends after its last client. */
+  /** Stops an nginx that has outlived a killed agent. That nginx frees its ports, and exits after its last client. */
   private async endFormer(): Promise<void> {
     const pid = Number((await readFile(`${this.place.folder}/nginx.pid`, "utf8").catch(() => "")).trim());
-    // Another process may have this id now.
+    // Check the command line, because another process may have this id now.
     if (!(pid > 1) || !(await commandOf(pid)).includes(this.place.config)) return;
     process.kill(pid, "SIGQUIT");
     const ended = async () => (await commandOf(pid)) === "" || undefined;
@@ -71,7 +70,7 @@ export class NginxChild extends ChildProgram implements NginxProcess {
 async function hasStarted(master: number): Promise<boolean> {
   const workers = workersOf([master]);
   if (workers !== undefined) return workers.size > 0;
-  // Either the system does not list workers, or nginx has ended and the plugin has not heard of that yet.
+  // Either the system does not list workers, or nginx has ended and the plugin has not been notified yet.
   try {
     return process.kill(master, 0);
   } catch (error) {

@@ -54,7 +54,7 @@ export function includesIn(text: string) {
   );
 }
 
-/** Returns the directives that are in no block. The text of one that opens a block is that whole block. */
+/** Returns the directives that are in no block. If a directive opens a block, its `text` is the whole block. */
 export function outerDirectivesIn(text: string): Directive[] {
   const outer: Directive[] = [];
   const open: Directive[] = [];

@@ -5,7 +5,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { fitsGlob } from "../text/glob.ts";
 import { includesIn } from "./config-text.ts";
 
-/** Beyond this number of files, it stays unknown what a configuration includes. */
+/** The most files to read. For a configuration with more files, `hasOwn` is undefined. */
 const filesMax = 4_096;
 
 export interface ConfigFile {
@@ -60,7 +60,7 @@ export function placeIn(command: string, defaultConfig: string | undefined) {
 async function expand(root: string, pattern: string, own: string): Promise<readonly string[]> {
   let paths = ["/"];
   for (const part of pattern.split("/").slice(1)) {
-    // A set such as [0-9] stands for one character.
+    // Simplify a set such as [0-9] to "any one character".
     const glob = part.replace(/\[[^\]]*\]/g, "?");
     const pathsIn = async (folder: string) => {
       if (!/[*?]/.test(glob)) return join(folder, part);

@@ -28,7 +28,7 @@ function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend
   );
   const { certificate = "", certificateKey = "" } =
     matching.find(({ pool }) => certified.includes(pool))?.pool ?? certified[0] ?? {};
-  // nginx accepts the settings of a socket only once. So the default host's block has them, and the others only "ssl".
+  // nginx accepts the settings of a socket only once. So the default host's block has them. Others get just "ssl".
   const ssl = hasTls(frontend) ? "ssl" : "";
   return {
     listen: `${address.replace(/^:(?=\d+$)/, "*:")} ${host === "" ? settings : ssl}`.trim(),

@@ -21,7 +21,7 @@ export interface HttpSection {
 /** The blocks in `http` that servers do not inherit. Other blocks, such as `access_by_lua_block`, can affect them. */
 const definitions = ["server", "upstream", "map", "geo", "split_clients", "types", "charset_map"];
 
-/** Small files that include each other many times must not keep the plugin busy. */
+/** The most directives to read. Small files that include each other many times could otherwise block the plugin. */
 const directivesMax = 1_000_000;
 
 export function readHttpSection({ files, main }: Pick<ConfigTree, "files" | "main">): HttpSection {
@@ -52,7 +52,7 @@ export function readHttpSection({ files, main }: Pick<ConfigTree, "files" | "mai
   return { directives, servers };
 }
 
-/** Returns why another server gets requests of one of the routes, or undefined. */
+/** Returns an error message if an operator's `server` block would take requests from one of the routes. */
 export function findRivalServer({ servers }: HttpSection, routes: readonly Route[]): string | undefined {
   for (const { address, host, key } of routes) {
     const listensOf = ({ listens }: Server) => (listens.length > 0 ? listens : [{ key: "*:80", isDefault: false }]);
@@ -63,7 +63,7 @@ export function findRivalServer({ servers }: HttpSection, routes: readonly Route
     );
     if (claimant !== undefined)
       return `${claimant.path} also claims ${host || "all requests"} at ${address}. Remove that server and reload nginx, or choose another host`;
-    // Without a default server, nginx gives the requests for unknown hosts to the first.
+    // Without a default server, nginx gives the requests for unknown hosts to the first `server` block.
     if (host === "" && !there.some(isDefault) && there[0]?.isOwn === false)
       return `${there[0].path} has the first server at ${address}, and gets the pool's requests. Remove that server and reload nginx, set host, or write "${address} default_server" in bind`;
   }

@@ -69,7 +69,7 @@ function mayHaveKeepAlive(template: string): boolean {
   return /\b(keepalive_min_timeout|include)\s/.test(template);
 }
 
-/** Returns the variables of the template besides the pools. Only older templates use those of `siteVariables`. */
+/** Returns the template's variables other than the pools. `siteVariables` is included only for older templates. */
 async function variablesOf(options: NginxOptions, instance: string, process: NginxProcess, maySetKeepAlive: boolean) {
   const pools = templatePools(options, instance);
   const sites = siteVariables(pools);

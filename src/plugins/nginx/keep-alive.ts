@@ -16,7 +16,7 @@ import { isInContainer } from "./own-master.ts";
 /** Does not match the fork freenginx, which has the same version numbers but lacks the directive. */
 const versionLine = /^nginx version: (?:nginx|openresty)\/([\d.]+)/m;
 const firstVersion = "1.27.4";
-/** Linux counts the start of a process in hundredths of a second. */
+/** Linux gives a process's start time in hundredths of a second. */
 const tickMs = 10;
 
 export class KeepAliveSupport {
@@ -24,9 +24,9 @@ export class KeepAliveSupport {
   private readonly process: NginxProcess;
   private readonly processes: PluginProcesses;
   private path: string | undefined;
-  /** Caches the version check by the program's change time, as an upgrade can replace it while the plugin runs. */
+  /** Caches the version check by the nginx binary's change time, as nginx can be upgraded while the plugin runs. */
   private installed: { readonly changedMs: number; readonly isRecent: boolean } | undefined;
-  /** Stays true while nginx is stopped or upgraded, so that the file does not change for that reason. */
+  /** Stays true while nginx is stopped or upgraded, so that the configuration does not change for that reason. */
   private isSupported = false;
 
   constructor(program: string, process: NginxProcess, processes: PluginProcesses) {
@@ -59,7 +59,7 @@ export class KeepAliveSupport {
   }
 }
 
-/** Whether a master process was started from the file as it is now. A reload does not load a newer program. */
+/** Whether a master process runs the current nginx binary at `path`. A reload does not switch to a newer binary. */
 async function runsFile(pid: number, path: string, { ctimeMs, dev, ino }: Stats): Promise<boolean> {
   const [, named = ""] = /master process ([^\s\0]+)/.exec(await commandOf(pid)) ?? [];
   const started = await stat(named === basename(path) ? path : named);

@@ -2,9 +2,9 @@
  * The locations that pass requests to one pool.
  *
  * nginx repeats a failed GET or PUT on every server, even if a server has already run it. The only setting that stops
- * this also stops the retry after a refused connection. So a request gets single attempts, as long as no attempt has
- * sent any bytes: the first in its own location, and a few more in `@POOL:again`. These attempts can all choose the
- * same server, so `@POOL:retry` then tries all servers.
+ * this also stops the retry after a refused connection. So each location makes a single attempt, and passes the request
+ * on only if no bytes were sent. The request's own location makes the first attempt, and `@POOL:again` a few more.
+ * These attempts can all choose the same server, so `@POOL:retry` then tries all servers.
  *
  * `error_page` directives link this chain of locations, and they disturb many other directives. So a pool has the chain
  * only if neutral-directives.ts lists all directives of the operator. Any other pool has nginx's own retry.
@@ -29,7 +29,7 @@ export interface Location {
   readonly lines: readonly string[];
 }
 
-/** nginx refuses some combinations of these, so the plugin sets none if the operator has set one. */
+/** nginx refuses some combinations of these directives, so the plugin sets none if the operator has set any. */
 const bufferSizes = [
   "proxy_buffer_size",
   "proxy_buffers",
@@ -37,14 +37,14 @@ const bufferSizes = [
   "proxy_temp_file_write_size",
   "proxy_max_temp_file_size",
 ];
-/** These directives have no effect without `proxy_buffering`, so the plugin leaves it on if one of them is set. */
+/** These directives have no effect without `proxy_buffering`, so the plugin keeps buffering on if any is set. */
 const needBuffering = ["proxy_cache", "proxy_store", "limit_rate", "proxy_limit_rate"];
 const retryRules = ["proxy_next_upstream", "proxy_next_upstream_tries", "proxy_next_upstream_timeout"];
 const defaultsMs = { ...timeoutDefaults, send: 60_000 };
 /**
  * The directives for a single attempt. After a timeout, nginx still retries by itself, because only its own retry is
  * sure to choose another server. Each attempt has a new connection: newer versions of nginx reuse connections, and
- * the attempt must not fail on one that the server is just closing.
+ * the attempt must not fail on a connection that the server is just closing.
  */
 const singleAttempt = ["proxy_next_upstream timeout;", "proxy_set_header Connection close;"];
 const withoutBody = "(GET|HEAD|DELETE|OPTIONS) ";
@@ -73,7 +73,7 @@ export class PoolLocations {
   }
 
   entryOfSite(match: string): Location {
-    // An exact location (`=`) cannot contain nested locations, so leave out those of the operator.
+    // An exact location (`=`) cannot contain nested locations, so leave out the operator's nested locations.
     const own = match.startsWith("=") ? this.ownWithout("location") : this.ownLines;
     return { match, lines: this.entry(true, own) };
   }
@@ -90,8 +90,8 @@ export class PoolLocations {
   }
 
   /**
-   * Returns the operator's directives for a named location, where nginx allows none that depends on the location's
-   * path. So `location` and `alias` are left out, and a path in `proxy_pass` becomes a `rewrite`.
+   * Returns the operator's directives for a named location, where nginx forbids directives that depend on the
+   * location's path. So `location` and `alias` are left out, and a path in `proxy_pass` becomes a `rewrite`.
    */
   private ownForNamed(): string[] {
     const target = this.own.find(({ words }) => words[0] === "proxy_pass")?.words[1] ?? "";
@@ -118,8 +118,8 @@ export class PoolLocations {
   }
 
   /**
-   * Returns the directives for nginx's own retry on all servers. Its time limit prevents a retry after a slow page has
-   * timed out. The limit is longer only if nginx needs more time to skip a dead machine.
+   * Returns the directives for nginx's own retry on all servers. The time limit for retries prevents a retry after a
+   * slow page has timed out. The limit is raised only if nginx needs more time to skip a dead machine.
    */
   private tryAll(): string[] {
     const retryMs = this.connectEndsFirst ? this.slowPageMs : 2 * this.limitMs("connect");
@@ -128,8 +128,8 @@ export class PoolLocations {
   }
 
   /**
-   * Returns the directives that pass a failed request on to the locations for retries. If its body is not buffered, a
-   * second location would send only the start of it. So the status 419 sends such a request to `@POOL:retry` at once.
+   * Returns the directives that pass a failed request on to the locations for retries. A second location would send
+   * only the start of an unbuffered body. So the status 419 sends a request with such a body to `@POOL:retry` at once.
    */
   private toRetry(): string[] {
     const pages = this.onward(this.connectEndsFirst ? "502" : "502 504", "419");
@@ -197,7 +197,7 @@ export class PoolLocations {
     return this.limitMs("connect") < this.slowPageMs;
   }
 
-  /** Returns the directives of a location that passes requests on. The operator's replace those of the plugin. */
+  /** Returns the directives of a proxying location. The operator's directives (`own`) override the plugin's. */
   private passing(first: readonly string[], isSite: boolean, own: readonly string[]): string[] {
     const lines = [
       ...first,
@@ -244,8 +244,8 @@ export class PoolLocations {
   }
 
   /**
-   * Whether to turn `proxy_buffering` off: the operator has not set it, and no directive needs it. Directives in nested
-   * locations count too, because they inherit the setting.
+   * Whether to turn `proxy_buffering` off: true unless the operator has set it, or a directive needs it. Directives in
+   * nested locations count too, because they inherit the setting.
    */
   private get streams(): boolean {
     const all = [...directivesIn(this.ownLines.join("\n")), ...this.around.inherited];

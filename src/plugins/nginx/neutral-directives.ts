@@ -1,6 +1,6 @@
 /**
- * The neutral directives: they work the same if a request passes the chain of error pages by which locations.ts retries
- * it. The chain may disturb any other, such as one that caches a response, sets a status, or leads to another location.
+ * locations.ts retries a request through a chain of error pages. These "neutral" directives work the same with that
+ * chain. Other directives may break, such as those that cache a response, set a status, or lead to another location.
  */
 
 import { fitsGlob } from "../text/glob.ts";

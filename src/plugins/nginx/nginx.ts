@@ -1,4 +1,4 @@
-/** nginx as a load balancer. It reloads for every change, because it has no other way. No request fails. */
+/** nginx as a load balancer. Every change needs a reload, even a change of servers. A reload fails no request. */
 
 import { findBlocked, recordRefusal } from "../balancer/blocked-binds.ts";
 import {
@@ -18,8 +18,8 @@ import { WorkerRecords } from "./running-servers.ts";
 import { explain } from "./workers.ts";
 
 /**
- * How long a blocked address can hold back the next reload. Meanwhile this nginx may have opened the address for
- * another site. It then still looks blocked, and only a reload shows that it is usable.
+ * The longest time that a blocked listening address delays the next reload. Meanwhile this nginx may have opened the
+ * address for another site. The address then still looks blocked, and only a reload shows that it is usable.
  */
 const holdMsMax = 5 * 60_000;
 
@@ -27,19 +27,16 @@ const holdMsMax = 5 * 60_000;
 export interface NginxProcess extends BalancerProcess {
   /** The folder for the files of a child. Empty for a service. */
   readonly folder: string;
-  /**
-   * Starts nginx, or makes it read its files again. `errorLog` has the arguments that send errors to standard error.
-   */
+  /** Starts or reloads nginx. `errorLog` has the arguments that send errors to standard error. */
   load(errorLog: readonly string[]): Promise<void>;
   check(path: string, test: Test): Promise<Verdict>;
-  /** Resolves to the masters' process ids. The list is empty if nginx is stopped, and undefined if it may be hidden. */
+  /** Resolves to the masters' process ids: none if nginx is stopped, and undefined if nginx may be running unseen. */
   findMasters(): Promise<readonly number[] | undefined>;
   whyNotServing?(running: string): Promise<string | undefined>;
   /** Resolves to the operator's directives in the section `http`, as far as the agent can read them. */
   readInherited?(): Promise<readonly Directive[]>;
 }
 
-/** nginx for the common code of load balancers. */
 export class Nginx implements BalancerProgram {
   readonly title = "nginx";
   readonly sharesByHost = true;
@@ -102,7 +99,7 @@ export class Nginx implements BalancerProgram {
 
   async check(path: string): Promise<Verdict> {
     const verdict = await this.process.check(path, (main, prefix) => this.test(main, prefix));
-    // Messages name the real file, because the operator does not know the temporary one.
+    // Messages name the real file, because the operator does not know the temporary file.
     return { ...verdict, problem: verdict.problem?.replaceAll(path, this.options.config || "nginx.conf") };
   }
 
@@ -116,7 +113,7 @@ export class Nginx implements BalancerProgram {
     return lacksRights && !this.process.isChild ? {} : { problem };
   }
 
-  /** Returns the arguments that send nginx's error log to standard error, or none: nginx before 1.19.5 has no `-e`. */
+  /** Returns the arguments that send nginx's error log to standard error, or none before 1.19.5, which lacks `-e`. */
   private async findErrorLog(): Promise<readonly string[]> {
     if (this.errorLog === undefined) {
       const { stdout, stderr } = await this.processes.run([this.options.program, "-h"]);

@@ -114,7 +114,7 @@ export function templatePools(options: NginxOptions, instance: string) {
     ...pool,
     method: methods[pool.balance],
     failuresMax: pool.failuresMax ?? Number(options.template !== "" || pool.failPauseMs !== failPauseMsDefault),
-    // Directives beside `pools` apply to those that have none.
+    // A pool without directives of its own gets the top-level option `directives`.
     directives: pool.directives.length > 0 ? pool.directives : options.directives,
   }));
 }

@@ -1,4 +1,4 @@
-/** Finds the master process of the nginx that reads a given file. A machine can run several, also in containers. */
+/** Finds the master process of the nginx that reads a given file. A machine and its containers can run several. */
 
 import { readFile, stat } from "node:fs/promises";
 import { commandOf } from "../balancer/child-program.ts";
@@ -22,8 +22,8 @@ export async function readMasters(file: string, defaultConfig: string | undefine
 }
 
 /**
- * Returns the masters whose configuration includes the plugin's file. If none is known to, and exactly one may include
- * it, returns that one.
+ * Returns the masters whose configuration includes the plugin's file. If no master is known to include the file,
+ * and the answer is unknown for exactly one master, returns that master.
  */
 export function ownAmong(masters: readonly Master[]): readonly Master[] {
   const own = masters.filter(({ tree }) => tree?.hasOwn === true);
@@ -31,7 +31,7 @@ export function ownAmong(masters: readonly Master[]): readonly Master[] {
   return own.length > 0 || possible.length > 1 ? own : possible;
 }
 
-/** Returns the prefix that leads into the file system of a process, which only root can enter. Otherwise it is "". */
+/** Returns the path prefix for a process's file system, or "" if the agent cannot enter it (only root can). */
 async function rootOf(pid: number): Promise<string> {
   const root = `/proc/${pid}/root`;
   if (await stat(`${root}/`).then(Boolean, () => false)) return root;

@@ -1,9 +1,9 @@
 /**
- * Knows which servers the running nginx has. nginx cannot be asked, but a worker keeps its configuration for life. So
+ * Tracks which servers the running nginx has. nginx cannot be asked, but a worker's configuration never changes. So
  * this module records the servers of each worker, in a state file that outlasts a restart of the agent.
  *
- * The requests of a server are the connections that nginx's user has to it. After a restart without a data directory,
- * all servers outside the file are doubtful until the plugin's next reload.
+ * A server's requests are counted as the connections to it from nginx's system user. After a restart without a data
+ * directory, all servers that the configuration file lacks count as "doubtful" until the plugin's next reload.
  */
 
 import * as v from "valibot";
@@ -34,12 +34,12 @@ interface Group {
   readonly servers: readonly UpstreamServer[];
 }
 
-/** Calls of its methods must not overlap. */
+/** Records the servers of each nginx worker. Method calls must not overlap. */
 export class WorkerRecords {
   private readonly findMasters: () => Promise<readonly number[] | undefined>;
   private readonly stateFolder: StateFolder;
   private masters: readonly number[] | undefined;
-  /** The servers that a new worker can have: those of the last proven reload, and of all files since. */
+  /** The servers that a new worker can have: those of the last proven reload, and of all later files. */
   private offered: readonly UpstreamServer[] = [];
   private groups: readonly Group[] = [];
   private isRestored = false;
@@ -77,7 +77,7 @@ export class WorkerRecords {
     }
   }
 
-  /** A server that no worker has is out, and is not listed. Rejects if all workers are frozen. */
+  /** Lists the servers at these endpoints that some worker has. Rejects if a signal has suspended all workers. */
   async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
     const workers = await this.record(running);
     if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
@@ -89,7 +89,7 @@ export class WorkerRecords {
     const accepting = new Set(workers.filter(({ isAccepting }) => isAccepting).map(({ id }) => id));
     const isCurrent = ({ ids }: Group) => ids.some((id) => accepting.has(id));
     const old = this.groups.flatMap((group) => (isCurrent(group) ? [] : group.servers));
-    // A master without workers is about to start one.
+    // A master without workers is about to start a worker, which will have the `offered` servers.
     const current =
       workers.length === 0 ? this.offered : this.groups.filter(isCurrent).flatMap(({ servers }) => servers);
     const isAsked = (server: UpstreamServer): server is { pool: string; endpoint: string } =>
@@ -110,12 +110,12 @@ export class WorkerRecords {
     return { kind: "known", servers };
   }
 
-  /** Whether the plugin can see nginx's workers. In an emulator it cannot, as they lack their process titles there. */
+  /** Whether the plugin can see nginx's workers. False in an emulator, where workers lack their process titles. */
   private isInSight(): boolean {
     return this.hasSeenWorker && workersOf(this.masters ?? []) !== undefined;
   }
 
-  /** Records the new workers and forgets those that have ended. Returns the living ones. */
+  /** Records the new workers and forgets those that have ended. Returns the living workers. */
   private async record(running: string): Promise<readonly Worker[]> {
     if (!this.isRestored) await this.restore(running);
     const workers = await this.findWorkers();
@@ -126,7 +126,7 @@ export class WorkerRecords {
     return workers;
   }
 
-  /** Without a state file, the workers probably have the servers of `running`, but they can have any others too. */
+  /** Loads the state file. Without it, assumes that the workers have the servers of `running`, and perhaps others. */
   private async restore(running: string): Promise<void> {
     const savedState = await readPluginState(this.stateFolder, stateFileName, stateSchema);
     const guessed = [...serversIn(running), ...upstreamsIn(running).map((pool) => ({ pool }))];

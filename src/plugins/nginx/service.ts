@@ -1,4 +1,4 @@
-/** An nginx that another program runs. The plugin makes it reload its file and verifies that. */
+/** An nginx that another program runs. The plugin triggers and verifies its reloads. */
 
 import { existsSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
@@ -28,7 +28,7 @@ interface Look {
 
 export class NginxService implements NginxProcess {
   readonly isChild = false;
-  /** Always true, because the service manager restarts it. */
+  /** Always true, because the service manager restarts nginx. */
   readonly runs = true;
   note = "";
   readonly folder = "";
@@ -58,7 +58,7 @@ export class NginxService implements NginxProcess {
         : "";
     if (before === undefined) return;
     const workers = async () => {
-      // After a restart, the master process is a new one. There can be none for a moment.
+      // The reload command may restart nginx. The master process is then new, and is missing for a moment.
       return workersOf(masters) ?? workersOf(await findMasters()) ?? before;
     };
     await confirmReload(workers, before, async () => explain((await Promise.all(logs.map((read) => read()))).flat()));
@@ -72,7 +72,7 @@ export class NginxService implements NginxProcess {
     return isInSight && all.every(({ tree }) => tree?.hasOwn === false) ? [] : undefined;
   }
 
-  /** Whether `reload` is meant for an nginx on this machine, whose processes this user can see. */
+  /** Whether the command `reload` is meant for an nginx on this machine, whose processes the agent can see. */
   private get isLocal(): boolean {
     return localReload.test(this.options.reload) && existsSync("/proc/1/cmdline");
   }
@@ -129,7 +129,7 @@ export class NginxService implements NginxProcess {
   /**
    * Checks the whole configuration with `path` in place of the plugin's file. Returns undefined if the other files are
    * unknown, or fail in the same way without the new file. The main file's path comes from the option `reload`, never
-   * from a process: any user can name a process "nginx", and `nginx -t` would load the modules of its file.
+   * from a process: any user can name a process "nginx", and `nginx -t` would load the modules in that user's file.
    */
   private async checkWhole(path: string, test: Test): Promise<Verdict | undefined> {
     const { config, reload } = this.options;
@@ -145,9 +145,9 @@ export class NginxService implements NginxProcess {
   }
 
   /**
-   * Returns the master processes of nginx. If the main file that `reload` names includes the plugin's file, it omits
-   * unrelated masters: those with another main file that cannot be fully read, or with a hidden one (if `reload` is
-   * local).
+   * Returns nginx's master processes. Omits unrelated masters if the main file that `reload` names includes the
+   * plugin's file. A master is unrelated if it has another main file that cannot be fully read. If `reload` is for a
+   * local nginx, a master whose main file is unknown is unrelated too.
    */
   private async readMasters() {
     const { config, reload } = this.options;
@@ -171,7 +171,7 @@ export class NginxService implements NginxProcess {
 
 /**
  * Returns a function that reads the new lines of the error log, which is the standard error of the master process. Only
- * root can read it.
+ * root can read that log.
  */
 async function followErrorLog(master: number): Promise<() => Promise<readonly string[]>> {
   const path = `/proc/${master}/fd/2`;

@@ -1,7 +1,4 @@
-/**
- * Detects from the processes of nginx whether it has reloaded. It starts new workers only if it accepts a
- * configuration.
- */
+/** Detects a reload by watching nginx's processes: nginx starts new workers only if it accepts the configuration. */
 
 import { readFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -20,10 +17,10 @@ const retireMsMax = 1_000;
 
 export interface Worker {
   readonly pid: number;
-  /** "PID:START", which a later process with the same PID does not have. */
+  /** "PID:START". The start time distinguishes this worker from a later process with the same PID. */
   readonly id: string;
   readonly master: number;
-  /** False if it only finishes the connections that it has. */
+  /** False if the worker takes no new connections, and only finishes its open ones. */
   readonly isAccepting: boolean;
   /** Whether a signal such as SIGSTOP has suspended the worker. */
   readonly isFrozen: boolean;
@@ -43,8 +40,8 @@ export async function findMasters(): Promise<readonly number[]> {
 }
 
 /**
- * Returns the children of master processes, or undefined if the system does not list them. It is synchronous: on a busy
- * machine, an asynchronous read can outlast the overlap of workers that proves a reload.
+ * Returns the masters' child processes, or undefined if the system does not list them. The read is synchronous: on a
+ * busy machine, an asynchronous read can miss the moment when old and new workers overlap, which proves a reload.
  */
 export function workersOf(masters: readonly number[]): ReadonlySet<number> | undefined {
   const found = masters.flatMap((pid) => {
@@ -57,7 +54,7 @@ export function workersOf(masters: readonly number[]): ReadonlySet<number> | und
   return found.length === 0 ? undefined : new Set(found.join(" ").split(" ").map(Number).filter(Boolean));
 }
 
-/** Returns those of the processes that are living workers. Anyone may read these files, and that takes microseconds. */
+/** Returns the living nginx workers among `pids`. Reading their /proc files needs no rights, and takes microseconds. */
 export function readWorkers(pids: Iterable<number>): Worker[] {
   return [...pids].flatMap((pid) => {
     try {
@@ -73,8 +70,8 @@ export function readWorkers(pids: Iterable<number>): Worker[] {
 }
 
 /**
- * Runs `load`, and resolves to whether nginx has read its files meanwhile. A new worker alone is no proof, because nginx
- * replaces a crashed one with the old configuration. In a reload, the new workers start 100 ms before the old ones retire.
+ * Runs `load`, and resolves to whether nginx has read its files meanwhile. A new worker alone is no proof: it may
+ * replace a crashed worker, and have the old configuration. In a reload, old and new workers overlap for 100 ms.
  */
 export async function provesReload(
   load: () => Promise<void>,
@@ -100,7 +97,7 @@ export async function provesReload(
   sign ??= await until(findSign, titleMsMax, Error).catch(() => undefined);
   if (sign !== "overlap") return sign === "restart";
   const countOld = () => readWorkers(old.map(({ pid }) => pid)).filter(({ isAccepting }) => isAccepting).length;
-  // One old worker that stops accepting clients is proof enough, because a suspended worker never does.
+  // One old worker that stops accepting clients is proof enough. Requiring all would fail if a worker is suspended.
   await until(async () => countOld() === 0 || undefined, retireMsMax, Error).catch(() => undefined);
   return countOld() < old.length;
 }

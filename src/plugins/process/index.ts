@@ -7,7 +7,7 @@ import { checkProcessOptions, type ProcessOptions, processOptions } from "./opti
 import { endOrphans, recordProcesses } from "./orphans.ts";
 import { SupervisedProgram } from "./supervised-program.ts";
 
-/** The time limit for removing the ready tag, so that most of the time to stop remains for the programs. */
+/** The time limit for removing the ready tag, so that the programs keep most of the time allowed for stopping. */
 const tagRemovalMsMax = 500;
 /** The time limit for stopping all programs together. A plugin must stop within 10 seconds. */
 const stopMsMax = 8000;
@@ -67,7 +67,7 @@ class ProgramGroup implements RunningPlugin {
   /** The latest value for the ready tag. It may not have been sent yet. */
   private tagValue: string | undefined;
   private tagUpdate: Promise<void> | undefined;
-  /** The value of the tag that names the programs in a crash loop. At the start, a killed agent may have left one. */
+  /** The value of the tag that names the programs in a crash loop. A killed agent may have left this tag set. */
   private crashing: string;
   private leaving = false;
   /** The latest write of the state file. */
@@ -87,7 +87,7 @@ class ProgramGroup implements RunningPlugin {
     );
   }
 
-  /** Starts the first program. Rejects if that fails, or if the tag does not fit into the member's tags. */
+  /** Starts the first program. Rejects if that fails, or if the ready tag does not fit into the member's tags. */
   async start(): Promise<void> {
     await this.setReadyTag("false");
     await endOrphans(this.context, stopMsMax);
@@ -130,8 +130,8 @@ class ProgramGroup implements RunningPlugin {
   }
 
   /**
-   * Names the programs that are in a crash loop in a tag, for the dashboard. If the tags become too large, it only
-   * warns, because the programs must still run.
+   * Sets the tag that tells the dashboard which programs are in a crash loop. If the tags become too large, logs a
+   * warning and does not fail, because the programs must still run.
    */
   private setCrashingTag(names: string): void {
     if (this.crashing === names) return;

@@ -94,7 +94,6 @@ export const processOptions = {
 export type ProcessOptions = ResolvedOptions<typeof processOptions>;
 export type ProgramOptions = ResolvedOptions<typeof programOptions>;
 
-/** Returns the mistake in the options, or undefined. */
 export function checkProcessOptions({ programs }: ProcessOptions): string | undefined {
   if (programs.length === 0) return "programs: there must be one at least";
   for (const [index, program] of programs.entries()) {

@@ -20,7 +20,7 @@ const stateSchema = v.object({
   processes: v.array(v.object({ name: v.string(), session: v.number(), ...identity })),
 });
 
-/** Saves all processes of the programs for the next start, because a worker can outlive its master. Never rejects. */
+/** Saves the programs' processes for `endOrphans`, including workers, which can outlive a master. Never rejects. */
 export async function recordProcesses(
   context: Context,
   programs: readonly { readonly name: string; readonly pid: number | undefined }[],
@@ -34,7 +34,7 @@ export async function recordProcesses(
   await savePluginState(context, stateFileName, { boot: bootIdentity(), agent, processes });
 }
 
-/** Stops the recorded processes in reverse order, as their agent would have. Together, they get `stopMsMax`. */
+/** Stops the recorded processes in reverse order, as their agent would have. `stopMsMax` is the total time limit. */
 export async function endOrphans(context: Context, stopMsMax: number): Promise<void> {
   const saved = await readPluginState(context, stateFileName, stateSchema);
   // Do nothing after a reboot, or if the recorded agent still runs: several agents can share a plugin directory.

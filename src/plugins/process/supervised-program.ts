@@ -61,7 +61,7 @@ export class SupervisedProgram {
   /** How long the program ran before its last crash at startup. Undefined once it has run for `startMsMax`. */
   private crashedAfterMs: number | undefined;
   private cancelWait: (() => void) | undefined;
-  /** Whether a stop was requested, so that the end of the program has no consequences. */
+  /** Whether a stop was requested. The program's exit then causes neither a restart nor a leave. */
   private stopRequested = false;
 
   constructor(options: ProgramOptions, deps: ProgramDeps) {
@@ -76,7 +76,7 @@ export class SupervisedProgram {
     return this.process?.pid;
   }
 
-  /** Whether the program is in a crash loop. Between two crashes, it can be ready. */
+  /** Whether the program is in a crash loop. Its state can still be "ready" between two crashes. */
   get isCrashing(): boolean {
     return this.crashes >= crashesOfLoopMin;
   }
@@ -122,8 +122,8 @@ export class SupervisedProgram {
   }
 
   /**
-   * Stops the program and does not restart it. After its time limit, or after `waitMaxMs` if that is shorter, it gets
-   * SIGKILL. Resolves when it has ended.
+   * Stops the program without restarting it. Sends SIGKILL after `stopTimeoutMs` or `waitMaxMs`, whichever is shorter.
+   * Resolves when the program has ended.
    */
   async stop(waitMaxMs = Number.POSITIVE_INFINITY): Promise<void> {
     this.stopRequested = true;
@@ -142,7 +142,7 @@ export class SupervisedProgram {
     this.become("stopped");
   }
 
-  /** Starts the program, because the one before it is ready. */
+  /** Starts the program. Called when the previous program in the list is ready. */
   begin(): void {
     this.state = "starting";
     this.deps.scheduler.after(0, () => this.startOrWait());
@@ -252,8 +252,8 @@ function launchOf({ command, output }: ProgramOptions) {
 const standardOutput = `/proc/${process.pid}/fd/1`;
 
 /**
- * Returns whether the program can open standard output itself. This fails under systemd, where it is a socket, and on
- * systems without /proc.
+ * Returns whether the program can open standard output itself. False under systemd, where standard output is a socket,
+ * and on systems without /proc.
  */
 function canOpenStandardOutput(): boolean {
   try {
@@ -264,7 +264,7 @@ function canOpenStandardOutput(): boolean {
   }
 }
 
-/** Returns whether the process ends in time. Uses real time, because the plugin's scheduler is off while it stops. */
+/** Returns whether the process ends in time. Uses a real timer, as a stopping plugin's scheduler is off. */
 function endsIn({ ended }: StartedProcess, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => resolve(false), timeoutMs);

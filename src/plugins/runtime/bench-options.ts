@@ -19,11 +19,11 @@ export type BenchMember = Partial<PluginMember> & { readonly name: string };
 
 /** The setup of a bench. */
 export interface PluginBenchOptions<D extends OptionDeclarations> {
-  /** The options as `context.options` has them. Omitted ones have their defaults. */
+  /** The options as `context.options` has them. Omitted options have their defaults. */
   readonly options?: Partial<ResolvedOptions<D>>;
   /** The options by key, as in a file of the plugin directory. They replace `options`. */
   readonly fileOptions?: Readonly<Record<string, unknown>>;
-  /** The name of the instance. Default: the plugin's name. */
+  /** The name of the plugin instance. Default: the plugin's name. */
   readonly instance?: string;
   /** The other members. Default: none. */
   readonly members?: readonly BenchMember[];
@@ -32,7 +32,7 @@ export interface PluginBenchOptions<D extends OptionDeclarations> {
   /** The default is "virtual": time only passes by `advance`. */
   readonly time?: "virtual" | "real";
   /**
-   * Replaces a program that the plugin runs to its end. If it returns undefined, the program is really run.
+   * Fakes the result of `processes.run` and `processes.shell`. If this returns undefined, the real program runs.
    * `processes.start` always starts the real program.
    */
   readonly run?: (command: readonly string[], options: RunOptions) => Partial<ProcessResult> | undefined;

@@ -23,8 +23,8 @@ export class BenchTimers implements TimerSource {
   }
 
   /**
-   * Fires the next timer that is due by that time, and sets the clock to its due time. If there is none, sets the clock
-   * to the given time and returns false.
+   * Fires the next timer that is due by `untilMs`, and sets the clock to the timer's due time. If no timer is due, sets
+   * the clock to `untilMs` and returns false.
    */
   fireNext(untilMs: number): boolean {
     let next: VirtualTimer | undefined;

@@ -174,7 +174,7 @@ export class PluginBench {
     await this.settle();
   }
 
-  /** Waits until the work that timers started is complete or waits for a timer itself. */
+  /** Waits until the work that timers started is complete. Gives up after 5 seconds, as work may wait for a timer. */
   async settle(): Promise<void> {
     const giveUpAtMs = performance.now() + workMsMax;
     do await new Promise((resolve) => setImmediate(resolve));

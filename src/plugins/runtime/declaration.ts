@@ -8,7 +8,7 @@ import type { Plugin } from "../plugin.ts";
 const namePattern = /^[a-z][a-z0-9-]{0,31}$/;
 const descriptionLengthMax = 100;
 
-/** Returns whether the text is a valid name for a plugin, an instance or an action. */
+/** Returns whether the text is a valid name for a plugin, a plugin instance or an action. */
 export function isPluginName(text: string): boolean {
   return namePattern.test(text);
 }

@@ -55,10 +55,7 @@ export class Listeners {
     };
   }
 
-  /**
-   * Returns one call per listener. The caller runs them separately, so that an error does not affect the other
-   * listeners.
-   */
+  /** Returns one function for each matching listener, so that the caller can catch each listener's error separately. */
   callsFor(occurrence: PluginOccurrence): (() => unknown)[] {
     switch (occurrence.kind) {
       case "members":

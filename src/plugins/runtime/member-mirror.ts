@@ -1,7 +1,7 @@
 import { assert } from "../../base/errors.ts";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
 
-/** The plugin's copy of the member list, which its agent keeps up to date. So the plugin reads it without waiting. */
+/** The plugin's copy of the member list, for synchronous reading. The agent keeps the copy up to date. */
 export class MemberMirror implements PluginMembers {
   private readonly selfName: string;
   private readonly members = new Map<string, PluginMember>();

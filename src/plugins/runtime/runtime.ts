@@ -72,7 +72,7 @@ export class PluginRuntime {
     for (const update of early) this.deliver(update);
   }
 
-  /** Ends the work that the context started, and then calls the plugin's `stop`. Rejects with its error. */
+  /** Aborts the plugin's signal, cancels its timers, and then calls its `stop`. Rejects if `stop` fails. */
   async stop(ending: PluginEnding): Promise<void> {
     this.stopping.abort();
     this.scheduler.stop();
@@ -103,7 +103,7 @@ export class PluginRuntime {
     }
   }
 
-  /** Calls a function for another plugin. Rejects with PLUGIN_INVALID if it does not exist, or with its error. */
+  /** Calls an `api` function for another plugin. Rejects with the function's error, or PLUGIN_INVALID if unknown. */
   async callApi(method: string, args: readonly unknown[]): Promise<unknown> {
     const api = this.running?.api ?? {};
     if (!Object.hasOwn(api, method)) throw new SerfError("PLUGIN_INVALID", `${this.plugin.name} has no ${method}()`);
@@ -118,7 +118,7 @@ export class PluginRuntime {
     return actions[action]?.(words);
   }
 
-  /** Reports a failure. Only the first one counts, because later ones usually follow from it. */
+  /** Reports a failure. Only the first failure is reported, because it usually causes the later ones. */
   fail(error: unknown): void {
     if (this.hasFailed) return;
     this.hasFailed = true;

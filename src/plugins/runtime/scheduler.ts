@@ -3,7 +3,7 @@ import type { PluginScheduler } from "../plugin.ts";
 /** The source of time: real, or virtual on a test bench. */
 export interface TimerSource {
   nowMs(): number;
-  /** Calls `fire` once after the delay, and never synchronously. Returns a function that cancels it. */
+  /** Calls `fire` once after the delay, and never synchronously. Returns a function that cancels the timer. */
   after(delayMs: number, fire: () => void): () => void;
 }
 

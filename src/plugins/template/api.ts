@@ -25,7 +25,7 @@ export interface TemplateFile extends TemplateText {
   readonly signal?: string;
   readonly pidFile?: string;
   readonly owner?: string;
-  /** For instance "0644". */
+  /** The file's permissions, such as "0644". */
   readonly mode?: string;
 }
 
@@ -40,7 +40,7 @@ export type TemplateApi = {
   write(file: TemplateFile): Promise<FileReport>;
   /**
    * Writes the file now and after each change of the members. `by` is the caller's `context.instance`. Rejects with
-   * PLUGIN_IN_USE if another caller has added this destination. If the same caller has, the new template replaces it.
+   * PLUGIN_IN_USE if another caller has added this destination. The same caller can replace its own template.
    */
   add(file: TemplateFile, by: string): Promise<FileReport>;
   /** Stops updating the file, without deleting it. */

@@ -39,7 +39,7 @@ export function compileTemplate(text: string): CompiledTemplate {
 
 function createEngine(): typeof Handlebars {
   const created = Handlebars.create();
-  // Replace the HTML escaping by one that keeps a value on one line. Handlebars calls it for `{{value}}` but not for
+  // Replace the HTML escaping by a function that keeps a value on one line. Handlebars escapes `{{value}}` but not
   // `{{{value}}}`. The change affects every Handlebars instance of this thread.
   Handlebars.Utils.escapeExpression = (value: unknown) =>
     value instanceof Verbatim ? value.toHTML() : oneLine(textOf(value));
@@ -90,7 +90,7 @@ function explainFailure(error: unknown, tree: hbs.AST.Program): string {
   return `line ${line}: there is no variable, tag or helper "${name}"; a tag that may be absent is written {{default tags.${name} "..."}}`;
 }
 
-/** Finds the first line that contains a name. Errors during rendering have no position. */
+/** Finds the template's first line that uses `name`, because errors during rendering have no line number. */
 function lineOf(node: unknown, name: string): number | undefined {
   if (typeof node !== "object" || node === null) return undefined;
   if (isPath(node) && node.parts.includes(name)) return node.loc.start.line;

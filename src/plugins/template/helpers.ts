@@ -1,6 +1,6 @@
 /**
- * The helpers of templates for lists and strings. They do not change their arguments. A value that should be a list and
- * is not causes an error, because it is usually a misspelled name.
+ * The helpers of templates for lists and strings. They do not change their arguments. A helper that needs a list throws
+ * for any other value, because the usual cause is a misspelled name.
  */
 
 import { instancesOf, isAvailable, type ServiceProvider } from "../../services/instances.ts";
@@ -63,7 +63,7 @@ export const helpers: Readonly<Record<string, Helper>> = {
       key,
       members: derive(list, members, failOpen.get(key) ?? []),
     }));
-    // If all members of a group have failed but stay in pools, add the group with them. Programs refuse an empty pool.
+    // Also add each group that has only failed members that stay in pools, because balancers refuse an empty pool.
     const listed = new Set(failOpen.size === 0 ? [] : entries.map(nameOf));
     for (const [key, silent] of failOpen) {
       const members = silent.filter((entry) => !listed.has(nameOf(entry)));
@@ -175,9 +175,7 @@ export function textOf(value: unknown): string {
   }
 }
 
-/**
- * Returns a field such as "name" or "tags.role". An empty path returns the entry itself. Missing tags are undefined.
- */
+/** Returns a field such as "name" or "tags.role", or the entry itself for an empty path. Missing tags are undefined. */
 function valueAt(entry: unknown, path: string): unknown {
   if (path === "") return entry;
   return path.split(".").reduce<unknown>((value, name) => {

@@ -100,7 +100,7 @@ type Offered = {
   ) => ReturnType<TemplateApi[K]> | Promise<Awaited<ReturnType<TemplateApi[K]>>>;
 };
 
-/** The files of this instance and of the plugins that use it. */
+/** The files that this plugin instance writes, from its own options or for other plugins. */
 class Templates {
   private readonly context: PluginContext<Options>;
   private readonly known: KnownMembers;
@@ -169,8 +169,8 @@ class Templates {
   }
 
   /**
-   * Renders without writing. An empty path selects all templates. A destination or source selects one, and any other
-   * path is rendered as a template.
+   * Renders without writing. An empty path selects all templates. A destination or source path selects that template.
+   * Any other path is rendered as a template file.
    */
   async preview(path: string): Promise<string> {
     const files = [...this.files.values()];
@@ -203,7 +203,7 @@ class Templates {
 
   async findRoutes(words: readonly string[], isDrain: boolean) {
     const endpoints = words.filter(isEndpoint);
-    // A template that cannot be rendered would presumably list the instances of the services that it selects.
+    // If a template cannot be rendered, guess its output: the serving instances of the services that templates select.
     const guess = () =>
       listServices(this.known.list())
         .filter(({ service, serving }) => serving && this.services.has(service))

@@ -44,7 +44,7 @@ export function withKnownNames<T extends object>(values: T, what: string): T {
 /** Caches each member as templates see it, wrapped by `withKnownNames`. A changed member is wrapped anew. */
 const membersSeen = new WeakMap<PluginMember, PluginMember>();
 
-/** Maps an entry of a template's list to the full member that it was made from, and to its instance if it is one. */
+/** Maps an entry of a template's list to the full member that it was made from, and to its instance, if any. */
 export const originOf = new WeakMap<object, { readonly member: ServiceProvider; readonly instance?: ListedInstance }>();
 
 /** For each list in a template: the failed members that stay in pools, as the entries they would be if alive. */
@@ -89,9 +89,7 @@ function seenInstances(members: readonly PluginMember[]): readonly ServiceProvid
   return members.flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one)));
 }
 
-/**
- * Returns the variables of a template. `data` comes from a plugin that uses this one, and its names take precedence.
- */
+/** Returns the variables of a template. `data` has a calling plugin's variables, which override the built-in ones. */
 export function templateVariables(
   members: Pick<PluginMembers, "list" | "self">,
   envNames: readonly string[],

@@ -1,7 +1,6 @@
 /**
- * Returns whether the pattern matches the whole text. `*` matches any text, and `?` any single character. Other members
- * choose the text, so matching must not take exponential time. It is at most proportional to the product of both
- * lengths.
+ * Returns whether the pattern matches the whole text. `*` matches any text, and `?` any single character. The text
+ * comes from other members, so matching must not take exponential time. It takes O(pattern length * text length).
  */
 export function fitsGlob(pattern: string, text: string): boolean {
   let at = 0;

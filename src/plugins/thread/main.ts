@@ -1,7 +1,4 @@
-/**
- * The entry point of a plugin's thread. It loads the plugin, and later starts and stops it when the agent requests
- * that.
- */
+/** The entry point of a plugin's thread. Loads the plugin, and later starts and stops it at the agent's request. */
 
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/errors.ts";
@@ -24,7 +21,7 @@ process.on("unhandledRejection", (error) => thread.fail(error));
 port.on("message", (message: ToThread) => thread.receive(message));
 void thread.load();
 
-/** Turns everything that a plugin prints into log lines. The agent's own output must contain nothing else. */
+/** Turns everything that a plugin prints into log lines. The agent's output must contain only log lines. */
 function redirectOutput(log: (line: string) => void): void {
   for (const stream of [process.stdout, process.stderr]) {
     const reader = new LineReader();

@@ -15,7 +15,7 @@ export type PluginSource =
 export interface ThreadSetup {
   readonly source: PluginSource;
   readonly instance: string;
-  /** Options by key, as in the instance's file. */
+  /** Options by key, as in the plugin instance's file. */
   readonly options: KeyedOptions;
   /** The `key=value` arguments of a command, to be checked and added to the options. */
   readonly texts?: readonly (readonly [key: string, text: string])[];

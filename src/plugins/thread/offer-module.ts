@@ -38,7 +38,7 @@ function offerInNode(path: string): void {
   };
 }
 
-/** The functions of Bun that are used here. Bun, which runs the standalone executable, ignores both of Node's hooks. */
+/** The functions of Bun that are used here. Bun runs the standalone executable, and ignores Node's module hooks. */
 interface BunRuntime {
   resolveSync(specifier: string, folder: string): string;
   plugin(plugin: { readonly name: string; setup(build: BunBuild): void }): void;

@@ -7,7 +7,7 @@ const linePeriodMs = 1000;
 /** The interval between reports of status and problem. Only the last value is sent. */
 const statePeriodMs = 100;
 
-/** Limits the notices of a plugin, so that one with too much output does not keep the agent busy. */
+/** Limits the notices of a plugin, so that a plugin with too much output does not keep the agent busy. */
 export class ThrottledNotices {
   private readonly post: (notice: PluginNotice) => void;
   private readonly timers: TimerSource;

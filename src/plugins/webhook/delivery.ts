@@ -13,7 +13,7 @@ import { sign } from "./signature.ts";
 export interface DeliveryDeps {
   readonly scheduler: PluginScheduler;
   readonly post: Post;
-  /** Returns a number from 0 to 1, without 1. */
+  /** Returns a number that is at least 0 and less than 1. */
   readonly random: () => number;
   /** Milliseconds since 1970. */
   readonly wallClockMs: () => number;
@@ -35,9 +35,9 @@ type Verdict =
   | { readonly kind: "again"; readonly why: string; readonly afterMs: number }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
+/** The HTTP statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
 const passingStatuses: readonly number[] = [408, 425, 429];
-/** A longer backlog for a chat is merged into one post. Otherwise the chat's rate limit would delay it for minutes. */
+/** If more posts than this wait for a chat, they are merged. Otherwise its rate limit could delay them for minutes. */
 const unmergedMax = 3;
 
 export class Delivery {
@@ -68,7 +68,7 @@ export class Delivery {
     return this.queue.length + (this.current === undefined ? 0 : 1);
   }
 
-  /** Adds a post. `render` gets its id and returns its body, or the sentence for a chat. */
+  /** Adds a post. `render` gets the post's id, and returns the request body, or the sentence for a chat. */
   push(kind: string, render: (id: string) => string): void {
     if (this.closing) return;
     if (this.queue.length >= this.target.queueMax) {

@@ -13,7 +13,7 @@ import { watchOutages } from "./outage-watch.ts";
 import { postByHttp } from "./post.ts";
 import { Receiver } from "./receiver.ts";
 
-/** The time limit for remaining posts when the agent ends. One usually reports that this node has left. */
+/** The time limit for sending the remaining posts when the agent ends, such as the post that this node has left. */
 const closeMsMax = 3000;
 
 export const plugin = definePlugin({
@@ -81,7 +81,7 @@ class WebhookTarget {
     if (wanted !== undefined) this.push(wanted, this.delivery);
   }
 
-  /** Posts a test message once, bypassing the queue. Resolves to the finished delivery, which has any problem. */
+  /** Posts a test message once, bypassing the queue. Resolves to the delivery, whose `problem` shows a failure. */
   async test(): Promise<Delivery> {
     const delivery = new Delivery(this.options, { ...deliveryDeps(this.context), changed: () => undefined });
     this.push({ kind: "test", node: this.context.members.self().name }, delivery);

@@ -1,4 +1,4 @@
-/** The HTTP server in front of the receiver. */
+/** The HTTP server that accepts requests for events and queries, and passes them to receiver.ts. */
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -25,7 +25,7 @@ const limits = {
   requestTimeout: requestMsMax,
   headersTimeout: requestMsMax,
   connectionsCheckingInterval: checkEveryMs,
-  // A proxy may forward an HTTP/1.0 request without a Host header, and the receiver does not need one.
+  // A proxy may forward an HTTP/1.0 request without a Host header, and the receiver does not need that header.
   requireHostHeader: false,
 };
 

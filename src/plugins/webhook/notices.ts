@@ -72,7 +72,7 @@ const verbs: Readonly<Record<PluginMemberEvent, string>> = {
   "member-reap": "was forgotten",
 };
 
-/** Describes the event in one line per member or answer. Names cannot contain line breaks. */
+/** Describes the event in one line per member or answer. Line breaks in names are replaced. */
 export function renderSentence(notice: Notice): string {
   switch (notice.kind) {
     case "user": {

@@ -115,7 +115,6 @@ export type TargetOptions = ResolvedOptions<typeof targetOptions>;
 
 const tokenLengthMin = 16;
 
-/** Returns the mistake in the options, or undefined. */
 export function checkWebhookOptions(options: WebhookOptions): string | undefined {
   const { urls, ask, listen, token, tlsCert, tlsKey } = options;
   if (urls.length === 0 && listen === "") return "one of urls and listen is needed: there is nothing to do otherwise";

@@ -1,4 +1,4 @@
-/** Checks the cluster's services for outages regularly. Saves which ones were posted, so a restart repeats none. */
+/** Checks the cluster's services for outages regularly. Saves the posted outages, so a restart repeats no post. */
 
 import { listServices } from "../../services/instances.ts";
 import { readPluginState, savePluginState } from "../files/plugin-state.ts";
@@ -7,7 +7,7 @@ import { memorySchema, type OutageNotice, Outages } from "./outages.ts";
 
 const stateFile = "outages.json";
 const intervalMs = 2_000;
-/** No new outage is posted this long after the start. After a boot, the agent must join and instances must start. */
+/** How long after the plugin's start no new outage is posted. After a boot, joining and starting services take time. */
 const startMs = 60_000;
 
 export interface OutageWatch {

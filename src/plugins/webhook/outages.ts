@@ -1,4 +1,4 @@
-/** Decides when an outage, its end or an expiring certificate is posted. Pure. Times are in milliseconds since 1970. */
+/** Decides when to post an outage, its end or an expiring certificate. No I/O. Times are milliseconds since 1970. */
 
 import * as v from "valibot";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -54,7 +54,7 @@ export class Outages {
   private readonly services = new Map<string, KnownService>();
   private certificates: Memory["certificates"];
 
-  /** Restores the saved state. An outage or recovery not yet posted is timed anew, as the restart was unobserved. */
+  /** Restores the saved state. An unposted outage or recovery is timed anew: it may not have lasted the restart. */
   constructor(saved: Memory = { services: [], certificates: [] }) {
     for (const { outage, ...known } of saved.services)
       this.services.set(known.name, {
@@ -101,7 +101,7 @@ export class Outages {
     return state.kind === "down" ? followFailure(known, state.cause, look) : followEnd(known, state, nowMs);
   }
 
-  /** Warns once of each certificate that expires soon. An expired one is skipped: its URL fails, which is an outage. */
+  /** Warns once of each certificate that expires soon. Skips expired certificates, which count as outages. */
   private reviewCertificates(sites: readonly Site[], nowMs: number): OutageNotice[] {
     this.certificates = this.certificates.filter(({ untilMs }) => untilMs > nowMs);
     return sites.flatMap((site) => {
@@ -127,7 +127,7 @@ function followFailure(known: KnownService, cause: string, look: Look): OutageNo
   return { kind: "service-down", service, cause };
 }
 
-/** A short recovery does not end an outage, so a service that crashes again and again is posted, and only once. */
+/** A short recovery does not end an outage, so a service in a crash loop is posted as down exactly once. */
 function followEnd(known: KnownService, { kind }: ServiceState, nowMs: number): OutageNotice | undefined {
   const { name: service, outage } = known;
   if (outage === undefined) return undefined;

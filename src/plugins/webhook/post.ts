@@ -15,7 +15,6 @@ export interface PostRequest {
   readonly signal: AbortSignal;
 }
 
-/** The answer of the server. */
 export interface PostAnswer {
   readonly status: number;
   /** The value of the header Retry-After, in milliseconds. */
@@ -48,8 +47,8 @@ function readDate(text: string): number {
 }
 
 /**
- * Turns the body of an error response into one line for the log, or "" if it is HTML. A server can repeat the URL or
- * the headers, which can be secret, so their longer parts are removed.
+ * Turns the body of an error response into one line for the log, or "" if it is HTML. The body can repeat secrets from
+ * the request's URL or headers. So each part of those with 6 or more characters is removed from the line.
  */
 export function readReason(body: string, { url, headers }: Pick<PostRequest, "url" | "headers">): string {
   if (body.trimStart().startsWith("<")) return "";

@@ -1,10 +1,10 @@
 import { setNewest } from "../../base/limits/oldest.ts";
 import { TokenBucket } from "../../base/limits/token-bucket.ts";
 
-/** The number of addresses to remember. Beyond this limit, the one that was silent longest is removed. */
+/** The number of addresses to remember. Beyond this limit, the least recently seen address is forgotten. */
 const addressesMax = 4096;
 
-/** Limits the requests per second and address. After a pause, twice as many are allowed at once. */
+/** Limits the requests per second and address. After a pause, a burst of twice `perSecond` is allowed. */
 export class RateLimit {
   private readonly perSecond: number;
   private readonly nowMs: () => number;

@@ -109,7 +109,7 @@ export class Receiver {
     }
   }
 
-  /** Whether the header has the right token. Compares hashes of equal length, so timing reveals nothing about it. */
+  /** Whether the header has the right token. Compares hashes of equal length, so timing leaks no secret. */
   private knows(authorization: string): boolean {
     const [, token = ""] = /^Bearer ([\x21-\x7e]+)$/i.exec(authorization) ?? [];
     return timingSafeEqual(digest(token), this.tokenDigest) && token !== "";
@@ -138,7 +138,7 @@ export class Receiver {
   }
 }
 
-/** Decodes a name. Returns undefined if it is invalid. */
+/** Returns undefined if the name is invalid. */
 function decodeName(encoded: string): string | undefined {
   try {
     const name = decodeURIComponent(encoded);
@@ -181,7 +181,6 @@ function replyTo(error: unknown): Reply {
   return failure(code === "INVALID_OPTION" || code === "NOT_SUPPORTED" ? 400 : 500, code, message);
 }
 
-/** Returns an error reply. */
 export function failure(
   status: number,
   code: string,

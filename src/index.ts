@@ -87,7 +87,7 @@ export type { QueryEnd } from "./serf/queries/open-query.ts";
 export type { SerfState } from "./serf/serf.ts";
 export type { VersionVector } from "./wire/messages.ts";
 
-/** How long `createSerf` waits for the agent. A running agent answers in time, so the node has its final address. */
+/** How long `createSerf` waits for the agent. A running agent answers sooner, and sets the node's final address. */
 const agentMsMax = 1_000;
 
 /** `SerfOptions` in which every option can be left out or set to undefined. Both mean the same. */
@@ -106,8 +106,9 @@ export interface CreateSerfOptions extends GivenSerfOptions {
    */
   readonly join?: readonly string[] | undefined;
   /**
-   * Hands the node's instances to the agent of this machine, which then drains and deploys them. The node takes a free port
-   * and a name of its own, and joins through the agent when that runs. If the agent's port is not 7946, give its gossip address.
+   * Hands the node's instances to the agent of this machine, which then drains and deploys them. The node takes a
+   * free port and a name of its own, and joins through the agent as soon as the agent runs. If the agent's port is not
+   * 7946, give the agent's gossip address.
    */
   readonly agent?: boolean | string | undefined;
   /** Instances to announce from the start, as with `provide`. */

@@ -1,6 +1,6 @@
 /**
- * The callbacks that wait for each signal. They share one listener, `fire`, because Node warns if a signal has more
- * than ten listeners, and gets slower with each listener.
+ * The callbacks that wait for each signal. A signal's callbacks share one listener, `fire`, because Node warns if a
+ * signal has more than ten listeners, and gets slower with each listener.
  */
 const waitersOf = new WeakMap<AbortSignal, { readonly all: Set<() => void>; readonly fire: () => void }>();
 

@@ -46,7 +46,6 @@ export function expectText(name: string, value: string): void {
   if (typeof value !== "string") throw new SerfError("INVALID_OPTION", `${name} must be a string, is ${kindOf(value)}`);
 }
 
-/** Requires an object whose values are strings. */
 export function expectTexts(name: string, value: Readonly<Record<string, string>>): void {
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!isMap || !Object.values(value).every((entry) => typeof entry === "string"))
@@ -63,7 +62,6 @@ export function expectFunction(name: string, value: unknown): void {
     throw new SerfError("INVALID_OPTION", `${name} must be a function, is ${kindOf(value)}`);
 }
 
-/** `max` may be Infinity. */
 export function expectNumber(name: string, value: number, min: number, max = Number.POSITIVE_INFINITY): void {
   if (typeof value === "number" && value >= min && value <= max) return;
   const range = max === Number.POSITIVE_INFINITY ? `of at least ${min}` : `from ${min} to ${max}`;

@@ -23,20 +23,16 @@ export interface Listen {
   readonly isOnce?: boolean;
 }
 
-/** A set of event listeners. Each is called for the events of the `kind` that it was added for. */
 export class Listeners<E extends { readonly kind: string }> {
   private readonly all = new Set<Registration<E>>();
   private readonly countChanged: (count: number) => void;
   private readonly context = captureContext();
 
-  /** `countChanged` is called whenever the number of listeners changes. */
   constructor(countChanged: (count: number) => void = () => undefined) {
     this.countChanged = countChanged;
   }
 
-  /**
-   * Returns a function that removes the listener. Does nothing if the signal has already fired. Throws INVALID_OPTION.
-   */
+  /** Returns a function that removes the listener. Adds none if the signal has already fired. Throws INVALID_OPTION. */
   add<K extends E["kind"]>(
     kind: K,
     listener: (event: OfKind<E, K>) => void,
@@ -61,10 +57,7 @@ export class Listeners<E extends { readonly kind: string }> {
     for (const added of [...this.all]) if (added.kind === kind && added.listener === listener) added.end();
   }
 
-  /**
-   * Calls each listener in its own microtask. An error thrown by a listener is not caught and does not affect the
-   * others.
-   */
+  /** Calls each listener in its own microtask. A listener's error is not caught and does not affect other listeners. */
   dispatch(event: E): void {
     for (const registration of [...this.all]) {
       const { kind, listener, isOnce, end } = registration;

@@ -15,9 +15,9 @@ export interface SubscriptionSource<T> {
   readonly waitingMax: number;
   /** Called when the reader stops the subscription. Not called if the source has already called `end`. */
   stop(): void | Promise<void>;
-  /** Stops the subscription when it fires. It must not have fired yet. */
+  /** When this signal fires, the subscription stops. The signal must not have fired yet. */
   readonly signal?: AbortSignal | undefined;
-  /** Creates the record that takes the place of lost ones. Without it, lost records are only counted. */
+  /** Creates the record that takes the place of lost records. Without this method, lost records are only counted. */
   missed?(count: number): T;
   /** Called when a record is lost. Not called again until the reader has caught up and read all waiting records. */
   losing?(): void;
@@ -34,8 +34,8 @@ const takenMax = 1_024;
 /**
  * Records for one reader: `for await (const event of subscription)`. Leaving the loop stops the stream.
  *
- * Unread records wait, up to a limit. Beyond it, the oldest are lost and counted. A stream of events has a MissedEvents
- * in their place. If the connection breaks, the reader gets the records that already arrived, then CONNECTION_CLOSED is
+ * If too many unread records wait, the oldest are lost and counted. In a stream of events, a MissedEvents replaces the
+ * lost records. If the connection breaks, the reader gets the records that already arrived, then CONNECTION_CLOSED is
  * thrown.
  */
 export class Subscription<T> implements AsyncIterableIterator<T> {
@@ -113,10 +113,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     this.isLosing = true;
   }
 
-  /**
-   * Ends the stream. Records that wait can still be read, and then the failure is thrown, if there is one. Only the
-   * source calls this.
-   */
+  /** Ends the stream. The reader gets the waiting records, and then `failure`, if any. Only the source calls this. */
   end(failure: Error | undefined): void {
     if (this.ended) return;
     this.ended = true;

@@ -1,17 +1,17 @@
 import type { CheckOptions } from "./options.ts";
 import type { Finding, Probe } from "./probes.ts";
 
-/** The most characters of a check's output that a line of a log or a report shows. They are taken from its end. */
+/** A line of a log or a report shows at most this many characters from the end of a check's output. */
 const excerptLengthMax = 500;
 
 /** The state in `serf plugin check status`. A service with a warning counts as up. */
 export type CheckState = "up" | "warning" | "down";
 
-/** One check. Derives the state of the service from the last results. */
+/** One health check. It decides from its recent results whether the service is up, down or has a warning. */
 export class HealthCheck<O extends CheckOptions = CheckOptions> {
   readonly name: string;
   readonly options: O;
-  /** Undefined until the first failure, or until `firstRise` checks have passed. */
+  /** Undefined until one check has failed or `firstRise` checks have passed. */
   isUp: boolean | undefined;
   /** How many checks have passed since the last failure, or since `recount`. */
   passesInRow = 0;
@@ -19,10 +19,10 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
   sinceMs = 0;
   reason = "";
-  /** The last result, and its output. While the service is down, they are those of the last failure. */
+  /** The last result, and its output. While the service is down, both fields describe the last failure. */
   result = "";
   output: string | undefined;
-  /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
+  /** When the last check began, in milliseconds since 1970. Undefined if that check failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
   /** How many checks in a row a new service must pass to be up. After a failure, the option `rise` applies instead. */

@@ -6,7 +6,6 @@ import { readTarget } from "./targets.ts";
 
 const kinds = ["http", "tcp", "command", "tls"] as const;
 
-/** The options of one health check. */
 export const checkFields = {
   name: { type: text(64), default: "", doc: "The name in status and logs. Default: what is checked." },
   http: {
@@ -79,7 +78,7 @@ const optionsOfKinds: Partial<Record<keyof CheckOptions, readonly (typeof kinds)
   minDays: ["tls"],
 };
 
-/** Returns the mistake in one check, or undefined. */
+/** Returns an error message if the options of a check are invalid. */
 export function findCheckProblem(check: CheckOptions): string | undefined {
   const given = kinds.filter((kind) => check[kind] !== "");
   const [kind] = given;

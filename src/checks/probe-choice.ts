@@ -35,7 +35,7 @@ export function probeOf(options: CheckOptions, around: ProbeSurroundings): Probe
   return failingOnError(chooseProbe(options, around));
 }
 
-/** Returns the default name of a check. It omits the parameters of a URL, which can be secret. */
+/** Returns the default name of a check. The name omits a URL's query string, which can be secret. */
 export function describeTarget({ http, tcp, command, tls }: CheckOptions): string {
   if (command !== "") return command;
   if (http === "") {
@@ -68,7 +68,7 @@ async function tlsOptions({ ca, verify }: CheckOptions): Promise<NonNullable<Htt
   return { rejectUnauthorized: verify, ...(ca !== "" && { ca: await readFile(ca) }) };
 }
 
-/** Checks only the dates of the server's certificates. To test whether clients trust them, check an https URL. */
+/** Checks only the dates of the server's certificates. To test that clients trust a server, use an https URL. */
 async function probeCertificate(
   { host, port }: CheckedAddress,
   { host: name, warnDays, minDays, timeoutMs }: CheckOptions,
@@ -101,7 +101,7 @@ async function probeCertificate(
   return days < warnDays ? { level: "warning", text } : passed(text);
 }
 
-/** Returns the server's certificate and its issuers, with the times in which they are valid. */
+/** Returns the server's certificate and its issuers, each with its validity period. */
 function chainOf(first: DetailedPeerCertificate) {
   const chain = new Set<DetailedPeerCertificate>();
   // A root certificate is its own issuer, so the loop stops at the first certificate that repeats.

@@ -18,13 +18,12 @@ import type { CheckedAddress } from "./targets.ts";
 /** The result of one check. A warning counts as passed. */
 export interface Finding {
   readonly level: "passed" | "warning" | "failed";
-  /** One line. */
+  /** The result in one line, such as "HTTP 200". */
   readonly text: string;
   /** The end of the command's output or of the HTTP body, if the check did not pass and the output adds to `text`. */
   readonly output?: string;
 }
 
-/** Runs a line in the system's shell. */
 export interface Shell {
   shell(line: string, options?: RunOptions): Promise<ProcessResult>;
 }
@@ -36,7 +35,7 @@ const bodyBytesMax = 65_536;
 const outputBytesMax = 4_096;
 /** How long to read the body of a response with a wrong HTTP status. Short, because the check has already failed. */
 const reasonMsMax = 250;
-/** Content types of endless answers, which can be silent for a long time. */
+/** The content types of endless responses, which may send nothing for a long time. */
 const streamTypes = /^(text\/event-stream|multipart\/x-mixed-replace|application\/(x-ndjson|json-seq|stream\+json))/i;
 
 /** Turns errors, such as a refused connection, into failed checks. */
@@ -87,7 +86,7 @@ function isStream({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Reads the first 64 KiB of the body, because a service can hang or break off after its headers. Rejects if it does.
+ * Reads the first 64 KiB of the body, and rejects if the service hangs or breaks off after it has sent the headers.
  * A body without `Content-Length` may be endless. If part of such a body has arrived at the time limit, this function
  * returns that part with `isOpen: true` and does not reject.
  */

@@ -13,7 +13,7 @@ const statusSchema = () =>
     output: v.exactOptional(v.string()),
     /** The role that the node has only while the check passes. */
     role: v.exactOptional(v.string()),
-    /** When the last check began. Null if it has failed. */
+    /** When the last check began. Null if that check failed. */
     passed_at: v.nullable(v.string()),
     /** How long a service that flapped stays down although its checks pass. 0 if it does not wait. */
     returns_in_seconds: v.number(),

@@ -37,7 +37,7 @@ const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
 /** Never rejects. */
 export async function visitUrl(url: string, { isGuarded, signal, timeoutMs }: VisitOptions): Promise<UrlResult> {
   const host = urlToHttpOptions(new URL(url)).hostname!;
-  // Node does not call `lookup` for an IP address, so the guard in `lookupElsewhere` would miss this case.
+  // Node does not call `lookup` for an IP address, so `lookupElsewhere` cannot refuse a local IP address in the URL.
   if (isGuarded && isIP(host) !== 0 && isOwnMachine(host)) return { state: "fails", answer: localAddress };
   const lookup = isGuarded && { lookup: lookupElsewhere() };
   const request = { url, signal, timeoutMs, tls: { rejectUnauthorized: true }, ...lookup };

@@ -9,7 +9,6 @@ export type Answer = Uint8Array | string | undefined;
 /** A function that answers queries with one name. */
 export type Answerer = (query: ReceivedQuery) => Answer | Promise<Answer>;
 
-/** The answerers of a node, by query name. */
 export class Answerers {
   private readonly logger: Logger;
   private readonly logHandlerError: LogHandlerError;
@@ -20,7 +19,7 @@ export class Answerers {
     this.logHandlerError = createHandlerLog({ logger, clock });
   }
 
-  /** Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has one. */
+  /** Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has an answerer. */
   add(name: string, answerer: Answerer): () => void {
     if (typeof answerer !== "function") throw new SerfError("INVALID_OPTION", "a query handler must be a function");
     if (this.byName.has(name))

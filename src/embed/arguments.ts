@@ -1,7 +1,4 @@
-/**
- * Checks tags and filters that programs pass to a node. Each function throws INVALID_OPTION, so that a wrong argument
- * is an error at the call.
- */
+/** Checks the tags and filters that programs pass to a node. A wrong argument throws INVALID_OPTION at the call. */
 
 import { expectList } from "../api/arguments.ts";
 import { warnUnlessRecord } from "../api/wrong-types.ts";
@@ -20,7 +17,6 @@ export function toTags(name: string, tags: Tags): Tags {
   return checked.value;
 }
 
-/** Checks the filters and the time limit of a query. */
 export function expectQueryParams({ filterNodes, filterTags, timeoutMs }: QueryParams): void {
   if (filterNodes !== undefined) expectList("filterNodes", filterNodes);
   if (timeoutMs !== undefined && typeof timeoutMs !== "number")

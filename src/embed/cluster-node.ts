@@ -25,8 +25,8 @@ import { type QueryOptions, QueryResults } from "./query-results.ts";
 /** The default number of events that can wait for a slow reader. */
 const waitingMaxDefault = 4_096;
 /**
- * The time limit of the ping that tests whether a member is alive before it is forced to leave. It allows for one lost
- * packet. The ping and the broadcast after it still end before RPC clients give up.
+ * Before a member is forced to leave, a ping tests whether it is alive. This time limit of the ping allows for one lost
+ * packet. The ping and the broadcast of the leave together still end before RPC clients time out.
  */
 const alivePingMs = 1_500;
 
@@ -37,7 +37,7 @@ export interface JoinOptions {
   readonly signal?: AbortSignal;
 }
 
-/** `Serf` with promises, for an embedded node and an agent. They differ in their logs and in how they report failure. */
+/** `Serf` with promises. Its subclasses, the embedded node and the agent, differ in logging and error reporting. */
 export abstract class ClusterNode extends CallingNode {
   private readonly answerers: Answerers;
   private readonly viewHost: Host;
@@ -53,11 +53,11 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /**
-   * Resolves when the node has found its cluster through its seeds or the snapshot. It has then reached another member,
-   * or may be the only one: `joinStatus` tells which. Without seeds and snapshot, it resolves at once.
+   * Resolves when the node has found its cluster through its seeds or the snapshot. The node has then reached another
+   * member or may be the only member: `joinStatus` shows which. Without seeds and snapshot, it resolves at once.
    *
-   * While no seed answers, the promise stays pending and the node tries the addresses again. It also resolves when the
-   * node leaves or ends.
+   * While no seed answers, the promise stays pending and the node tries the addresses again. The promise also resolves
+   * when the node leaves or ends.
    */
   get joined(): Promise<void> {
     const { joining } = this.serf;
@@ -68,7 +68,7 @@ export abstract class ClusterNode extends CallingNode {
     return this.settled;
   }
 
-  /** Whether the node is part of its cluster yet, since when, and why its last attempt failed. */
+  /** Whether the node is part of its cluster yet, since when, and why its last attempt to join failed. */
   get joinStatus(): JoinStatus {
     return this.serf.joining.status;
   }
@@ -80,8 +80,8 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /**
-   * Returns the instances of a service, or of all, as far as the node knows them now. From the first call on, it fetches
-   * the instances that members cannot announce in their tags. To wait for them, use `fetchServices`.
+   * Returns the instances of a service, or of all, as far as the node knows them now. After the first call, the node
+   * keeps fetching the instances that members cannot announce in their tags. To wait for those, use `fetchServices`.
    */
   services(name?: string): readonly ListedInstance[] {
     if (name !== undefined) expectText("the name of a service", name);
@@ -90,7 +90,7 @@ export abstract class ClusterNode extends CallingNode {
     return listServices(members, name);
   }
 
-  /** Like `services`, but waits up to 3 seconds for all members. If one does not answer, its instances are `outdated`. */
+  /** Like `services`, but waits up to 3 seconds for all members. A silent member's instances are `outdated`. */
   async fetchServices(name?: string): Promise<readonly ListedInstance[]> {
     await new Promise<void>((resolve) => this.catalog.whenComplete(resolve));
     return this.services(name);
@@ -100,7 +100,7 @@ export abstract class ClusterNode extends CallingNode {
    * Streams all events from now on, after coalescing: `for await (const event of node.events())`. The loop ends when
    * the node shuts down or the signal fires.
    *
-   * At most `waitingMax` events wait for a slow reader, by default 4,096. Beyond it, the oldest are lost, and a
+   * At most `waitingMax` events wait for a slow reader, by default 4,096. If more come, the oldest are lost, and a
    * MissedEvents with their number takes their place. Throws INVALID_OPTION, or the reason of the signal.
    */
   events(
@@ -139,10 +139,10 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /**
-   * Answers queries with this name with the result of `answerer`. If the result is undefined, the node does not answer.
-   * If `answerer` throws or rejects, a warning is logged.
+   * Runs `answerer` for each query named `name`, and answers with its result. If the result is undefined, the node does
+   * not answer. If `answerer` throws or rejects, a warning is logged.
    *
-   * Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has one.
+   * Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has an answerer.
    */
   answer(name: string, answerer: Answerer): () => void {
     return this.answerers.add(name, answerer);
@@ -166,9 +166,7 @@ export abstract class ClusterNode extends CallingNode {
     return this.keysDone("remove", key);
   }
 
-  /**
-   * Returns the keys of the cluster in base64, with the number of members that have each. Rejects as `installKey` does.
-   */
+  /** Returns the cluster's keys in base64, and how many members have each key. Rejects as `installKey` does. */
   listKeys(): Promise<KeyReport> {
     return this.keysDone("list", "");
   }

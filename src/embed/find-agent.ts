@@ -1,12 +1,10 @@
-/** Reads the option `agent`. */
-
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { isAnyAddress } from "../host/network/advertised-address.ts";
 import { listOwnAddresses } from "../host/network/machine-addresses.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 
-/** Returns a function that lists where the agent may listen now. Throws INVALID_OPTION. */
+/** Reads the option `agent`. Returns a function that lists where the agent may listen now. Throws INVALID_OPTION. */
 export function readAgentOption(agent: unknown): () => readonly Endpoint[] {
   const parsed = parseJoinAddress(agent === true ? "localhost" : String(agent), memberPortDefault);
   const { host = "", port = 0 } = "host" in parsed && (agent === true || typeof agent === "string") ? parsed : {};

@@ -1,6 +1,6 @@
 /**
- * A program must not take the host name as its node name if it joins the cluster of an agent that has this name. So the
- * program lists its seeds with `describeSeeds`, and the agent tests them with `leadsToCluster`.
+ * If an agent is named after the host, a program that joins the same cluster needs another node name. To detect this
+ * case, the program lists its seeds with `describeSeeds`, and the agent tests those seeds with `leadsToCluster`.
  */
 
 import { formatEndpoint, parseEndpoint } from "../base/address.ts";
@@ -10,7 +10,7 @@ import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 import { lookUpJoinAddress, seedPortOf } from "../memberlist/sync/join-lookup.ts";
 import type { Serf } from "../serf/serf.ts";
 
-/** Returns each seed as "host:port", and the endpoints that it stands for. */
+/** Returns each seed as "host:port", followed by the endpoints that the seed resolves to. */
 export async function describeSeeds(seeds: readonly string[], { resolver, transport }: Host): Promise<string[]> {
   const defaultPort = seedPortOf(transport);
   const lookUp = (seed: string) =>
@@ -22,7 +22,7 @@ export async function describeSeeds(seeds: readonly string[], { resolver, transp
   return (await Promise.all(seeds.map(lookUp))).flat();
 }
 
-/** Whether a result of `describeSeeds` is this node, one of its members, or one of its own seeds. */
+/** Whether a result of `describeSeeds` is the address of this node or of a member, or is in `ownSeeds`. */
 export function leadsToCluster(seed: string, serf: Serf, ownSeeds: readonly string[], { transport }: Host): boolean {
   const endpoint = parseEndpoint(seed);
   if (endpoint?.port === transport.bound.port && isOwnAddress(endpoint.address)) return true;

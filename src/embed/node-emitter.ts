@@ -40,7 +40,7 @@ interface Emitter {
   listeners(kind: string | symbol): Listener[];
   /** Returns the listeners of this kind, including the wrappers of those that are called once. */
   rawListeners(kind: string | symbol): Listener[];
-  /** Returns the number of listeners above which Node prints a warning. With 0, the default here, it never does. */
+  /** Returns the number of listeners above which Node prints a warning. The default here, 0, means no warning. */
   getMaxListeners(): number;
   /** Sets the number of listeners above which Node prints a warning. */
   setMaxListeners(count: number): this;
@@ -64,14 +64,14 @@ export abstract class NodeEmitter extends Emitter {
 
   constructor() {
     super();
-    // Many parts of a service may add listeners. Node's warning would appear on standard error, where the library never
-    // prints.
+    // Many parts of a service may add listeners. Node's warning about too many listeners would appear on standard
+    // error, where the library never prints.
     this.setMaxListeners(0);
   }
 
   /**
-   * Calls `listener` for every event of this kind. To remove it, call `off`, call the returned function, or use the
-   * signal. The returned function is also the node, so that calls can be chained.
+   * Calls `listener` for every event of this kind. To remove the listener, call `off`, call the returned function, or
+   * use the signal. The returned function also has the node's methods, so that calls can be chained.
    */
   override on<K extends SerfEvent["kind"]>(
     kind: K,
@@ -102,8 +102,8 @@ export abstract class NodeEmitter extends Emitter {
    * Resolves with the next event of this kind. Rejects with the reason of the signal, or with NOT_RUNNING if the
    * program calls `shutdown` first.
    *
-   * If the node leaves or loses its name, the promise stays pending. A rejection could end a process in which some code
-   * still waits for events.
+   * If the node leaves or is shut down by a name conflict, the promise stays pending. A rejection could end a process
+   * in which some code still waits for events.
    */
   override once<K extends SerfEvent["kind"]>(kind: K, options?: ListenOptions): Promise<EventOf<K, NodeEvent>>;
   override once(kind: string, how: ((event: never) => void) | ListenOptions = {}): this | Promise<unknown> {
@@ -111,8 +111,8 @@ export abstract class NodeEmitter extends Emitter {
   }
 
   /**
-   * Calls the listeners in a microtask. So a listener can call any method of the node, and its errors do not interrupt
-   * the protocol.
+   * Calls the listeners in a microtask. So a listener can call any method of the node, and a listener's error does not
+   * interrupt the protocol.
    */
   protected notify(kind: string, event: unknown): void {
     if (this.unemitted.push({ kind, event, listeners: this.rawListeners(kind) }) === 1)
@@ -120,8 +120,8 @@ export abstract class NodeEmitter extends Emitter {
   }
 
   /**
-   * Emits the queued events. An event skips the listeners that were added between `notify` and this call. But if a
-   * listener adds or removes listeners, that applies from the next event on, as with `emit`.
+   * Emits the queued events. An event skips the listeners that were added between `notify` and this call. If a listener
+   * adds or removes listeners during this call, the change applies from the next event on, as with `emit`.
    */
   private emitPending(): void {
     const batch = this.unemitted.splice(0).map(({ kind, event, listeners }) => {

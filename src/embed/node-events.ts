@@ -1,4 +1,4 @@
-/** The events of a node in this process, and the reason why it ended. */
+/** The events of a node in this process, and the reason why the node ended. */
 
 import { payloadBytes } from "../api/arguments.ts";
 import type { OfKind } from "../api/listeners.ts";

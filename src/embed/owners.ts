@@ -13,7 +13,7 @@ interface Candidate<Member> {
   readonly score: number;
 }
 
-/** Up to this `count`, `ownersOf` inserts each candidate at its rank. For more owners, one final sort is faster. */
+/** For up to this many owners, `ownersOf` inserts each candidate at its rank. For more, one final sort is faster. */
 const insertedMax = 16;
 const nameHashes = new Map<string, Hash>();
 const nameHashesMax = 65_536;

@@ -7,11 +7,11 @@ import type { QueryEnd, QueryListener } from "../serf/queries/open-query.ts";
 
 /** The options of a query, and a signal to stop it. */
 export interface QueryOptions extends QueryParams {
-  /** Stops the query when it fires. */
+  /** When this signal fires, the query stops. */
   readonly signal?: AbortSignal;
 }
 
-/** The number of unread replies that are kept. Beyond it, the oldest are lost. */
+/** The number of unread replies that are kept. If more arrive, the oldest are lost. */
 const waitingMax = 65_536;
 
 /**
@@ -24,7 +24,7 @@ export class QueryResults implements AsyncIterable<ReceivedAnswer> {
   private readonly answers: Subscription<ReceivedAnswer>;
   private readonly sent: SentQuery;
 
-  /** `send` sends the query, and may throw. Throws the signal's reason if it has fired. */
+  /** Sends the query with `send`, which may throw. If the signal has already fired, throws the signal's reason. */
   constructor(send: (listener: QueryListener) => SentQuery, logger: Logger, signal?: AbortSignal) {
     signal?.throwIfAborted();
     let resolveEnded: (reason: QueryEnd) => void = () => undefined;

@@ -30,7 +30,7 @@ const retryIntervalMs = 30_000;
 
 type NodeOptions = Partial<SerfOptions> & { readonly services?: readonly ProvideOptions[] };
 
-/** The node's connection to its process: its resources, and whether it keeps the process alive. */
+/** Releases a node's resources, and controls whether the node keeps the process alive. */
 export interface Lifeline {
   /** Resolves when all resources are released. */
   close(): Promise<void>;
@@ -43,7 +43,7 @@ export interface Lifeline {
   readonly isRealTime?: boolean;
   /** The kind of network that the node runs on. Undefined if the program has passed the option `host`. */
   readonly network?: "sockets" | "test";
-  /** @internal Set with the option `agent`. */
+  /** @internal Set if the node was created with the option `agent`. */
   readonly underAgent?: UnderAgent | undefined;
   /** @internal Set if another Node.js process has started this one. */
   readonly worker?: Worker | undefined;
@@ -61,7 +61,7 @@ export class SerfNode extends ClusterNode {
   private readonly serviceClients = new Map<string, ServiceClient>();
   private provider: Provider | AttachedProvider | undefined;
   private resolveEnded: (released: Promise<NodeEnd>) => void = () => undefined;
-  /** Why the node has ended. `shutdown` sets it. Without that call, only a name conflict can end the node. */
+  /** Why the node has ended. `shutdown` sets this field. Without a `shutdown`, the cause is a name conflict. */
   private reason: NodeEnd["reason"] = "name-taken";
   private leaving: Promise<void> | undefined;
   private isReferenced = true;
@@ -97,7 +97,7 @@ export class SerfNode extends ClusterNode {
       throw error;
     }
     lifeline.started?.(this.serf);
-    // A node with a snapshot may have missed user events while it was down. This join must not discard them.
+    // A node with a snapshot may have missed user events while it was down, so this join replays past events.
     const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
     this.serf.joining.keep({ addresses: seeds, replay, intervalMs: retryIntervalMs });
   }
@@ -152,8 +152,8 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Returns the members under suspicion, with the members that cannot reach them. Unless they refute the suspicion in
-   * time, they are marked as failed.
+   * Returns the suspected members, each with the members that cannot reach it. A suspected member is marked as failed
+   * unless it refutes the suspicion in time.
    */
   suspects(): readonly SuspectedMember[] {
     return this.serf.memberlist.suspects();
@@ -168,8 +168,8 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Estimates the round-trip time between two members in milliseconds, by default from this node. It is computed from
-   * their coordinates, without a measurement. Undefined if a coordinate is unknown.
+   * Estimates the round-trip time between two members in milliseconds, by default from this node. The estimate comes
+   * from their coordinates, without a measurement. Undefined if a coordinate is unknown.
    */
   roundTripMs(to: string, from = this.localMember.name): number | undefined {
     const a = this.coordinate(from);
@@ -199,8 +199,8 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Announces an instance of a service. It waits neither for the check nor for other members. Rejects with
-   * INVALID_OPTION, TAGS_TOO_LARGE or NOT_RUNNING.
+   * Announces an instance of a service. Resolves without waiting for its health check or for other members. Rejects
+   * with INVALID_OPTION, TAGS_TOO_LARGE or NOT_RUNNING.
    */
   async provide(options: ProvideOptions): Promise<ProvidedInstance> {
     return this.keepingAlive(Promise.resolve(this.addInstance(options)));
@@ -249,8 +249,8 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Allows the process to exit while the node runs. It still waits for pending joins, leaves, queries, and changes of
-   * tags and keys.
+   * Allows the process to exit while the node runs. The process still waits for pending joins, leaves, queries, and
+   * changes of tags and keys.
    */
   unref(): this {
     this.isReferenced = false;
@@ -305,11 +305,11 @@ export class SerfNode extends ClusterNode {
    * Sends a user event to every member, including this one. With `coalesce` (the default), members may report only the
    * last of several events with this name.
    *
-   * Resolves when the event is sent. In a burst, it waits until the cluster can take the event. So a program that
-   * awaits each call loses no events. During the first join, it waits for that attempt.
+   * Resolves when the event is sent. In a burst, the call waits until the cluster can take the event. So a program that
+   * awaits each call loses no events. During the node's first attempt to join, the call waits for that attempt to end.
    *
-   * A node that still looks for its cluster reports the event to its own listeners, resolves, and logs a warning. It
-   * sends the event to the members if it joins within 10 minutes.
+   * If the node still looks for its cluster, its own listeners get the event, the call resolves, and a warning is
+   * logged. If the node joins within 10 minutes, it then sends the event to the members.
    *
    * Rejects with NOT_JOINED if too many events wait for the join, or with USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS,
    * INVALID_OPTION or NOT_RUNNING. If the caller does not await it, the error is only a warning in the log, not an

@@ -1,6 +1,6 @@
 /**
- * How a drain looks to other members: as maintenance with a certain reason. Released versions send and expect these
- * texts, and only this file knows them.
+ * Other members see a drain as maintenance with a fixed text as its reason. Released versions send and expect these
+ * texts. No other file contains them.
  */
 
 import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
@@ -24,12 +24,10 @@ export function markInstance(one: AnnouncedInstance): AnnouncedInstance {
   return { ...one, maintenance: one.maintenance ?? instanceReason };
 }
 
-/** Whether a reason of maintenance means that a run drains the whole node. */
 export function isNodeDrain(reason: string | undefined): boolean {
   return reason === nodeReason;
 }
 
-/** Whether a reason of maintenance means that a deploy drains the instance. */
 export function isServiceDrain(reason: string | undefined): boolean {
   return reason === instanceReason;
 }

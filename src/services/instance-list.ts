@@ -61,7 +61,7 @@ export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
   return { value: [...read.values()] };
 }
 
-/** Returns why an instance is invalid. A valid name, ID or address is a single word in any configuration file. */
+/** Returns why an instance is invalid. Valid names, IDs and addresses need no quotes in any configuration file. */
 export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstance, unknown>>): string | undefined {
   const { service, id, port, address, weight = 0, tags = {}, maintenance = "", program } = given;
   if (typeof service !== "string" || !isServiceName(service))
@@ -82,7 +82,7 @@ export function isProgramName(name: unknown): boolean {
   return typeof name === "string" && name !== "" && utf8Encode(JSON.stringify(name)).length <= programBytesMax;
 }
 
-/** Loopback and link-local addresses mean something else on each machine. */
+/** Whether the address is loopback or link-local. Such an address leads to a different place on each machine. */
 export function isLocalAddress(address: string): boolean {
   return /^(127\.|169\.254\.|::1$|fe[89ab].:)/.test(address);
 }

@@ -36,12 +36,11 @@ export function isResting({ health, weight }: Pick<ListedInstance, "health" | "w
   return health === "maintenance" || weight === 0;
 }
 
-/** An instance without a port only answers calls from members. It is not a server for balancers, DNS or monitoring. */
+/** An instance without a port gets only calls from members. It is not a server for balancers, DNS or monitoring. */
 export function hasPort({ port }: Pick<ServiceInstance, "port">): boolean {
   return port !== 0;
 }
 
-/** Formats the address and port of an instance for display. */
 export function showAddress(instance: ServiceInstance): string {
   return hasPort(instance) ? formatEndpoint(instance) : "no-port";
 }
@@ -65,7 +64,7 @@ export function instancesOf(member: ServiceProvider, service: string, weight?: n
     .map((one) => describeInstance(member, one, weight));
 }
 
-/** Returns the instances of the service `name` (case-insensitive) or of all services, by service, node and ID. */
+/** Returns the instances of the service `name` (case-insensitive) or of all services, sorted by service, node, ID. */
 export function listServices(members: readonly ServiceProvider[], name?: string): ListedInstance[] {
   const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
   return members

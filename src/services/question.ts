@@ -10,7 +10,7 @@ export interface Question {
   readonly name: string;
   /** The most members that are answered at once. */
   readonly channelsMax: number;
-  /** Set if the asking member also sends one message with details: the size limit of that message. */
+  /** The size limit of the one message with details that the asking member sends. Absent if it sends no details. */
   readonly detailsBytesMax?: number;
   readonly answerBytesMax: number;
   readonly answerMsMax: number;

@@ -16,7 +16,6 @@ export abstract class CallingNode extends NodeEmitter {
   protected abstract readonly serf: Serf;
   protected readonly logger: Logger;
   private readonly callHost: Host;
-  /** Created at the first use. */
   private usedCalls: Calls | undefined;
 
   constructor(logger: Logger, host: Host) {
@@ -26,8 +25,8 @@ export abstract class CallingNode extends NodeEmitter {
   }
 
   /**
-   * Answers calls with this name with the result of `handler`. Returns a function that removes the handler. Throws
-   * INVALID_OPTION if the name already has one, or if an option is invalid.
+   * Runs `handler` for each call to `name`, and answers with its result. Returns a function that removes the handler.
+   * Throws INVALID_OPTION if the name already has a handler, or if an option is invalid.
    */
   serve(name: string, handler: CallHandler, options?: ServeOptions): () => void {
     return this.addHandler(name, handler, createGate(options));
@@ -49,23 +48,23 @@ export abstract class CallingNode extends NodeEmitter {
   /**
    * Passes the streams that members open under this name to `handler`. Once 128 streams are open, for all names
    * together, only members that have few streams can open more. Returns a function that removes the handler. Throws
-   * INVALID_OPTION if the name already has one.
+   * INVALID_OPTION if the name already has a handler.
    *
-   * If the writer has ended the stream, its bytes can be read even after it has closed. A write to the closed stream
-   * discards these bytes. They are also discarded if the handler reads nothing for a minute, unless it has a reader
-   * attached or has ended its answer.
+   * If the writer has ended the stream, the bytes stay readable even after the stream has closed. A write to the closed
+   * stream discards these bytes. They are also discarded if the handler reads nothing for a minute, unless the handler
+   * has attached a reader or has ended its answer.
    *
-   * A handler can end its answer, return, and read up to an hour later. If the node reaches the limit of 128, such a
-   * stream can lose its connection after 30 seconds. An upload of up to 256 KiB that has arrived whole can lose it at
-   * once, but can still be read.
+   * A handler can end its answer, return, and read up to an hour later. If the node reaches 128 open streams, such a
+   * stream can be disconnected after 30 seconds. An upload of up to 256 KiB that has arrived whole can be disconnected
+   * at once, but can still be read.
    */
   serveStream(name: string, handler: StreamHandler): () => void {
     return this.calls.serveStream(name, handler);
   }
 
   /**
-   * Opens a stream to the handler that a member has under `name`. Like a client's socket, it ends its writing when it
-   * has read the member's end, unless you set `allowHalfOpen`. The promise and the stream fail with the codes of `call`.
+   * Opens a stream to the handler that a member has under `name`. Like a client's socket, the stream ends its writing
+   * when the member's data has ended, unless you set `allowHalfOpen`. Promise and stream fail with the codes of `call`.
    */
   openStream(member: string, name: string, options: CallOptions = {}): Promise<MemberStream> {
     return this.keepingAlive(this.calls.openStream(member, name, options));

@@ -16,16 +16,16 @@ import type { CallingDeps } from "./deps.ts";
 import { runHandler } from "./run-handler.ts";
 import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./types.ts";
 
-/** Precedes a program's stream name on the channel, so that it cannot collide with the channels of serf-ts itself. */
+/** The prefix of the channel names for a program's streams, so that they differ from serf-ts's own channel names. */
 const streamPrefix = "stream:";
 /** The limit of open streams that this node has accepted, for all stream names together. */
 const acceptedStreamsMax = 128;
 /**
- * The number of spare places for streams beyond `acceptedStreamsMax`. A member gets one only while it holds fewer
- * streams than there are spare places left, so it cannot shut out other members.
+ * The number of spare places for streams beyond `acceptedStreamsMax`. A member gets a spare place only while it has
+ * fewer open streams than there are spare places left. So one member cannot shut out the others.
  */
 const spareStreams = 64;
-/** Above the limit of streams, because the channel of an evicted stream still counts until its opener closes it. */
+/** More channels than streams are allowed, because an evicted stream's channel counts until the opener closes it. */
 const channelsMax = 2 * acceptedStreamsMax;
 const drainCheckMs = 20;
 

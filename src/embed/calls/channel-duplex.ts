@@ -9,12 +9,12 @@ import { SocketLike } from "./socket-like.ts";
 
 /** The first byte of each message. A receipt confirms that the receiving program has read the stream to its end. */
 const types = { data: 0, end: 1, receipt: 2 } as const;
-/** The most data in one message. Together with the type byte, it fills one frame of the channel. */
+/** The most data in one message. Together with the type byte, this much data fills one frame of the channel. */
 const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
 /** If a stream was ended and then destroyed, its last bytes wait this long for the other side to read them. */
 const lingerMs = 60_000;
-/** A handler that has answered and returned has this time to begin reading, even at the limit of streams. */
+/** How long a handler that has answered and returned may wait before it reads, even if too many streams are open. */
 const lateReaderMs = 30_000;
 /**
  * The longest time that an upload can stay unread after its handler has answered and returned. A handler that has
@@ -28,7 +28,7 @@ const unreadMsMax = 3_600_000;
  */
 const stuckMs = 1_000;
 
-/** The two reasons for an orderly abort of the channel. The bytes that were written and ended stay valid. */
+/** The two reasons for an orderly abort of the channel. Data whose writer had already called `end` stays valid. */
 const destroyed = "the stream was destroyed";
 const unread = "the handler has answered without reading everything";
 
@@ -44,7 +44,7 @@ export interface StreamEnd {
 /**
  * A channel as a Node.js stream. It emits "finish" only when the peer confirms with a receipt that it has read
  * everything. The side that accepted the stream holds its receipt back until its handler is done or answers. So an
- * upload does not succeed before it was stored.
+ * upload succeeds only after the handler has stored the data.
  */
 export class ChannelDuplex extends SocketLike {
   /** The node has reached its limit of streams while this one was open. */
@@ -63,8 +63,8 @@ export class ChannelDuplex extends SocketLike {
   private hasSentEnd = false;
   private hasPeerEnded = false;
   /**
-   * Set if the channel has closed early, but the program can still read what has arrived. The peer had then ended its
-   * writing, or has aborted in an orderly way, such as by `destroy` without an error.
+   * Set if the channel has closed early, but the program can still read what has arrived. That is the case if the peer
+   * had ended its writing, or has aborted in an orderly way, such as by `destroy` without an error.
    */
   private lateFailure: { readonly error: Error; readonly isOrderly: boolean } | undefined;
   private mayLinger = true;
@@ -76,7 +76,7 @@ export class ChannelDuplex extends SocketLike {
     this.receipt = own.role === "opener" ? "due" : "held";
     this.on("end", () => this.settle());
     this.on("finish", () => this.settle());
-    // The failure of another member must not end this process.
+    // Always listens for "error": an unhandled error would end this process just because another member has failed.
     this.on("error", (error) => {
       if (this.listenerCount("error") === 1)
         deps.logger.log("WARN", `serf: unhandled stream error: ${messageOf(error)}`);
@@ -84,7 +84,7 @@ export class ChannelDuplex extends SocketLike {
     });
   }
 
-  /** Passes a channel's events to the stream in microtasks, so that its listeners can call any method of the node. */
+  /** Passes a channel's events to the stream in microtasks, so that stream listeners can call any node method. */
   static handlerOf(stream: () => ChannelDuplex): ChannelHandler {
     return {
       received: (message) => stream().later(() => stream().receive(message)),
@@ -119,8 +119,8 @@ export class ChannelDuplex extends SocketLike {
   }
 
   /**
-   * Gives up the channel of an abandoned stream, and returns whether it did. With "whole", all the opener's bytes must
-   * have arrived. With "overdue", the bytes must have been unread for at least `lateReaderMs`.
+   * Aborts the channel if the handler has returned and left bytes unread. Returns whether it aborted. With "whole", all
+   * the opener's bytes must have arrived. With "overdue", they must have been unread for at least `lateReaderMs`.
    */
   yieldChannel(kind: "whole" | "overdue"): boolean {
     if (!this.isAbandoned || !(kind === "whole" ? this.hasPeerEnded : this.unreadMs > 0)) return false;
@@ -197,9 +197,9 @@ export class ChannelDuplex extends SocketLike {
   }
 
   /**
-   * Whether unread bytes are kept without a time limit, as in a socket. The peer must have ended its writing, and this
-   * side must have a reader, even a paused one, or have ended its answer. No timer refers to such a stream, so it is
-   * garbage collected if the program drops it.
+   * Whether unread bytes are kept without a time limit, as in a socket. The peer must have ended its writing. This
+   * side must also have a reader (even a paused one) or have ended its answer. No timer refers to such a stream, so a
+   * stream that the program drops is garbage collected.
    */
   private get keepsBytes(): boolean {
     return this.hasPeerEnded && (this.hasReader || this.hasSentEnd);
@@ -209,14 +209,14 @@ export class ChannelDuplex extends SocketLike {
     void Promise.resolve().then(() => this.context(action));
   }
 
-  /** Copies a chunk that has to wait, because the caller may change it. */
+  /** Copies a chunk that has to wait in the write buffer, because the caller may change the chunk meanwhile. */
   private toKeep(chunk: unknown): unknown {
     const hasToWait = this.writableLength > 0 || this.writableCorked > 0;
     if (!hasToWait || !ArrayBuffer.isView(chunk)) return chunk;
     return Buffer.from(toBuffer(chunk as Uint8Array));
   }
 
-  /** Returns false if bytes have to wait. */
+  /** Returns false if the channel cannot send all bytes at once, and has queued some. */
   private sendData(chunks: readonly { chunk: Buffer }[]): boolean {
     const bytes = chunks.length === 1 ? chunks[0]!.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk));
     let hasRoom = true;
@@ -327,7 +327,7 @@ export class ChannelDuplex extends SocketLike {
    */
   private settleFailure({ error, isOrderly }: NonNullable<ChannelDuplex["lateFailure"]>): void {
     const isOpener = this.own.role === "opener";
-    // A stream that carries HTTP closes without an error. HTTP detects a truncated message by itself, and would
+    // A stream that carries HTTP is closed without an error. HTTP detects a truncated message by itself, and would
     // treat an error after a complete message as a failure of the request.
     if (!this.hasPeerEnded && (this.readableLength === 0 || !this.hasReader))
       this.destroy(this.carriesHttp ? undefined : error);
@@ -378,8 +378,8 @@ export class ChannelDuplex extends SocketLike {
   }
 
   /**
-   * Destroys the stream if its handler reads nothing for `lingerMs`. Otherwise a handler that only writes, such as that
-   * of a feed, would never learn that the opener has closed.
+   * Destroys the stream if its handler reads nothing for `lingerMs`. Otherwise a handler that only writes, such as one
+   * that sends a feed, would never learn that the opener has closed.
    */
   private watchReading(error: Error): void {
     if (this.keepsBytes) return;

@@ -3,7 +3,6 @@ import type { Logger } from "../../base/host.ts";
 import type { CallDeps } from "../../serf/calls/deps.ts";
 import type { LogHandlerError } from "../handler-errors.ts";
 
-/** The parts of a node that its calls and streams use. */
 export interface CallingDeps extends CallDeps {
   readonly logger: Logger;
   readonly logHandlerError: LogHandlerError;

@@ -1,5 +1,3 @@
-/** Runs the handler of a call, which may return a promise or throw. */
-
 import { viewOfPayload } from "../../api/arguments.ts";
 import { toOwnBuffer } from "../../api/payload.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -16,13 +14,13 @@ export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dis
     const result = handler({
       payload: toOwnBuffer(job.payload),
       sourceNode: job.origin.sourceNode,
-      // Node is slow to create a signal, and most handlers use none.
+      // The signal is created on demand, because Node is slow to create one and most handlers do not use it.
       get signal() {
         signal ??= signalOf(job, deps);
         return signal;
       },
     });
-    // Bytes that are returned directly skip the `await`, so they are copied before another handler can change them.
+    // Bytes returned without a promise are not awaited, so `finish` copies them before another handler can change them.
     answer = result instanceof Uint8Array ? result : viewOfPayload((await result) ?? undefined);
   } catch (error) {
     answer = describe(error);

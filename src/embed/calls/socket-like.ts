@@ -14,7 +14,7 @@ export class SocketLike extends Duplex {
   timeout: number | undefined;
   protected readonly deps: CallingDeps;
   protected readonly channel: Channel;
-  /** Runs the listeners of this stream in the `AsyncLocalStorage` stores of its opener, or else of the node. */
+  /** Runs this stream's listeners in the `AsyncLocalStorage` stores of the opening code, or of the node. */
   protected readonly context: Context;
   private activeMs = 0;
   private idleTimer: Timer | undefined;
@@ -26,8 +26,8 @@ export class SocketLike extends Duplex {
     this.deps = deps;
     this.channel = channel;
     this.context = context;
-    // `http.Agent` expects `net.connect` to set the timeout of a new socket, and only listens for "timeout". So the
-    // timeout of the request, or of its `http.Agent`, is set here when that listener is added.
+    // `http.Agent` adds a "timeout" listener to a new socket, but expects `net.connect` to set the timeout. So when
+    // that listener is added, this code sets the timeout of the request, or else of the `http.Agent`.
     this.on("newListener", (event) => {
       const request = (this as { readonly _httpMessage?: HttpRequest })._httpMessage;
       const ms =

@@ -11,8 +11,8 @@ export interface ReceivedCall {
 }
 
 /**
- * Returns the answer to a call. If the handler returns nothing, the answer is empty. If it throws, the caller gets the
- * error's message.
+ * Returns the answer to a call. If the handler returns nothing, the answer is empty. If the handler throws, the caller
+ * gets the error's message.
  */
 export type CallHandler = (call: ReceivedCall) => BytesOr<void> | Promise<BytesOr<void>>;
 
@@ -22,7 +22,7 @@ type BytesOr<Nothing> = Uint8Array | string | Nothing;
 export interface ServeOptions {
   /**
    * The most calls that the handler runs at once, for all callers together. Further calls wait in the order of arrival,
-   * and count against `servedCallsMax` and `servedBytesMax`. If its caller gives up, a waiting call is dropped. By
+   * and count against `servedCallsMax` and `servedBytesMax`. A waiting call is dropped if its caller gives up. By
    * default, there is no limit.
    */
   readonly concurrency?: number | undefined;
@@ -30,7 +30,7 @@ export interface ServeOptions {
 
 /** The options of `call` and `openStream`. */
 export interface CallOptions {
-  /** Gives up the call, or destroys the stream. For a time limit, use `AbortSignal.timeout(ms)`. */
+  /** A signal that aborts the call or destroys the stream. For a time limit, use `AbortSignal.timeout(ms)`. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -50,7 +50,7 @@ export interface ReceivedStream {
 }
 
 /**
- * Uses a stream, and ends it. If the handler has read to the end when its promise resolves, the node ends the stream.
- * If the handler throws or rejects, the opener's stream fails with the error's message.
+ * Handles an incoming stream, and ends it. If the handler has read to the end when its promise resolves, the node ends
+ * the stream. If the handler throws or rejects, the opener's stream fails with the error's message.
  */
 export type StreamHandler = (received: ReceivedStream) => unknown;

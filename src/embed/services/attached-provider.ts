@@ -30,7 +30,7 @@ export class AttachedProvider {
   private readonly checked: Provided;
   private readonly checks: InstanceChecks;
   private readonly urls: OwnUrls;
-  /** For the `url` of each instance: the result of the last HTTP request to it that the agent has asked for. */
+  /** The agent can ask the program to request its instances' URLs. This holds the last such result for each URL. */
   private readonly visits = new Map<string | undefined, ReportedVisit>();
   private readonly stopped = new AbortController();
   private provided: readonly Declaration[] = [];
@@ -90,7 +90,7 @@ export class AttachedProvider {
     const owner = this.attachment.agent?.name;
     if (owner === undefined || signal.aborted) return;
     const minimum = () => new Promise<void>((resolve) => host.timers.after(drainMs, resolve));
-    // Only the agent's list shows whether another program shares a port, as the workers of `node:cluster` do.
+    // Waits for the agent's list of instances. Only that list shows if programs share a port, as in `node:cluster`.
     const release = catalog.follow();
     const routing = new Promise<void>((resolve) => catalog.whenComplete(resolve, ({ name }) => name === owner)).then(
       () => awaitRouting(this.deps, { owner, removed, remaining: () => this.provided }, signal),
@@ -111,7 +111,7 @@ export class AttachedProvider {
     this.attachment.stop();
   }
 
-  /** Replaces the instances. Their checks start only when the agent is known, because they must use its address. */
+  /** Replaces the instances. Checks connect to the agent's address, so they start only once the agent is known. */
   private change(provided: readonly Declaration[]): void {
     this.provided = provided;
     if (this.attachment.agent !== undefined && !this.stopped.signal.aborted) {

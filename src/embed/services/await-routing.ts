@@ -13,14 +13,14 @@ interface Removal {
   /** The member that announces the instances: the program's node, or its agent. */
   readonly owner: string;
   readonly removed: readonly Declaration[];
-  /** The program may have provided a successor at the same port meanwhile. */
+  /** Returns the instances that the program has now. A new instance may use the port of a removed one. */
   remaining(): readonly Declaration[];
 }
 
 /**
  * Resolves when no consumer routes to the instances that a program has removed, when a consumer is stuck, or when
- * `stopped` fires. It does not wait for requests under way, which the program finishes itself. It also ignores pools
- * that select members by tag, because the program stays in those until it leaves.
+ * `stopped` fires. Does not wait for requests under way, which the program finishes itself. Ignores pools that select
+ * members by tag, because the program stays in such pools until its node leaves the cluster.
  */
 export async function awaitRouting(deps: ServiceDeps, { owner, remaining, removed }: Removal, stopped: AbortSignal) {
   const { catalog, host, serf } = deps;

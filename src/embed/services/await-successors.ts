@@ -4,16 +4,16 @@ import type { Declaration } from "../../services/own/declaration.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 /**
- * The wait ends when no successor has been starting for this long. Gossip needs a moment to report a successor to this
- * node, and to report its first passed check to the balancers.
+ * The wait ends after this long without a successor in the state "starting". Gossip needs a moment to report a
+ * successor to this node, and to report the successor's first passed check to the balancers.
  */
 const quietMs = 1_000;
 const waitMsMax = 10_000;
 const pollMs = 100;
 
 /**
- * Resolves when no other instance of these services is starting on this machine. A reload stops a worker before its
- * successor has passed a check, so a drain at that moment could empty the pool. Never rejects.
+ * Resolves when no other instance of these services is starting on this machine. A reload of `node:cluster` stops a
+ * worker before its successor has passed a check, so a drain at that moment could empty the pool. Never rejects.
  */
 export async function awaitSuccessors(deps: ServiceDeps, drained: readonly Declaration[], stopped: AbortSignal) {
   const { catalog, host, keepingAlive, serf } = deps;

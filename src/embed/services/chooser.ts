@@ -13,16 +13,16 @@ export function toCandidate(instance: ListedInstance): Candidate {
   return { name: id === service ? node : `${node}:${id}`, instance };
 }
 
-/** Returns the member whose process answers for an instance. */
+/** Returns the member that takes an instance's calls: its attached program, or else its node. */
 export function memberOf({ node, program = node }: ListedInstance): string {
   return program;
 }
 
-/** A failure counts as load for twice the usual time of a success, within these limits. */
+/** A failed call keeps counting as load for twice the usual duration of a successful call, within these limits. */
 const heldMsMin = 100;
 const heldMsMax = 60_000;
 const heldMax = 4_096;
-/** The weight of the latest successful call in `usualMs`, the moving average of their durations. */
+/** The weight of the latest successful call in `usualMs`, the moving average of the calls' durations. */
 const smoothing = 1 / 16;
 
 /**

@@ -6,7 +6,6 @@ import type { Catalog } from "../../services/view/catalog.ts";
 import type { CallingNode } from "../calls/calling-node.ts";
 import type { Worker } from "./worker.ts";
 
-/** The parts of a node with which it provides and uses services. */
 export interface ServiceDeps {
   readonly worker: Worker | undefined;
   readonly serf: Serf;

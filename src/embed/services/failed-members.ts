@@ -1,5 +1,5 @@
 /**
- * Aborts the HTTP requests to a failed member on which no bytes move, because a request to a frozen machine would wait
+ * Aborts HTTP requests to a failed member if they transfer no bytes, because a request to a frozen machine would wait
  * for minutes. Requests that make progress continue, because a server can outlive its agent.
  */
 
@@ -12,7 +12,7 @@ import type { HttpExchange } from "./http-exchange.ts";
 
 const silenceMsMax = 10_000;
 const pollMs = 500;
-/** How often the server's port is probed during an upload, and a probe's time limit. It allows for one lost packet. */
+/** The interval at which an upload's server port is probed. Also a probe's time limit, enough for one lost packet. */
 const probeIntervalMs = 2_000;
 
 export class FailedMembers {
@@ -25,7 +25,7 @@ export class FailedMembers {
     this.exchanges = exchanges;
   }
 
-  /** Called for each change of a member. If the member has failed, it begins to watch the requests to that member. */
+  /** Called for each change of a member. If the member has failed, starts watching the requests to that member. */
   review(name: string): void {
     if (this.exchanges.size === 0 || this.statusOf(name) !== "failed" || this.watched.has(name)) return;
     this.watched.add(name);

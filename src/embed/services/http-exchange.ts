@@ -1,7 +1,7 @@
 /**
  * Sends one request with Node's `fetch`, and tracks what `fetch` does not report: whether anything was sent, whether
- * bytes still move, and when the last byte has arrived. The option `dispatcher` of `fetch` provides these facts. If it
- * has no effect, as in Bun or under a mock, a request counts as sent, and as ended once the response headers arrive.
+ * bytes still move, and when the last byte has arrived. The option `dispatcher` of `fetch` provides these facts. In Bun
+ * or under a mock, that option has no effect. A request then counts as sent, and as ended once response headers arrive.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -23,7 +23,7 @@ type Handler = Record<string, ((...details: never[]) => unknown) | undefined>;
 type Abort = (reason: Error) => void;
 interface Control {
   abort: Abort;
-  /** True while the caller does not read the response, so that the server cannot send. */
+  /** True while the caller does not read the response. The server then cannot send more. */
   paused: boolean;
 }
 
@@ -43,7 +43,7 @@ const dialects = [
   },
 ] as const;
 
-/** A large body is written in parts, to see its progress. */
+/** A large request body is written in parts of this size, so that the upload's progress can be tracked. */
 const partBytes = 64 * 1024;
 
 export class HttpExchange {
@@ -53,8 +53,8 @@ export class HttpExchange {
   private isBodyTaken = false;
   private control: Control | undefined;
   /**
-   * Rejects the promise of `send`. It is cleared when the headers have arrived, because it refers to the `Response`.
-   * A `Response` that the program drops must be garbage collected, so that its connection is freed.
+   * Rejects the promise of `send`. This field is cleared when the headers arrive, because it would keep the `Response`
+   * alive. A `Response` that the program drops must be garbage collected, so that its connection is freed.
    */
   private reject: Abort | undefined;
   private cutBy: Error | undefined;
@@ -107,7 +107,7 @@ export class HttpExchange {
     }
   }
 
-  /** Returns the cause if `error` proves that the request can go to another instance. */
+  /** Returns the cause of `error` if the request was certainly not sent, so that it can go to another instance. */
   whyNotSent(error: Error): Error | undefined {
     const cause = error === this.cutBy ? error : error.cause;
     const { code, message, syscall } = Object(cause);
@@ -117,14 +117,14 @@ export class HttpExchange {
     return isUnsent && !this.hasReadBody && cause instanceof Error ? cause : undefined;
   }
 
-  /** Whether a part of the request's body was written since that time. */
+  /** Whether a part of the request's body was written at or after the monotonic time `ms`. */
   hasWrittenSince(ms: number): boolean {
     return this.wroteMs >= ms;
   }
 
   /**
-   * Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`.
-   * `reachedMs` is when the other machine last answered. Later writes do not count as movement, because a write only
+   * Aborts the exchange with `reason` if it has no connection yet, or if no byte has been transferred for `limitMs`.
+   * `reachedMs` is when the other machine last answered. Later writes do not count as a transfer, because a write only
    * fills this machine's buffer.
    */
   cutIfSilent(limitMs: number, reachedMs: number, reason: Error): void {
@@ -216,7 +216,7 @@ export class HttpExchange {
     yield* chunksOf(body);
   }
 
-  /** The body that `fetch` gets in place of the real stream. It is empty if the dispatcher takes that stream first. */
+  /** The body that `fetch` gets in place of the real stream. Empty if the dispatcher takes the real stream first. */
   private async *standIn(body: BodyStream): BodyStream {
     await nextTurn();
     const taken = this.takeBody(body);

@@ -19,7 +19,7 @@ export class Provided {
   private readonly deps: ServiceDeps;
   /** The address at which clients reach the instances. */
   private readonly address: () => string;
-  /** The checks that are functions of the program, by instance. */
+  /** The health checks that the program has given as functions, by instance key. */
   private readonly functions = new Map<string, () => unknown>();
 
   constructor(deps: ServiceDeps, address: () => string) {
@@ -70,7 +70,7 @@ function readOptions(options: ProvideOptions): Declaration {
   expectRecord("a service", options);
   const { check, tags = {}, ...others } = withoutUndefined(options);
   expectRecord("tags", tags);
-  // In a configuration file, null and "" choose the default. In a program, they come from an unset variable by mistake.
+  // In a configuration file, null and "" choose the default. A program passes them by mistake, from an unset variable.
   for (const [key, value] of Object.entries(others))
     if (value === null || value === "") throw invalid(`${key} must not be null or empty`);
   if (check !== undefined && typeof check !== "function" && !isRecord(check))

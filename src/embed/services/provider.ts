@@ -11,7 +11,7 @@ import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
 /**
- * The instances of an embedded node. Once the node has had an instance, all changes of its tags go through this class.
+ * The instances of an embedded node. Once the node has had an instance, all its tag changes go through this class.
  *
  * A program's drain removes its instance, and does not put it into maintenance. For maintenance, members would have to
  * fetch the node's list of instances, and older consumers would show a failed check.
@@ -24,8 +24,8 @@ export class Provider {
   private readonly checked: Provided;
   private readonly stopped = new AbortController();
   /**
-   * The names of the tags that announce instances. A program may pass `node.tags` back to `setTags`. These tags are
-   * then dropped, because as the program's own tags they would outlast a drain.
+   * The names of the tags that announce instances. `setTags` drops these tags, because a program may pass `node.tags`
+   * back to it. They would then count as the program's own tags, and stay after a drain.
    */
   private ownedTags: ReadonlySet<string> = new Set([listTag]);
 

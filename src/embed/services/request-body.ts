@@ -6,8 +6,8 @@ import { isArrayBuffer } from "node:util/types";
 export type BodyStream = AsyncIterable<Uint8Array | string>;
 
 /**
- * Copies the headers and the body. Node's `fetch` reads both immediately, so a caller may feel free to change them
- * while the request still waits for an instance.
+ * Copies the headers and the body. Node's `fetch` reads both immediately, so callers expect that they can change them
+ * after the call. But here the request may first have to wait for an instance.
  */
 export function snapshotOf(init: RequestInit): RequestInit {
   const { body, headers } = init;

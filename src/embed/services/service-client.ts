@@ -20,12 +20,12 @@ import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
 interface Way<T> extends ServiceCallOptions {
-  /** Whether this instance can be tried next. `refused` are the instances that were tried, and ran nothing. */
+  /** Whether this instance can be tried next. `refused` are the instances tried so far, which did not get the call. */
   suits(instance: ListedInstance, refused: readonly ListedInstance[]): boolean;
   send(instance: ListedInstance): Promise<T>;
   /** Whether a result is a failure of the instance. */
   isFailure?(result: T): boolean;
-  /** Returns the cause if the error proves that nothing has run. */
+  /** Returns the error's cause if the error proves that the instance has not received the call or request. */
   whyNotSent(error: Error): Error | undefined;
 }
 
@@ -87,7 +87,7 @@ export class ServiceClient implements Service {
     expectRecord("options", init);
     const { key, redirect = "manual", ...others } = init;
     if (!path.startsWith("/")) throw new SerfError("INVALID_OPTION", 'path must begin with "/"');
-    // After a redirect, the host could be any, and a refused connection would not prove that nothing has run.
+    // A redirect can lead to any host. A refused connection there would not prove that the request has not run.
     if (redirect === "follow") throw new SerfError("INVALID_OPTION", 'redirect must be "manual" or "error"');
     if (this.deps.network !== "sockets") throw new SerfError("NOT_SUPPORTED", "fetch needs a node with sockets");
     const request = snapshotOf({ ...others, redirect });
@@ -148,8 +148,8 @@ export class ServiceClient implements Service {
         .filter(isAsked)
         .map(formatEndpoint),
     );
-    // `endpoints` lacks a drained instance that has no port, or that shares its port with an instance that stays. So
-    // calls also count if their instance is on a draining member and is not a candidate.
+    // A drained instance is missing from `endpoints` if it has no port, or shares its port with an instance that stays.
+    // So a call also counts if its instance is on a draining member and is not among the `candidates`.
     const candidates = new Set(this.candidates.map((candidate) => candidate.name));
     const isDrained = (one: ListedInstance) => draining.includes(one.node) && !candidates.has(toCandidate(one).name);
     const called = Array.from(this.calls, ({ instance }) => instance).filter((one) => isAsked(one) || isDrained(one));

@@ -8,7 +8,7 @@ export interface ProvideOptions extends Omit<ServiceOptions, "port" | "check"> {
   readonly port?: number | undefined;
   /**
    * The health check: a function, or a check as in an agent's configuration, such as `{ http: "/health" }`. A function
-   * runs every 5 seconds. It fails if it throws, returns false or a `Response` that is not `ok`, or takes 3 seconds.
+   * runs every 5 seconds. It fails if it throws, takes 3 seconds, or returns false or a `Response` that is not `ok`.
    */
   readonly check?: (() => unknown) | ServiceOptions["check"];
 }
@@ -24,17 +24,17 @@ export interface ProvidedInstance {
 
 /** The options of a call to a service. */
 export interface ServiceCallOptions extends CallOptions {
-  /** All nodes choose the same instance for a key, while it is available. */
+  /** All nodes choose the same instance for a key, as long as that instance is available. */
   readonly key?: string | undefined;
 }
 
 /** Spreads calls and requests over the instances of a service. A call or request that may have run is not retried. */
 export interface Service {
-  /** Calls a handler on the member of an instance. Rejects as `node.call` does, or with NO_INSTANCE if none takes it. */
+  /** Calls a handler on an instance's member. Rejects like `node.call`, or with NO_INSTANCE if no instance accepts. */
   call(name: string, payload?: Uint8Array | string, options?: ServiceCallOptions): Promise<Payload>;
   /**
-   * Requests a path, which begins with "/", by HTTP with Node's `fetch`. It follows no redirect. Rejects as `fetch`
-   * does, with NO_INSTANCE if none accepts a connection, or with CALL_RESULT_UNKNOWN if a failed member stays silent.
+   * Requests `path`, which begins with "/", by HTTP with Node's `fetch`. Follows no redirect. Rejects as `fetch` does,
+   * with NO_INSTANCE if no instance accepts a connection, or with CALL_RESULT_UNKNOWN if a failed member stays silent.
    */
   fetch(path: string, init?: RequestInit & Pick<ServiceCallOptions, "key">): Promise<Response>;
   /** Returns the instances that get calls and requests, as far as the node knows them now. */
@@ -44,7 +44,7 @@ export interface Service {
    * instance belongs to this node if `program ?? node` is `localMember.name`. Throws INVALID_OPTION.
    */
   ownersOf(key: string, count?: number): readonly ListedInstance[];
-  /** Calls `listener` when `instances()` has changed. Returns a function that removes it. */
+  /** Calls `listener` when `instances()` has changed. Returns a function that removes the listener. */
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void;
   /** Resolves when there is an instance. Rejects with NOT_RUNNING, or with the reason of the signal. */
   ready(options?: CallOptions): Promise<void>;

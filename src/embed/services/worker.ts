@@ -5,7 +5,7 @@ import { stat } from "node:fs/promises";
 
 export interface Worker {
   /**
-   * Whether this process is a worker of `node:cluster`. A reload then starts its successor first, and stops this
+   * Whether this process is a worker of `node:cluster`. A reload then starts a successor process first, and stops this
    * process when the successor has called `provide`.
    */
   readonly isInCluster: boolean;
@@ -21,8 +21,8 @@ export async function describeWorker(): Promise<Worker | undefined> {
   if (process.send === undefined) return undefined;
   const { isWorker: isInCluster } = (await import("node:cluster")).default;
   const { argv, env, ppid } = process;
-  // One pm2 process is the parent of all versions of an app, so `ppid` cannot tell them apart. `created_at` can: pm2
-  // keeps it after a crash, and renews it when a command restarts the app.
+  // One pm2 process is the parent of all versions of an app, so `ppid` cannot distinguish the versions. `created_at`
+  // can: pm2 keeps that value after a crash, and renews it when a command restarts the app.
   const isOfPm2 = env["pm_id"] !== undefined;
   const start = isOfPm2 ? env["created_at"] && [env["pm_id"], env["created_at"]] : isInCluster && env;
   const script = start && (await stat(env["pm_exec_path"] ?? argv[1] ?? "").catch(() => undefined));

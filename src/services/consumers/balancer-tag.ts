@@ -1,24 +1,24 @@
 /**
- * The tag by which the cluster knows a member's balancers while its agent is away. `10.0.0.80:443/shop/blog+/api` stands
- * for one that takes clients at that address for two services, and one for `api` whose address is unknown.
+ * The tag that shows a member's balancers even while its agent is down. `10.0.0.80:443/shop/blog+/api` means two
+ * balancers: the first serves `shop` and `blog` at that address, and the second serves `api` at an unknown address.
  */
 
 import { balancerTag } from "../../base/cluster/services.ts";
 
 export interface AnnouncedBalancer {
-  /** Where it takes clients: "10.0.0.80:443", or ":443" at all addresses of its member. Empty if that is unknown. */
+  /** Where the balancer listens: "10.0.0.80:443", or ":443" for all addresses of its member. Empty if unknown. */
   readonly frontend: string;
-  /** Empty if it may have any service. */
+  /** Empty if the balancer may serve any service. */
   readonly services: readonly string[];
-  /** For a template: the ports of this machine at which its program may listen. They are not in the tag. */
+  /** For a template: the ports of this machine at which its program may listen. The tag omits these ports. */
   readonly ports?: readonly number[] | undefined;
 }
 
 const lengthMax = 128;
 
 /**
- * Returns the tag's value. If it is too long, it omits the services, and then the addresses too. Deploys then assume
- * that the balancers may have any service.
+ * Returns the tag's value. A value that is too long loses the services, and if needed the addresses too. Deploys then
+ * assume that the balancers may serve any service.
  */
 export function formatBalancerTag(balancers: readonly AnnouncedBalancer[]): string {
   const join = (entries: readonly string[]) => [...new Set(entries)].sort().join("+");
@@ -35,7 +35,7 @@ export function readBalancerTag(tags: Readonly<Record<string, string>>): Announc
   });
 }
 
-/** Whether the balancer may have one of the services. An empty list stands for all. */
+/** Whether the balancer may serve one of `services`. An empty list, on either side, stands for all services. */
 export function mayHaveService(balancer: AnnouncedBalancer, services: readonly string[]): boolean {
   if (balancer.services.length === 0 || services.length === 0) return true;
   return services.some((service) => balancer.services.includes(service));

@@ -3,14 +3,14 @@ import type { Route } from "./routes.ts";
 
 const namedMax = 3;
 
-/** What one balancer, or one program with `node.service`, does with an instance. */
+/** Whether and how one balancer, or one program with `node.service`, routes requests to an instance. */
 export interface BalancerView extends Omit<Route, "endpoint" | "front" | "service"> {
   readonly member: string;
-  /** The instance of the plugin, or "program". */
+  /** The name of the plugin instance, or "program". */
   readonly balancer: string;
 }
 
-/** "haproxy on lb-1, pool shop (shop.example): routed, reachable, 2 requests under way" */
+/** Returns a line such as "haproxy on lb-1, pool shop (shop.example): routed, reachable, 2 requests under way" */
 export function describeBalancer({ balancer, host, isReachable, member, pool, requests, state }: BalancerView): string {
   const states = { routed: "routed", missing: "lacks it", doubtful: "an old worker still knows it", out: "not routed" };
   const facts = [
@@ -21,7 +21,7 @@ export function describeBalancer({ balancer, host, isReachable, member, pool, re
   return `${balancer} on ${member}, pool ${pool}${host ? ` (${host})` : ""}: ${facts.join(", ")}`;
 }
 
-/** "caddy on lb-1, file /etc/caddy/Caddyfile: lists it, reachable" */
+/** Returns a line such as "caddy on lb-1, file /etc/caddy/Caddyfile: lists it, reachable" */
 export function describeFile({ balancer, isReachable, member, pool, state }: BalancerView): string {
   const facts = [state === "missing" ? "lacks it" : "lists it", ...describeReach(isReachable)];
   return `${balancer} on ${member}, file ${pool}: ${facts.join(", ")}`;

@@ -1,6 +1,6 @@
 /**
- * The consumers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only
- * those.
+ * Asks a cluster's consumers for their routes, during one run or one drain of a program. The first round asks all
+ * members. Later rounds ask only the members that have consumers.
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -18,7 +18,7 @@ import { type Consumer, type MemberRoutes, programConsumer, type Route, type Rou
 
 /**
  * Asks `members`, or by default all members, for their routes. Resolves to "unsupported" if the local agent is too old,
- * which is final. Resolves to undefined if the question has failed.
+ * so that a retry is useless. Resolves to undefined if the question has failed.
  */
 export type AskForRoutes = (
   question: RouteQuestion,
@@ -36,7 +36,7 @@ export interface DrainStatus {
   requests: number;
   /** The client connections that the old workers of `doubtful` still have, as far as they can be counted. */
   oldConnections: number;
-  /** The consumers of which nothing is known. */
+  /** The consumers that cannot confirm the drain, because their routes or their requests are unknown. */
   readonly unconfirmed: ConsumerNote[];
   /** The consumers that the drain does not wait for. A warning names them. */
   readonly ignored: ConsumerNote[];
@@ -54,9 +54,9 @@ export class Consumers {
   private unasked: readonly UnknownConsumer[] = [];
   /** Member -> consumer -> whether it may use the services in question. Only consumers that have reported routes. */
   private readonly sighted = new Map<string, Map<string, boolean>>();
-  /** The members that announce a balancer, and whose agent has been away. */
+  /** The members whose tags show a balancer, and whose agent has not answered in some round. */
   private readonly announced = new Set<string>();
-  /** The members that were drained. Their scripts may shut them down. */
+  /** The members that were drained. The run's script may shut such a member down. */
   private readonly drained = new Set<string>();
 
   constructor(askForRoutes: AskForRoutes) {
@@ -64,8 +64,8 @@ export class Consumers {
   }
 
   /**
-   * Asks the consumers once. A balancer that has answered before, and now does not, counts as "stranded" (it keeps its
-   * old servers), unless the result has its state in `balancer`.
+   * Asks the consumers once. A balancer that answered before but is silent now counts as "stranded": it keeps its old
+   * servers. If the member's entry in the answers has the field `balancer`, that field gives the state instead.
    */
   async look(question: RouteQuestion, instances: readonly ListedInstance[] = []): Promise<PoolsView> {
     const answers = await this.ask(question);
@@ -85,7 +85,7 @@ export class Consumers {
     return { ...view, unknown: [...this.unasked, ...stranded, ...view.unknown] };
   }
 
-  /** Asks once about a drain. `counts` selects the routes that it concerns. Endpoints that are down do not block it. */
+  /** Asks once which consumers block a drain. `counts` selects the drained routes. Down endpoints never block. */
   async judgeDrain(
     question: RouteQuestion,
     counts: (route: Route) => boolean,
@@ -111,7 +111,7 @@ export class Consumers {
     return status;
   }
 
-  /** Whether the answers show what a balancer on this member does, or that it is off. */
+  /** Whether the answers so far show the routes or the state (running or off) of a balancer on this member. */
   knowsBalancerOf(member: string): boolean {
     const names = [...(this.sighted.get(member)?.keys() ?? [])];
     return this.announced.has(member) || names.some((name) => name !== programConsumer);
@@ -126,7 +126,7 @@ export class Consumers {
     return !this.drained.has(member) && consumers.some(([name, isRelated]) => isRelated && name !== programConsumer);
   }
 
-  /** Judges an answer together with the earlier ones. Returns undefined for a balancer that lacks the services. */
+  /** Makes a blind consumer "silent" if it has reported routes before. Undefined if it does not use `services`. */
   private withHistory(member: string, consumer: Consumer, services: readonly string[]): Consumer | undefined {
     const { name, pools, routes, state } = consumer;
     const sighted = this.sighted.get(member) ?? new Map<string, boolean>();
@@ -164,7 +164,7 @@ export class Consumers {
   }
 }
 
-/** Whether a pool with this service can have instances of the `services`. A pool by tag (service "") always can. */
+/** Whether a pool for `service` can have instances of `services`. A pool by tag, whose service is "", always can. */
 export function concernsServices(service: string, services: readonly string[]): boolean {
   return services.length === 0 || service === "" || services.includes(service);
 }

@@ -3,8 +3,8 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasPort } from "../instances.ts";
 
 /**
- * Returns the endpoints that consumers must stop using. Several members can announce one server, such as a database. Its
- * endpoint stays in the pools while one of the `others` has it.
+ * Returns the endpoints that consumers must stop using. Several members can announce one server, such as a database.
+ * Such a server stays in the pools while an instance in `others` has the same service and endpoint.
  */
 export function drainedEndpoints(drained: readonly ListedInstance[], others: readonly ListedInstance[]): string[] {
   const keyOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;

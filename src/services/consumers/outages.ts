@@ -1,4 +1,4 @@
-/** Selects the pools and balancers that can show an outage. Files, DNS and programs cannot show one. Pure. */
+/** Selects the pools and balancers whose state can reveal an outage. That excludes files, DNS and programs. Pure. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
@@ -16,20 +16,20 @@ export type SurveyAnswer = MemberRoutes & { readonly savedTags?: Tagged["tags"] 
 export interface Balancers {
   /** The balancers' pools, except for stopped pools whose service has a balancer on another member. */
   readonly pools: readonly Pool[];
-  /** The balancers that are switched off, while each of their services has a balancer on another member. */
+  /** The balancers that are switched off, and whose services all have a balancer on another member. */
   readonly standby: readonly BalancerName[];
   /**
    * The balancers whose pools are unknown. A balancer that has stopped together with its agent counts as retired and is
    * left out, unless it was the last balancer of a service.
    */
   readonly unknown: readonly UnknownConsumer[];
-  /** Those of `unknown` that are frozen, or whose plugin has failed. */
+  /** The balancers in `unknown` that are frozen, or whose plugin has failed. */
   readonly unresponsive: readonly UnknownConsumer[];
 }
 
 interface RunningBalancer {
   readonly member: string;
-  /** Empty if it may have any service. */
+  /** Empty if the balancer may serve any service. */
   readonly services: readonly string[];
 }
 
@@ -38,18 +38,18 @@ export function questionAbout(instances: readonly ListedInstance[]): RouteQuesti
   return { endpoints, services: [], draining: [] };
 }
 
-/** Returns the names of the members whose tags show a balancer. A template has the tag too, but no address in it. */
+/** Returns the names of the members whose tags show a balancer. Skips templates, whose tag entries have no address. */
 export function announcedBalancers(members: readonly Tagged[]): string[] {
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
 }
 
-/** Returns the pools of HAProxy and nginx, without removed ones that only an old worker still has. */
+/** Returns the pools of HAProxy and nginx, except removed pools that only an old worker process still has. */
 export function balancerPools({ pools }: PoolsView): Pool[] {
   const isInUse = ({ isConfigured, servers }: Pool) => isConfigured || servers.some(({ use }) => use !== "idle");
   return pools.filter((pool) => pool.kind === "balancer" && isInUse(pool));
 }
 
-/** Judges each service's balancers. An absent member counts only if its tags show a balancer, or it is `expected`. */
+/** Sorts balancers by state. An absent member counts only if its tags show a balancer, or if it is in `expected`. */
 export function judgeBalancers(
   answers: readonly SurveyAnswer[],
   members: readonly Tagged[],
@@ -86,7 +86,7 @@ export function judgeBalancers(
   };
 }
 
-/** "the pool shop of haproxy on lb-1 cannot reach 10.0.0.2:8000" */
+/** Returns a sentence such as "the pool shop of haproxy on lb-1 cannot reach 10.0.0.2:8000" */
 export function explainEmptyPool(pool: Pool): string {
   const reason = pool.isStopped ? `is off: ${pool.problem}` : whyNotTaken(pool, pool.servers)?.reason;
   return `${showPool(pool)} ${reason ?? "has no server that takes requests"}`;
@@ -118,7 +118,7 @@ function mayRun(note: UnknownConsumer): boolean {
   return (note.kind === "stranded" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
 }
 
-// The functions below match the text of the problem, because released agents send no other sign of these cases.
+// The functions below match the text of `reason`, because released agents send no other sign of these cases.
 
 /** Whether the agent answers but its balancer does not. A plugin that starts, stops or is disabled does not count. */
 function isUnresponsive({ kind, consumer, reason }: UnknownConsumer): boolean {
@@ -126,7 +126,7 @@ function isUnresponsive({ kind, consumer, reason }: UnknownConsumer): boolean {
   return consumer !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
 }
 
-/** Whether the plugin cannot use its socket, as when HAProxy is stopped while another machine has its floating IP. */
+/** Whether the plugin cannot use HAProxy's socket, as when HAProxy is stopped because the floating IP is elsewhere. */
 function hasNoSocket({ kind, reason }: UnknownConsumer): boolean {
   return kind === "blind" && reason.includes(": the plugin cannot use ");
 }

@@ -1,8 +1,8 @@
 /**
- * The one view of pools: for each balancer and pool, which instances take requests, or why that is unknown. Pure.
+ * Works out for each balancer and pool which instances take requests, or why that is unknown. Pure.
  *
- * An instance is *available* if its checks pass, and *serving* if it also has a weight. Only a balancer knows whether
- * it *takes requests*.
+ * An instance is *available* if its checks pass, and *serving* if its weight is also above 0. Only a balancer knows
+ * whether an instance *takes requests*.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
@@ -19,28 +19,28 @@ import {
 } from "./routes.ts";
 
 /**
- * - `takes`: it gets requests, and passes the balancer's own check.
- * - `checking`: it gets requests, but has not passed that check yet.
- * - `unreachable`: it fails that check, or refuses a connection from the balancer's machine.
- * - `missing`: it should get requests, but the running balancer lacks it.
- * - `idle`: it should get none, because it has the weight 0 or is on its way out.
+ * - `takes`: the server gets requests, and passes the balancer's own check.
+ * - `checking`: the server gets requests, but has not passed that check yet.
+ * - `unreachable`: the server fails that check, or refuses a connection from the balancer's machine.
+ * - `missing`: the server should get requests, but the running balancer lacks it.
+ * - `idle`: the server should get no requests, because its weight is 0 or it is leaving the pool.
  */
 export type ServerUse = "takes" | "checking" | "unreachable" | "missing" | "idle";
 
 export interface PoolServer extends Route {
   readonly use: ServerUse;
-  /** Empty for a server that is not one of the given instances. Several services and members can share an endpoint. */
+  /** The instances at this endpoint, of those passed to `viewPools`. Services and members can share an endpoint. */
   readonly instances: readonly ListedInstance[];
 }
 
 export interface Pool {
   readonly member: string;
-  /** The instance of a plugin, or "program". */
+  /** The name of the plugin instance, or "program". */
   readonly consumer: string;
   readonly name: string;
   /** Empty for a pool by tag, and for a file. */
   readonly service: string;
-  /** A file only shows which servers its program has been given. That program may not be a balancer. */
+  /** A "file" shows only which servers were written for some program. That program is not necessarily a balancer. */
   readonly kind: "balancer" | "program" | "file";
   readonly isStopped: boolean;
   /** The balancer has listed this pool in `Consumer.pools`. If false, the pool is known only from its routes. */
@@ -48,25 +48,24 @@ export interface Pool {
   /** See `Consumer`. */
   readonly problem: string;
   readonly servers: readonly PoolServer[];
-  /** See `PoolSummary`. Without a summary, only the servers above count. */
+  /** See `PoolSummary`. If the consumer has sent no summary, `members` is counted from `servers`. */
   readonly members: number;
   readonly unlisted: number;
 }
 
-/** A statement about a consumer. */
 export interface ConsumerNote {
   /** Empty for the local agent. */
   readonly member: string;
-  /** The instance of a plugin, or "program". Empty if the note is about the member as a whole. */
+  /** The name of the plugin instance, or "program". Empty if the note is about the member as a whole. */
   readonly consumer: string;
-  /** The rest of a sentence about it, such as "still routes to 10.0.0.2:8000". */
+  /** The rest of a sentence about the consumer, such as "still routes to 10.0.0.2:8000". */
   readonly reason: string;
 }
 
 /**
  * A consumer whose routes are unknown. `kind` gives the reason:
  * - `stranded`: the balancer keeps its old servers, and cannot apply changes of the members.
- * - `off`: the agent is away, and the balancer is switched off or its machine is dead.
+ * - `off`: the agent does not answer, and the balancer is switched off or its machine is dead.
  * - `blind`: the consumer applies changes of the members, but cannot know where its requests go.
  * - `unasked`: the member has not answered, and no balancer with the services is known there.
  */
@@ -126,22 +125,22 @@ export function isFailing({ use }: PoolServer): boolean {
   return use === "unreachable" || use === "missing";
 }
 
-/** Whether all requests to the pool fail. For a pool by tag, this needs an answer with `isSurvey`. */
+/** Whether all requests to the pool fail. For a pool by tag, the question must have had `isSurvey`. */
 export function isEmpty({ isStopped, servers, unlisted }: Pool): boolean {
   return isStopped || (unlisted === 0 && !servers.some(getsRequests));
 }
 
-/** "the pool shop of haproxy on lb-1". No other pool has the same description. Members save it, so it must not change. */
+/** Returns a unique name such as "the pool shop of haproxy on lb-1". Members save it, so the format must not change. */
 export function describePool({ kind, member, name, consumer }: Pool): string {
   return `the ${kind === "file" ? "file" : "pool"} ${name} of ${consumer} on ${member}`;
 }
 
-/** Returns a pool's name for messages. A plugin's only pool is named after the plugin, so its service is shown. */
+/** Returns a pool's name for messages. A plugin's only pool has the plugin's name, so "for SERVICE" replaces it. */
 export function labelOf({ name, consumer, service }: Pick<Pool, "name" | "consumer" | "service">): string {
   return name === consumer && service !== "" ? `for ${service}` : name;
 }
 
-/** As `describePool`, for messages. */
+/** Like `describePool`, but with the pool's name from `labelOf`. For messages. */
 export function showPool(pool: Pool): string {
   return describePool({ ...pool, name: labelOf(pool) });
 }
@@ -177,7 +176,7 @@ export function withCause(reason: string, cause: string): string {
 }
 
 function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
-  // In 0.6.0, only a balancer can be silent.
+  // serf-ts 0.6.0 does not send `isBalancer`. In that version, only a balancer can be "silent".
   const { problem, state, isBalancer = state === "silent" } = one;
   if (state === "known") return undefined;
   if (state === "silent") return { isBalancer, kind: "stranded", reason: withCause("has stopped answering", problem) };

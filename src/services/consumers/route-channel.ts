@@ -36,7 +36,7 @@ export const consumerAnswerMsMax = 4_000;
 const membersAtOnce = 64;
 
 export interface OwnConsumers {
-  /** Not called on a node without consumers, which needs no view of the instances. */
+  /** Not called on a node without consumers, because such a node needs no catalog. */
   catalog(): Catalog;
   /** Returns a function that asks this node's consumers, or undefined if it has none. The function must not reject. */
   find(question: RouteQuestion): Promise<(() => Promise<readonly Consumer[]>) | undefined>;
@@ -47,7 +47,7 @@ export function serveRoutes(serf: Serf, own: OwnConsumers): void {
     const question = decodeQuestion(details);
     if (question === undefined) throw new Error("invalid question");
     const ask = await own.find(question);
-    // Consumers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
+    // Reads the catalog first. Consumers follow the catalog, so once it shows the drain, no consumer resumes routing.
     const hasSeen = question.owner === undefined ? hasSeenDrain : hasSeenInstance;
     const isBehind = ask !== undefined && !hasSeen(serf, own.catalog(), question);
     const consumers = ((await ask?.()) ?? []).map((consumer) =>
@@ -58,7 +58,7 @@ export function serveRoutes(serf: Serf, own: OwnConsumers): void {
   });
 }
 
-/** Without `names`, it asks all members, except those that have left and had no balancer. Never rejects. */
+/** Without `names`, asks all members, except those that have left and had no balancer. Never rejects. */
 export async function askForRoutes(
   node: { readonly serf: Serf; readonly timers: Timers },
   question: RouteQuestion,
@@ -84,7 +84,7 @@ async function askMember(
     member === undefined || member.status === "left" || (isProgram(member) && member.status === "failed");
   if (hasEnded) return { member: name, absence: "left", problem: noProblem };
   if (member.status === "failed") {
-    // A load balancer outlives the restart of its agent, and follows no change meanwhile.
+    // A balancer keeps running while its agent restarts, but gets no changes. So the member is "silent", not "failed".
     if (isRestarting(member)) return { member: name, absence: "silent", problem: "its agent restarts" };
     return { member: name, absence: "failed", problem: noProblem };
   }
@@ -104,7 +104,7 @@ function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQu
   return { ...consumer, routes: ofOwners(consumer.routes), ...(consumer.files && { files: ofOwners(consumer.files) }) };
 }
 
-/** Whether this node knows that one of the owner's endpoints has come up, and that no deploy holds one back. */
+/** Whether this node's catalog shows an instance at the owner's `endpoints` as up, and none as drained by a deploy. */
 function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner, services }: RouteQuestion): boolean {
   const listed = serf.member(owner!);
   if (listed?.status !== "alive") return true;

@@ -1,5 +1,5 @@
 /**
- * The JSON question and answer, with their limits, by which a member reports its consumers' routes to endpoints. A
+ * The JSON format and size limits of the question for a member's routes to endpoints, and of the member's answer. A
  * *consumer* sends requests to instances: a balancer, a template, the plugin `dns`, or a program with `node.service`.
  */
 
@@ -18,11 +18,11 @@ export const surveyWord = "*";
 export interface RouteQuestion {
   /** Such as "10.0.0.2:8000". */
   readonly endpoints: readonly string[];
-  /** The services of these endpoints. Empty stands for all. */
+  /** The services of these endpoints. An empty list stands for all services. */
   readonly services: readonly string[];
   /**
-   * The members that drain the endpoints. Without `services` they drain as a whole, so their servers in pools by tag
-   * count too. If no member drains, the question is whether balancers can reach the endpoints.
+   * The members that drain the endpoints. If `services` is empty, whole members are drained, also from pools by tag.
+   * If no member drains, the question is whether balancers can reach the endpoints.
    */
   readonly draining: readonly string[];
   /**
@@ -31,17 +31,17 @@ export interface RouteQuestion {
    */
   readonly owner?: string;
   /**
-   * Asks balancers to list all their servers, not only `endpoints`. They then test only the servers that they do not
-   * check themselves. serf-ts 0.6.0 ignores this field.
+   * Asks balancers to list all their servers, not only `endpoints`. The plugin then makes no test connections to
+   * servers that the balancer checks with its own health check. serf-ts 0.6.0 ignores this field.
    */
   readonly isSurvey?: boolean;
 }
 
 /**
  * - `routed`: new requests can go to the endpoint.
- * - `missing`: it belongs in the pool, but the running balancer lacks it or holds it back.
- * - `doubtful`: only an old worker process of the balancer still has it, and may send it one more request.
- * - `out`: it gets no new request.
+ * - `missing`: the endpoint belongs in the pool, but the running balancer lacks it or holds it back.
+ * - `doubtful`: only an old worker process of the balancer still has the endpoint, and may send it one more request.
+ * - `out`: the endpoint gets no new request.
  */
 export type RouteState = (typeof routeStates)[number];
 const routeStates = ["routed", "missing", "doubtful", "out"] as const;
@@ -55,7 +55,7 @@ export interface Route {
   readonly state: RouteState;
   /** Whether the consumer can reach the endpoint. Absent if that was not tested. */
   readonly isReachable?: boolean;
-  /** The interval of the balancer's own check, if that needs more than a connection. */
+  /** The interval of the balancer's own health check. Absent if that check only opens a connection. */
   readonly checkMs?: number;
   /** The balancer's own check of this server has not run yet, or its last run failed. */
   readonly isChecking?: boolean;
@@ -65,11 +65,11 @@ export interface Route {
   readonly weight?: number;
   /** The requests, WebSockets and TCP connections that are under way. Absent if the consumer cannot count them. */
   readonly requests?: number;
-  /** For a doubtful route: the connections of clients that old workers still have, if they can be counted. */
+  /** For a doubtful route: the number of client connections that old workers still have, if known. */
   readonly oldConnections?: number;
-  /** A port at which the pool takes its clients, if the plugin opens one. */
+  /** A port at which the balancer accepts this pool's clients, if the plugin opens such a port. */
   readonly front?: number;
-  /** The hosts for which the pool takes requests, if it is a site. */
+  /** If the pool is a site: the host names for which the pool takes requests. */
   readonly host?: string;
 }
 
@@ -78,17 +78,17 @@ export interface PoolSummary {
   readonly name: string;
   /** Empty for a pool by tag. */
   readonly service: string;
-  /** The number of members that it would have if all were healthy. */
+  /** The number of members that the pool would have if all members were healthy. */
   readonly members: number;
-  /** The number of its servers that should take requests, and that the question has not named. */
+  /** The number of the pool's servers that should take requests, and that the question has not named. */
   readonly unlisted: number;
 }
 
 /**
  * - `known`: `routes` is complete.
- * - `partial`: `routes` is true, but the balancer has workers that cannot be asked.
+ * - `partial`: `routes` is correct, but the balancer has workers that cannot be asked.
  * - `blind`: the consumer cannot know where its requests go, as with DNS.
- * - `silent`: it should know, but has not answered.
+ * - `silent`: the consumer should know its routes, but has not answered.
  */
 export type ConsumerState = (typeof consumerStates)[number];
 const consumerStates = ["known", "partial", "blind", "silent"] as const;
@@ -96,11 +96,11 @@ const consumerStates = ["known", "partial", "blind", "silent"] as const;
 /** The `Consumer.name` of a program that uses `node.service`. */
 export const programConsumer = "program";
 
-/** The `problem` that the plugin `dns` reports. Members recognize the plugin by it. Released agents send this text. */
+/** The `problem` of the plugin `dns`. Members recognize the plugin by this text, which released agents send. */
 export const dnsProblem = "clients keep its answers for their TTL";
 
 export interface Consumer {
-  /** The instance of a plugin, or `programConsumer`. */
+  /** The name of the plugin instance, or `programConsumer`. */
   readonly name: string;
   readonly state: ConsumerState;
   /** Why the consumer does not know all routes, or cannot apply changes of the members. Otherwise empty. */
@@ -108,19 +108,19 @@ export interface Consumer {
   readonly routes: readonly Route[];
   /** The pools of a balancer, also empty ones. Absent during a drain, and before 0.7.0. */
   readonly pools?: readonly PoolSummary[];
-  /** For a blind consumer: the endpoints in the files that it writes. Each file counts as a pool. */
+  /** For a consumer in the state "blind": the endpoints in the files that it writes. Each file counts as a pool. */
   readonly files?: readonly Route[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
   /** Whether a plugin is `haproxy` or `nginx`. Absent before 0.7.0. */
   readonly isBalancer?: boolean;
-  /** The address and port that the balancer announces, if its machine lacks that address now. Absent before 0.8.0. */
+  /** The balancer's announced address and port. Set only while its machine lacks that IP, and not before 0.8.0. */
   readonly standbyAt?: string;
 }
 
 /** The result of a plugin's actions `routes` and `reach`. */
 export interface PluginRoutes extends Omit<Consumer, "name"> {
-  /** The endpoints in the balancer's file, if the running balancer has others. A reload would put them back in use. */
+  /** The endpoints in the balancer's file, if the running balancer uses different ones. A reload applies the file. */
   readonly staleFile?: readonly Route[];
 }
 
@@ -140,7 +140,7 @@ export type Absence = "older" | "silent" | "failed" | "left";
 export interface AbsentMember {
   readonly absence: Absence;
   readonly problem: string;
-  /** Set if its tags announce a balancer. "unrelated": it lacks the services, or another member has taken its address. */
+  /** Set if the tags show a balancer. "unrelated": that balancer lacks the services, or another member has its IP. */
   readonly balancer?: "runs" | "off" | "unrelated";
   /** The agent that knows the member only from its data directory. A prune elsewhere does not delete that record. */
   readonly savedBy?: string;
@@ -148,7 +148,6 @@ export interface AbsentMember {
 
 export type MemberRoutes = { readonly member: string } & (RouteAnswer | AbsentMember);
 
-/** Returns undefined if the message is invalid. */
 export function decodeQuestion(bytes: Uint8Array): RouteQuestion | undefined {
   return readQuestion(parse(bytes));
 }

@@ -1,11 +1,11 @@
-/** Waits until the consumers send no more requests to drained endpoints. It has no I/O or clock of its own. */
+/** Waits until the consumers send no more requests to drained endpoints. The caller supplies I/O and the clock. */
 
 import type { DrainStatus } from "./consumers.ts";
 import type { ConsumerNote } from "./pools.ts";
 
 /** The time that a balancer gets to stop routing. */
 export const routingMsMax = 30_000;
-/** A consumer that starts to block the drain late still gets this long, so that one lost answer fails no deploy. */
+/** A consumer must block the drain for this long in a row to count as stuck, so one lost answer fails no deploy. */
 const lateRoutingMsMax = 6_000;
 /**
  * The longest wait for a balancer's old worker process if `requestsMs` is undefined. A WebSocket of another site can
@@ -17,7 +17,7 @@ const askEveryMs = 50;
 export interface DrainTimes {
   /** The drain lasts at least this long. */
   readonly minimumMs: number;
-  /** A longer minimum, which applies if a consumer cannot confirm. */
+  /** Replaces `minimumMs` with a longer time if a consumer cannot confirm the drain. */
   readonly unconfirmedMs?: number | undefined;
   /** How long running requests may take to finish after routing has stopped. Undefined: they are not awaited. */
   readonly requestsMs: number | undefined;
@@ -29,7 +29,7 @@ export interface DrainWaitDeps {
   nowMs(): number;
   /** Resolves to false if the wait is given up. */
   sleep(ms: number): Promise<boolean>;
-  /** Called after each round in which consumers block the drain. `isOverdue`: its minimum time has passed. */
+  /** Called after each round in which consumers block the drain. `isOverdue`: the drain's minimum time has passed. */
   waitsFor(consumers: readonly ConsumerNote[], isOverdue: boolean): void;
 }
 
@@ -55,7 +55,7 @@ export async function waitForDrain(
   const beganMs = nowMs();
   /** When the routing first stopped. A consumer that routes again does not renew the time for requests. */
   let stoppedMs: number | undefined;
-  /** Since when a consumer has routed in every round. */
+  /** The start of the unbroken series of rounds in which some consumer has still routed to the endpoints. */
   let routesSinceMs: number | undefined;
   for (;;) {
     const askedMs = nowMs();

@@ -20,11 +20,11 @@ import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
 
 /**
- * Added during maintenance, which the balancer plugins before serf-ts 0.3.0 do not know. They skip a member with
- * `check=down`, and 0.1.0 skips only one with `weight=0`.
+ * These tags are added during maintenance, because balancer plugins before serf-ts 0.3.0 ignore maintenance. Those
+ * plugins skip a member with `check=down`, except in 0.1.0, where only `weight=0` has that effect.
  */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
-/** A node with a list reserves space for these tags, so that announcing a restart pushes no service out of its tags. */
+/** A node with a list of instances reserves space for these tags, so that a restart's tag displaces no service. */
 const listRoom: Tags = { [listTag]: "x".repeat(12), [restartTag]: "" };
 /** Tags have the same encoding in all protocol versions that have services. */
 const protocolVersionMin = 3;
@@ -33,7 +33,7 @@ export interface Announcement {
   readonly tags: Tags;
   /** Undefined if the tags alone describe all instances. */
   readonly list: readonly AnnouncedInstance[] | undefined;
-  /** The encoded list. Set even without `list`, because a member that has seen an earlier hash may still fetch it. */
+  /** The encoded list. Set even without `list`, because a member that saw an earlier hash may still ask for a list. */
   readonly bytes: Uint8Array;
 }
 
@@ -50,7 +50,7 @@ export function announce(set: Tags, declared: readonly AnnouncedInstance[], addr
   return { tags: withServices({ ...set, [listTag]: hashList(bytes) }, shown), list: all, bytes };
 }
 
-/** Adds the tag of the node's balancers, if that leaves space for all other tags that the agent may have to set. */
+/** Adds the tag of the node's balancers, unless it would take the space of other tags that the agent may need. */
 export function withBalancers(tags: Tags, balancers: readonly AnnouncedBalancer[], protocolVersion: number): Tags {
   if (balancers.length === 0 || protocolVersion < protocolVersionMin) return tags;
   const extended = { ...tags, [balancerTag]: formatBalancerTag(balancers) };
@@ -67,8 +67,8 @@ export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): 
 }
 
 /**
- * Throws TAGS_TOO_LARGE unless the tags fit with every verdict and in maintenance. So a node with services can always
- * announce that they are down. Without `hasList`, all instances must fit too.
+ * Throws TAGS_TOO_LARGE unless the tags fit with every verdict and in maintenance. So a node can always announce that
+ * its services are down. Without `hasList`, all instances must fit into the tags too.
  */
 export function checkRoom(
   tags: Tags,
@@ -92,7 +92,7 @@ export function checkRoom(
 
 /**
  * Chooses one instance of each service for the tags, preferably one that takes requests. Members before serf-ts 0.5.0
- * know only one instance of a service, at its member's address.
+ * know only one instance of a service on each member, and expect it at that member's address.
  */
 function chooseForTags(instances: readonly AnnouncedInstance[], ownAddress: string): Iterable<AnnouncedInstance> {
   const chosen = new Map<string, AnnouncedInstance>();

@@ -1,6 +1,6 @@
 /**
  * When the next check of an instance runs. Checks follow each other quickly while the instance is new, and after a
- * script that may have replaced its program. The pace never changes how many passes it needs.
+ * script that may have replaced the instance's program. The pace never changes how many passes the instance needs.
  */
 
 import type { HealthCheck } from "../../checks/health-check.ts";
@@ -8,14 +8,14 @@ import type { InstanceCheck } from "./declaration.ts";
 
 const afterPassMs = 250;
 const afterFailureMs = 500;
-/** A command with its own interval can be costly, so a run that waits for it repeats a failed one less often. */
+/** A check command with an explicit interval can be costly, so a waiting run retries it more slowly after a failure. */
 const afterFailedCommandMs = 5_000;
 /** Ends the quick checks of an instance that never comes up, after about five minutes. */
 const quickChecksMax = 600;
 
 export class CheckPace {
   private readonly check: HealthCheck<InstanceCheck>;
-  /** Set during quick checks. They end when the instance is up and has `passes` in a row. */
+  /** Set during quick checks. Quick checks end when the instance is up and has passed `passes` checks in a row. */
   private haste: { readonly passes: number; checksLeft: number } | undefined;
 
   constructor(check: HealthCheck<InstanceCheck>) {
@@ -27,7 +27,7 @@ export class CheckPace {
     return this.haste !== undefined;
   }
 
-  /** Checks quickly until `rise` checks pass in a row. A command with its own interval gets one quick check a call. */
+  /** Checks quickly until `rise` checks pass in a row. With `keepsInterval`, each call allows only one quick check. */
   hurry(): void {
     const { keepsInterval, rise } = this.check.options;
     this.haste = { passes: rise, checksLeft: keepsInterval ? 1 : quickChecksMax };

@@ -21,16 +21,16 @@ export interface InstanceCheck extends CheckOptions {
   readonly keepsInterval: boolean;
 }
 
-/** Pools keep the instances of a restarting agent for a minute, so their first verdict must come well before that. */
+/** Pools keep the instances of a restarting agent for a minute, so an instance's first verdict must come sooner. */
 const firstVerdictMsMax = 30_000;
 
 /** An instance of this node. */
 export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept"> {
   /** The target of the check can be incomplete: see `checkAt`. */
   readonly check?: InstanceCheck | undefined;
-  /** The verdict of the plugin or the attached program that has declared it. The check must pass too. */
+  /** The verdict of the plugin or attached program that declared the instance. Any `check` must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
-  /** Set if `url` comes from a plugin, such as from an image's label. It then must not lead to a local address. */
+  /** Set if `url` comes from a plugin, such as from a Docker label. The URL then must not lead to a local address. */
   readonly isUrlGuarded?: boolean | undefined;
 }
 
@@ -64,7 +64,7 @@ export function expectFewInstances(count: number): void {
     throw new SerfError("INVALID_OPTION", `A node can have ${instancesMax} instances, and not ${count}. Remove some`);
 }
 
-/** Returns a warning for each instance that one list declares in different ways. */
+/** Returns a warning for each instance that `texts` declares more than once, with different settings. */
 export function warnOfRepeats(texts: readonly string[]): readonly string[] {
   const services = readValid(texts);
   const lastOf = new Map(services.map((service) => [instanceKey(service), service]));
@@ -75,7 +75,7 @@ export function warnOfRepeats(texts: readonly string[]): readonly string[] {
   );
 }
 
-/** Returns a warning for each instance that has the ID of a placeholder. */
+/** Returns a warning for each instance whose ID is reserved for placeholders: "missing" or "crashed". */
 export function warnOfReservedIds(texts: readonly string[]): readonly string[] {
   return readValid(texts)
     .filter(isPlaceholder)
@@ -125,7 +125,7 @@ export function toAnnounced(declaration: Declaration, verdict?: ServiceVerdict):
   return { ...rest, verdict: verdict ?? (check || health ? "starting" : "unchecked") };
 }
 
-/** Completes a check: a path is requested from the service, and a check without a target connects to its port. */
+/** Aims a check at `address:port`: an `http` path becomes a full URL, and a check without a target becomes `tcp`. */
 export function checkAt(check: CheckOptions, address: string, port: number): CheckOptions {
   const { http, tcp, command, tls } = check;
   const endpoint = formatEndpoint({ address, port });
@@ -133,11 +133,11 @@ export function checkAt(check: CheckOptions, address: string, port: number): Che
   return http || tcp || command || tls ? check : { ...check, tcp: endpoint };
 }
 
-/** Turns either form of a declaration into an object, whose fields are not checked yet. */
+/** Turns a declaration, given as NAME:PORT[/PATH] or as JSON, into an object. Does not validate the fields. */
 export function serviceToJson(text: string): Checked<object> {
   const given = text.trim();
   const [, name, port, http] = /^([^{:]*):(\d+)(\/\S*)?$/.exec(given) ?? [];
-  // Docker writes ports this way.
+  // Docker writes ports as 80/tcp, so operators may copy that form by mistake.
   if (http === "/tcp" || http === "/udp")
     return { problem: `leave out ${http}: it would be the path of an HTTP check` };
   if (name !== undefined) return { value: { name, port: Number(port), ...(http && { check: { http } }) } };

@@ -1,4 +1,4 @@
-/** What deploys have done to a node's services, and how its instances show that. Pure. */
+/** The record of each service's last deploy on a node, and how the instances show versions and drains. Pure. */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
@@ -10,31 +10,31 @@ export interface Deployed {
   readonly service: string;
   /** The last version that is known to have run here, or "". */
   readonly version: string;
-  /** A script has begun since `version` was recorded, and has not succeeded. So the running version is unknown. */
+  /** A script began after `version` was recorded, and has not succeeded. So the running version is unknown. */
   readonly isInDoubt: boolean;
   /**
-   * The versions in the instances' own tags at the time of the deploy, which `version` overrides. An instance that
-   * declares any other version has changed since, and keeps its own.
+   * The versions that the instances declared in their tags at the deploy. The field `version` overrides these. An
+   * instance that declares any other version has changed after the deploy, and keeps its declared version.
    */
   readonly overrides: readonly string[];
-  /** The handler of the deploy. A plain run of it can change the version too. */
+  /** The handler of the deploy. A plain run of this handler can change the version too. */
   readonly handler: string;
   /** The port of an instance during the deploy, or 0. The placeholder "missing" is announced with this port. */
   readonly port: number;
-  /** The service was in the configuration at the deploy. If it disappears from there, the operator has retired it. */
+  /** The service was in the configuration at the deploy. Removing it from the configuration then retires it. */
   readonly isConfigured: boolean;
   /** Set while a start-first deploy has begun and has not succeeded. */
   readonly beside?: Beside | undefined;
   /** The balancers that used the service at its last cutover. */
   readonly fronts?: readonly Frontend[] | undefined;
   /**
-   * The pools that sent requests to this member before a deploy, and are not known to do so again. The next deploy
-   * needs them to resume too.
+   * The pools that sent requests to this member before a deploy, and are not known to have resumed. The next deploy
+   * also requires that these pools send requests to the member again.
    */
   readonly formerPools?: readonly FormerPool[] | undefined;
   /**
-   * The URLs that worked before the deploy of `version`, and are not known to work again. A repeat of that deploy needs
-   * them to work too.
+   * The URLs that worked before the deploy of `version`, and are not known to work again. A repeat of that deploy also
+   * requires that these URLs work.
    */
   readonly formerUrls?: { readonly version: string; readonly urls: readonly string[] } | undefined;
 }
@@ -45,7 +45,7 @@ export interface Frontend {
   readonly port: number;
 }
 
-/** A deploy that starts its instances beside the old ones, and has not succeeded. */
+/** A start-first deploy that has begun and has not succeeded yet. Its new instances run beside the old instances. */
 export interface Beside {
   readonly version: string;
   /** The instances from before the first attempt with this version. */
@@ -67,8 +67,8 @@ export function crashedInstance({ service, port }: Pick<AnnouncedInstance, "serv
 }
 
 /**
- * Gives the instances their deployed versions, and marks those of `drained` services. A deployed service without
- * instances gets a placeholder that is down, so that pools count its member, and the next deploy finds it.
+ * Gives the instances their deployed versions, and marks the instances of `drained` services as drained. A deployed
+ * service without instances gets a placeholder that is down, so that pools and the next deploy still count this member.
  */
 export function withDeploys(
   instances: readonly AnnouncedInstance[],
@@ -98,8 +98,8 @@ function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance 
  * Drains the instances that a cutover picks, but only while another instance of their service serves. So the crash of
  * a script or of an instance cannot empty a pool that could have a server.
  *
- * With `holdsNew`, an old instance in maintenance still counts as serving. Any client can begin that maintenance, and
- * it must not send requests to new instances that the script is still testing.
+ * With `holdsNew`, an old instance in maintenance still counts as serving. Any client can begin a maintenance, and
+ * doing so must not shift requests to new instances that the script is still testing.
  */
 export function withCutover(
   instances: readonly AnnouncedInstance[],
@@ -113,15 +113,15 @@ export function withCutover(
 }
 
 /**
- * Returns the instances that must pass after a deploy. Those in an operator's maintenance may fail, unless there are no
- * others: a deploy that has tested nothing is not a success.
+ * Returns the instances that must pass after a deploy. Instances in an operator's maintenance may fail, unless all
+ * instances are in maintenance: a deploy that has tested nothing is not a success.
  */
 export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
   const active = instances.filter((one) => !isInOwnMaintenance(one));
   return active.length > 0 ? active : instances;
 }
 
-/** Returns the different versions of the instances, with "" for those that have none. */
+/** Returns the different versions of the instances, with "" for an instance without a version. */
 export function versionsIn(instances: readonly Pick<AnnouncedInstance, "tags">[]): string[] {
   return [...new Set(instances.map(({ tags }) => tags?.[versionTag] ?? ""))];
 }

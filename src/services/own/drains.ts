@@ -12,19 +12,19 @@ import type { InstanceChoice, Renames, Restart } from "./sources.ts";
 export type DrainScope =
   /** A run: other members see the node in maintenance. */
   | { readonly kind: "node" }
-  /** A deploy: other members see the instances of the service in maintenance, also those that come later. */
+  /** A deploy: other members see the instances of the service in maintenance, even instances added later. */
   | { readonly kind: "service"; readonly service: string }
   /** A start-first deploy: see `withCutover`. `picks` selects the drained instances, which can change over time. */
   | {
       readonly kind: "cutover";
       readonly picks: (service: string, id: string) => boolean;
-      /** Whether `picks` now selects the new instances, which keeps them out of the pools. */
+      /** Whether `picks` now selects the new instances, so that the new instances are the drained ones. */
       readonly holdsNew: () => boolean;
       follow(renames: Renames): void;
       followRestart(restart: Restart): void;
       followCrash(crashed: InstanceChoice, remaining: readonly InstanceChoice[]): void;
     }
-  /** A program: it has removed its instances for good, and waits for other members to stop using them. */
+  /** A program has removed its instances for good, and waits until other members stop using those instances. */
   | { readonly kind: "removed" };
 
 /**
@@ -34,7 +34,7 @@ export type DrainScope =
  */
 export type DrainState = "announcing" | "leased" | "kept";
 
-/** The ID of a run, or a symbol for one call of a program. */
+/** The ID of a run, or a symbol for one call of `drain` in a program. */
 type Owner = string | symbol;
 
 interface Drain {
@@ -51,9 +51,8 @@ interface Drain {
 export interface DrainDeps extends Pick<Host, "clock" | "timers"> {
   /** Throws TAGS_TOO_LARGE if a further drain would make the tags too large. */
   expectRoom(scope: DrainScope): void;
-  /** Sends the tags, and calls `done` when they have spread, or with the reason why they may not have. */
+  /** Sends the tags, and calls `done` when they have spread. `done` gets an error if the tags may not have spread. */
   announce(done: (error?: Error) => void): void;
-  /** Sends the tags if they have changed. */
   announceChanges(): void;
 }
 
@@ -104,7 +103,7 @@ export class Drains {
     });
   }
 
-  /** Adds the drain of a script that runs already, such as one of the agent's former process. Throws TAGS_TOO_LARGE. */
+  /** Adds the drain for a script that is already running, as after a restart of the agent. Throws TAGS_TOO_LARGE. */
   restore(owner: Owner, scope: DrainScope): void {
     this.add(owner, scope, "kept");
   }
@@ -132,7 +131,7 @@ export class Drains {
     this.deps.announceChanges();
   }
 
-  /** Ends a drain in any state. The caller announces that, together with the other results of its run. */
+  /** Ends a drain in any state. The calling code must announce the end, together with the run's other results. */
   end(owner: Owner): void {
     const drain = this.drains.get(owner);
     this.drains.delete(owner);

@@ -22,7 +22,7 @@ export class InstanceChecks {
     return this.watches.get(instanceKey(one))?.check;
   }
 
-  /** Returns the instance with its verdict. If it has moved, it may still have its former address. */
+  /** Returns the instance with its verdict. A moved instance can keep its old address until the new address works. */
   announcedOf(one: Declaration): AnnouncedInstance {
     const announced = this.watches.get(instanceKey(one))?.announced ?? toAnnounced(one);
     return { ...announced, maintenance: one.maintenance };
@@ -48,13 +48,12 @@ export class InstanceChecks {
     for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
   }
 
-  /** Makes the instances of a service, or all, prove their health again. */
+  /** Makes the instances of `service`, or of all services, pass their checks again. */
   checkAnew(occasion: Occasion, service?: string): void {
     for (const [key, { declaration }] of this.watches)
       if (service === undefined || declaration.service === service) this.checkOneAnew(occasion, key);
   }
 
-  /** Like `checkAnew`, for one instance. */
   checkOneAnew(occasion: Occasion, key: string): void {
     const watch = this.watches.get(key);
     if (watch !== undefined) this.watches.set(key, this.anew(watch, watch.declaration, occasion));
@@ -66,8 +65,8 @@ export class InstanceChecks {
   }
 
   /**
-   * An instance that was out of its pools loses its verdict, and stays out until it has passed. One that still serves
-   * keeps its verdict, because a script on all members would otherwise empty every pool.
+   * An instance that was out of its pools loses its verdict, and stays out until it passes its check. An instance that
+   * still serves keeps its verdict, because a script on all members would otherwise empty every pool.
    */
   private anew(watch: InstanceWatch, declaration: Declaration, occasion: Occasion): InstanceWatch {
     if (occasion === "after a script") {

@@ -8,7 +8,7 @@ import type { Scheduler } from "../view/restarts.ts";
 import { CheckPace } from "./check-pace.ts";
 import { type Declaration, type InstanceCheck, toAnnounced } from "./declaration.ts";
 
-/** The longest that the former address of an instance stands in for a new one that fails its check. */
+/** If an instance moves and its new address fails the check, the former address is announced for at most this long. */
 const handOverMsMax = 60_000;
 
 export interface WatchDeps extends Scheduler {
@@ -33,7 +33,7 @@ export class InstanceWatch {
   private readonly stopping = new AbortController();
   /** The verdict until the first result. */
   private firstVerdict: ServiceVerdict = "starting";
-  /** The same instance at its former address, which serves until this one does. */
+  /** The watch of the instance's former address. That address is announced until the new address is available. */
   private former: { readonly watch: InstanceWatch; readonly cancel: () => void } | undefined;
 
   /** `firstRise`: the passes in a row that the instance needs for its first verdict. */
@@ -76,8 +76,8 @@ export class InstanceWatch {
     }
     const watch = new InstanceWatch(next, this.deps);
     if (!hasMoved) watch.firstVerdict = this.verdict;
-    // The former address serves until the new one does, except for an attached program's instance. Only the program
-    // checks that instance, so a failure at the former address would go unnoticed.
+    // The former address stays in the pools until the new address is available. An attached program's instance is an
+    // exception: only the program checks it, so a failure at the former address would go unnoticed.
     const standIn = watch.serves || this.declaration.program !== undefined ? undefined : this.findStandIn();
     if (standIn !== this) this.stop();
     if (standIn !== undefined) watch.takeOverFrom(standIn);
@@ -116,7 +116,7 @@ export class InstanceWatch {
     return isAvailable({ health: this.verdict });
   }
 
-  /** Returns the watch that serves in place of a successor: this one, or else the one that stands in for this. */
+  /** Returns the watch to announce while the next watch starts: this watch if it serves, or else `former`. */
   private findStandIn(): InstanceWatch | undefined {
     return this.serves ? this : this.releaseFormer();
   }

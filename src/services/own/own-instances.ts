@@ -26,7 +26,7 @@ import type { WatchDeps } from "./instance-watch.ts";
 import { OwnUrls, type OwnUrlsDeps } from "./own-urls.ts";
 import { declaredIn, type Renames, type Restart, type Sources, withCrashed, withRestart } from "./sources.ts";
 
-/** New verdicts are batched for this long after a list is announced, because each new list costs its users a fetch. */
+/** New verdicts are batched for this long after a list is announced, because members must fetch each new list. */
 const gatherMs = 50;
 
 /** What operators, plugins and programs have set. It does not include the verdicts of checks, or drains. */
@@ -48,7 +48,7 @@ export class OwnInstances {
   readonly checks: InstanceChecks;
   readonly urls: OwnUrls;
   readonly drains: Drains;
-  /** The balancers of this agent, by the instance of their plugin. Call `announceChanges` after a change. */
+  /** The balancers of this agent, by plugin instance. Call `announceChanges` after a change. */
   readonly balancers = new Map<string, AnnouncedBalancer>();
   private readonly deps: OwnInstancesDeps;
   private current: OwnState;
@@ -133,7 +133,7 @@ export class OwnInstances {
     return this.declared.filter((one) => one.service === service && one.health && !one.check && !one.program).length;
   }
 
-  /** Returns the services that work now, and that this node only knows while a plugin or a program reports them. */
+  /** Returns the working services with an instance that exists only as long as a plugin or a program reports it. */
   reportedServices(): string[] {
     const { plugins, provided } = this.current.sources;
     const reported = new Set([...plugins.values(), provided].flat().map(instanceKey));
@@ -174,7 +174,7 @@ export class OwnInstances {
   }
 
   /**
-   * Checks a change, saves it, and then applies it. The caller announces it. If it throws TAGS_TOO_LARGE,
+   * Validates, saves and applies a change. The calling code must announce it. If this method throws TAGS_TOO_LARGE,
    * INVALID_OPTION or STATE_FILE_FAILED, nothing has changed.
    */
   change(parts: Partial<OwnState>, { mustSave = false, renames = new Map() as Renames } = {}): void {
@@ -189,19 +189,19 @@ export class OwnInstances {
     this.urls.set(this.declared);
   }
 
-  /** Call it before the restarted instance is declared. A deploy then counts it as old if its predecessor was old. */
+  /** Makes a deploy count a restarted instance as old if its predecessor was old. Call it before the declaration. */
   recordRestart(restart: Restart): void {
     this.change({ sources: withRestart(this.current.sources, restart) });
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.followRestart(restart);
   }
 
-  /** Call it when the instance of a crashed program is no longer declared. */
+  /** Reports a program's crash to running cutovers. Call it after the program's instance has been removed. */
   recordCrash(crashed: Pick<Declaration, "id" | "service">): void {
     for (const scope of this.drains.scopes)
       if (scope.kind === "cutover") scope.followCrash(crashed, this.declaredOf(crashed.service));
   }
 
-  /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while the node still sends them. */
+  /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while they are still being sent. */
   announce(): Promise<void> {
     return new Promise((resolve, reject) => this.announceThen((error) => (error ? reject(error) : resolve())));
   }
@@ -271,7 +271,7 @@ export class OwnInstances {
     }
   }
 
-  /** Without `done`, it sends the tags only if they have changed. Throws as `setTags` does. */
+  /** Without `done`, sends the tags only if they have changed. Throws as `setTags` does. */
   private publish(serf: Serf, done?: (error?: Error) => void): void {
     const before = this.announcement!;
     if (this.declared.some(({ url }) => url)) this.followPools({ ...serf.localMember, tags: this.tags });

@@ -1,4 +1,4 @@
-/** The URLs of a node's instances, and their results. Instances with the same URL share its requests. */
+/** Tests the URLs of a node's instances by HTTP. Instances with the same URL share one series of requests. */
 
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
@@ -30,7 +30,7 @@ export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, sign
 };
 
 export class OwnUrls {
-  /** Asks an attached program to request its URL. If the agent did that, a program could make it connect anywhere. */
+  /** Asks an attached program to request its URL. Otherwise a program could make the agent connect anywhere. */
   askProgram: ((one: Visited) => Promise<UrlResult | undefined>) | undefined;
   private readonly deps: OwnUrlsDeps;
   private readonly countsFromMs: number;
@@ -44,7 +44,6 @@ export class OwnUrls {
     this.countsFromMs = deps.clock.monotonicMs() + startMs;
   }
 
-  /** Starts to watch new URLs, and stops watching those that are not in `declared`. */
   set(declared: readonly Visited[]): void {
     const former = this.watches;
     this.watches = new Map();

@@ -1,8 +1,8 @@
 /**
  * The versions of this node's services, as deploys read and set them.
  *
- * A target decides whether it already has a version. The caller's lists can be stale, and only the target knows that a
- * script has failed since.
+ * Each target decides for itself whether it already has a deploy's version. The caller's lists of instances can be
+ * stale, and only the target knows whether a script has failed in the meantime.
  */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
@@ -12,13 +12,12 @@ import { type Beside, type Deployed, type Frontend, judgedOf, versionsIn } from 
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 
-/** The part of a run that versions depend on. */
 interface Run {
   /** The name of the handler. */
   readonly name: string;
   /** Empty if the run is not signed. */
   readonly signer: string;
-  /** Set if the run is a deploy. `former` is the last version that is known to have run before it. */
+  /** Set if the run is a deploy. `former` is the last version that is known to have run before the deploy. */
   readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
   /** The node did not have the service before this deploy. */
   readonly isFirst?: boolean | undefined;
@@ -59,7 +58,7 @@ export class OwnVersions {
     return this.instances.state.sources.deployed.flatMap((one) => (one.handler === handler ? one.service : []));
   }
 
-  /** Whether a deploy can skip this node. A version that another handler has set does not count, as its work differs. */
+  /** Whether a deploy can skip this node. Not if another handler, whose script differs, has set the version. */
   isHealthyWith(service: string, version: string, handler: string): boolean {
     if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;
     const instances = this.instances.of(service);
@@ -69,9 +68,9 @@ export class OwnVersions {
   }
 
   /**
-   * Marks the versions that a run can change as unknown. Call it before the script starts, and when a run that had
-   * succeeded fails after all. If saving fails for a version that was known, it throws as `confirm` does. With
-   * `sparesOld`, existing instances keep their version. `formerPools` and `formerUrls` replace the last deploy's.
+   * Marks the versions that a run can change as unknown. Call it before the script starts, and when a successful run
+   * fails after all. Throws like `confirm` if a known version cannot be saved as unknown. With `sparesOld`, existing
+   * instances keep their version. `formerPools` and `formerUrls` replace the values from the last deploy.
    */
   doubt(run: Run, { sparesOld = false, ...former }: { sparesOld?: boolean } & Former = {}): void {
     if (this.isProtectedFrom(run)) return;
@@ -95,7 +94,7 @@ export class OwnVersions {
     }
   }
 
-  /** Notes the version of a successful deploy. Returns a remark, or "". Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
+  /** Saves the version of a successful deploy. Returns a remark, or "". Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
   confirm(run: Run): string {
     const { deploy, name: handler } = run;
     if (this.isProtectedFrom(run)) return "its version stays, because only a signed deploy can change that";
@@ -164,8 +163,8 @@ export class OwnVersions {
   }
 
   /**
-   * Whether a deploy must leave the version as it is: the deploy is unsigned, and another handler, which has signers,
-   * has set the version. The deploy's script still runs.
+   * Whether the recorded version is protected from this deploy. It is if the deploy is unsigned, and the version was
+   * set by another handler that has signers. The deploy's script still runs.
    */
   private isProtectedFrom({ deploy, name, signer }: Run): boolean {
     const last = deploy && this.lastDeploy(deploy.service);

@@ -5,7 +5,7 @@ import { system } from "../../host/system.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
 import { awaitTurn } from "./turns.ts";
 
-/** Checks an instance at the address that clients get, so that one that listens only on loopback counts as down. */
+/** Checks an instance at its announced address, so that a server that listens only on loopback counts as down. */
 export async function probeInstance(
   one: Declaration,
   signal: AbortSignal,

@@ -2,7 +2,7 @@ import { SerfError } from "../../base/errors.ts";
 
 /**
  * Converts a program's declaration of an instance to a string for `readService`. Throws INVALID_OPTION if JSON
- * would drop its check or a part of that, because the instance would then count as healthy without a test.
+ * would drop all or part of the check, because the instance would then count as healthy without a test.
  */
 export function serviceToText(given: unknown): string {
   if (typeof given === "string") return given;

@@ -1,4 +1,4 @@
-/** Where a node's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
+/** Where a node's instances come from. Each change returns a new value, so a refused change leaves no trace. */
 
 import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
@@ -32,7 +32,7 @@ export interface Sources {
   readonly crashed: readonly Pick<Declaration, "service" | "port">[];
 }
 
-/** An instance as a plugin gives it. Its other fields are not checked yet. */
+/** An instance as a plugin gives it. It also has the fields of a declaration, which are not validated yet. */
 export type PluginInstance = Pick<Declaration, "health"> & {
   readonly port?: number;
   readonly formerId?: string | undefined;
@@ -90,8 +90,8 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   const owner = otherOwners(sources).get(key);
   const isKnown = registered.delete(key);
   const isLast = !declaredIn({ ...sources, registered }).some(({ service }) => service === choice.service);
-  // Removing the last instance also deletes the service's deploy record. While a deploy has not succeeded, that takes
-  // a second call, because the first one may come from the deploy's own script.
+  // Removing the last instance also deletes the service's deploy record. If the deploy has not succeeded, only
+  // a second call deletes the record, because the first call may come from the deploy's own script.
   const isRetired = ({ service, isInDoubt }: Deployed) =>
     service === choice.service && isLast && !(isInDoubt && isKnown);
   const deployed = sources.deployed.filter((one) => !isRetired(one));
@@ -116,8 +116,8 @@ export function withDeployed(sources: Sources, last: Deployed): Sources {
 }
 
 /**
- * Adds the services of the `ended` instances to `crashed`. Removes each service that has an instance, or that was
- * deployed: a deployed service gets the placeholder "missing" instead.
+ * Adds the services of the `ended` instances to `crashed`. Drops from `crashed` each service that has an instance or
+ * was deployed. A deployed service gets the placeholder "missing" instead.
  */
 export function withCrashed(sources: Sources, ended: Sources["crashed"]): Sources {
   if (sources.crashed.length + ended.length === 0) return sources;
@@ -139,7 +139,7 @@ export function afterRestart(ids: readonly string[], { formerId, id }: Restart):
   return ids.includes(formerId) && ids.length < 2 * instancesMax ? [...ids, id] : [...ids];
 }
 
-/** Begins the maintenance of the chosen instances. Without a reason, it ends their maintenance. */
+/** Begins the maintenance of the chosen instances. If `reason` is undefined, ends their maintenance. */
 export function withMaintenance(sources: Sources, choice: InstanceChoice, reason: string | undefined): Sources {
   const { service, id } = choice;
   const known = [...declaredIn(sources), ...sources.maintenance];

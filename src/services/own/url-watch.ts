@@ -1,4 +1,4 @@
-/** Requests one URL again and again, from its creation until `stop`, and decides when a failure counts. */
+/** Requests one URL repeatedly until `stop` is called, and decides when a failure has lasted long enough to count. */
 
 import { isDeepStrictEqual } from "node:util";
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
@@ -35,7 +35,7 @@ export class UrlWatch {
     void this.request();
   }
 
-  /** Resolves to the answer to a request that begins after the call. It does not wait for a failure to count. */
+  /** Resolves to the answer to a request that begins after the call. Returns even a failure that does not count yet. */
   request(): Promise<UrlResult> {
     if (this.running === undefined) {
       this.running = this.requestNow();
@@ -70,7 +70,7 @@ export class UrlWatch {
     return answer;
   }
 
-  /** Stores a result. A site that is down presents no certificate, so the last one is kept: it can still expire. */
+  /** Stores a result. A site that is down presents no certificate, so the last certificate is kept: it can expire. */
   private record(answer: UrlResult): void {
     const { certificate } = this.result ?? {};
     const result = { ...answer, ...(certificate && !answer.certificate && { certificate }) };

@@ -9,14 +9,14 @@ import { listBytesMax, readList } from "../instance-list.ts";
 
 export const attachService = "attach";
 export const messageBytesMax = 2 * listBytesMax;
-/** A program repeats its report this often, which shows that it is not frozen. */
+/** A program repeats its report this often, to show the agent that the program is not frozen. */
 export const reportEveryMs = 1_000;
 export const resultLengthMax = 600;
 const originLengthMax = 64;
 /** A program that leaves aborts its channel with this reason. */
 export const leaveReason = "it stops";
 
-/** The last result of a check that the program runs. The agent shares its clock, so the times are comparable. */
+/** The last result of a check that the program runs. Program and agent share one clock, so times are comparable. */
 export interface ReportedCheck {
   readonly result: string;
   /** The last change of the verdict, in milliseconds since 1970, or 0. */
@@ -38,21 +38,21 @@ export interface ReportedVisit {
 export interface ReportedInstance extends AnnouncedInstance {
   readonly lastCheck?: ReportedCheck | undefined;
   readonly lastVisit?: ReportedVisit | undefined;
-  /** See `Worker.origin`. Only an instance with a random ID has it, until its drain is asked for. */
+  /** See `Worker.origin`. Set only for an instance with a random ID, and only until the program starts its drain. */
   readonly origin?: string | undefined;
 }
 
 /** The agent's message to a program. It is sent when the program attaches, and again whenever a field changes. */
 export interface Greeting {
   readonly name: string;
-  /** The address that the agent advertises, and the one on which it listens. */
+  /** The address that the agent advertises, and the address on which the agent listens. */
   readonly address: string;
   readonly listensOn: string;
   /** Why the agent has refused instances of the program's last report. */
   readonly problems: readonly string[];
   /** The agent increments this to make the program run its checks now, because a run waits for new results. */
   readonly checkRound: number;
-  /** The agent changes this to make the program request its URLs now. Absent until the first time. */
+  /** The agent changes this to make the program request its URLs now. Absent until the agent first does so. */
   readonly visitRound?: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The agent's side of programs that attach to it with the option `agent`. While a program's channel is open, the agent
- * treats its instances as its own, so maintenance, drains and versions need no special case. Programs run the checks.
+ * The agent's side of programs that attach to it with the option `agent`. An attached program's instances count as the
+ * agent's own, so maintenance, drains and versions need no special case. Programs run the checks.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -34,10 +34,10 @@ import { Visits } from "./visits.ts";
 const programsMax = 256;
 /**
  * A program counts as frozen after more timer ticks than this without a report. The agent counts ticks and not time,
- * so that its own pause does not make its programs look frozen.
+ * so that programs do not look frozen when the agent itself was paused.
  */
 const silentTurnsMax = 4;
-/** How long an ended program stays in the member lists, so that members that call it see its failure first. */
+/** How long an ended program stays in the member lists, so that its callers see it fail before it disappears. */
 const forgetMs = 5_000;
 const namedProblemsMax = 3;
 
@@ -48,7 +48,7 @@ export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "t
   >;
   isOwnAddress(address: string): boolean;
   listensOn(): string;
-  /** Saves the instances for the agent's next process. Called when more than their verdicts has changed. */
+  /** Saves the instances for the agent's next process. Not called if only verdicts have changed. */
   save(instances: readonly AnnouncedInstance[]): void;
 }
 
@@ -263,7 +263,7 @@ export class AttachedPrograms {
     const { checkRound } = this;
     const { problems, visitRound } = program;
     const greeting = { name, address, listensOn: this.deps.listensOn(), problems, checkRound, visitRound };
-    // A program that does not read must not fill the agent's memory.
+    // Sends nothing while a greeting is unsent, so that a program that does not read cannot fill the agent's memory.
     if (isDeepStrictEqual(greeting, program.greeting) || program.channel?.pendingBytes !== 0) return;
     program.greeting = greeting;
     program.channel.send(encodeAttachMessage(greeting));
@@ -287,7 +287,7 @@ export class AttachedPrograms {
     }
   }
 
-  /** Prunes an ended program from the member lists after a delay. It cannot return: its next process has a new name. */
+  /** Prunes an ended program from the member lists after a delay. A restarted program always has a new name. */
   private forgetLater(name: string): void {
     if (this.serf === undefined || this.forgetting.has(name)) return;
     const forget = (): void => {

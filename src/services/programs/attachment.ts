@@ -1,4 +1,4 @@
-/** A program's side of the option `agent`: finds the local agent, joins through it, and keeps one channel to it. */
+/** A program's side of the option `agent`: finds the local agent, joins through it, and keeps a channel to it open. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -31,7 +31,7 @@ export interface AgentPlace {
   candidates(): readonly Endpoint[];
   /** Moves the node's sockets to this address, and resolves to their port. Absent if the program has chosen its address. */
   readonly listenOn?: ((address: string) => Promise<number>) | undefined;
-  /** Tells the operator of a program without a logger why it has no instances. */
+  /** Warns the operator that the program's instances are not announced, and why. Set if the program has no logger. */
   readonly warn?: ((text: string) => void) | undefined;
 }
 
@@ -41,14 +41,14 @@ export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
   readonly serf: Serf;
   readonly place: AgentPlace;
   instances(): readonly ReportedInstance[];
-  /** Runs the checks. Called on the agent's first greeting, when its address changes, and when it asks for results. */
+  /** Runs the checks. Called when the agent first greets, changes its address, or asks for new results. */
   checkNow(): void;
   /** Requests the URLs of the instances now, because the agent waits for new results. */
   visitNow(round: number): void;
 }
 
 export class Attachment {
-  /** The last greeting. It stays while the agent restarts. */
+  /** The agent's last greeting. It is kept while the agent restarts. */
   agent: Greeting | undefined;
   /** Resolves when the first attempt has begun to join, or has failed. */
   readonly tried: Promise<void>;
@@ -83,7 +83,7 @@ export class Attachment {
     this.setTimer(reportEveryMs, () => this.report());
   }
 
-  /** Closes the channel, so the agent removes the instances. A shutdown without a leave counts as a crash there. */
+  /** Closes the channel, so the agent removes the instances. To the agent, a shutdown without a leave is a crash. */
   stop(): void {
     this.isStopped = true;
     this.timer?.cancel();
@@ -108,7 +108,7 @@ export class Attachment {
       channel.abort(problem);
       if (this.channel === channel) this.retry(problem);
     };
-    // The program does not know the agent's name yet.
+    // The name is empty, because the program does not know the agent's name yet.
     const channel = this.deps.serf.memberlist.channels.open({ ...endpoint, name: "" }, attachService, {
       messageBytesMax,
       opened: () => {
@@ -134,7 +134,7 @@ export class Attachment {
     this.channel = channel;
   }
 
-  /** Applies a greeting. The node listens on its agent's address, so it exposes the cluster to no other network. */
+  /** Applies a greeting. The node listens where its agent does, so that the cluster is exposed to no other network. */
   private async follow(greeting: Greeting): Promise<void> {
     const { checkNow, logger, place, serf, visitNow } = this.deps;
     const { agent: before } = this;
@@ -153,7 +153,7 @@ export class Attachment {
     if (visitRound !== undefined && visitRound !== before?.visitRound) visitNow(visitRound);
   }
 
-  /** A node that attaches again joins again: the agent may be alone after its restart, or have removed this member. */
+  /** Joins through the agent at each attachment: a restarted agent may be alone, or may have removed this member. */
   private async join(endpoint: Endpoint): Promise<void> {
     const { logger, serf } = this.deps;
     const joined = new Promise<void>((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** An agent can ask an attached program to request its own URLs. This module waits for the results. */
+/** An agent can ask an attached program to request the program's URLs. This module waits for the results. */
 
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import type { Host } from "../../base/host.ts";
@@ -24,7 +24,7 @@ export class Visits {
     this.host = host;
   }
 
-  /** Rounds follow the wall clock, so that a restarted agent repeats no number that its programs have already seen. */
+  /** Round numbers come from the wall clock, so that a restarted agent repeats no number that programs have seen. */
   nextRound(): number {
     this.lastRound = Math.max(this.lastRound + 1, Math.floor(this.host.clock.wallMs()));
     return this.lastRound;

@@ -1,4 +1,4 @@
-/** A node's one view of the instances in its cluster. It fetches members' lists only while they are in use. */
+/** A node's one view of the instances in its cluster. Members' lists are fetched only while code needs them. */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance, KnownInstances } from "../../base/cluster/service-instance.ts";
@@ -29,7 +29,7 @@ export class Catalog {
   private readonly lists: MemberLists;
   private readonly restarts: Restarts<CatalogMember>;
   private readonly machines: UnreachableMachines;
-  /** The members as pools see them. While no `follow` is active, only those that differ from the member list. */
+  /** The members as pools see them. While no `follow` is active, only members that differ from the member list. */
   private readonly pooled = new Map<string, CatalogMember>();
   private readonly listeners = new Set<(name: string) => void>();
   private readers = 0;
@@ -66,7 +66,7 @@ export class Catalog {
     for (const { name } of serf.members()) this.receiveChange(name);
   }
 
-  /** Keeps all lists current until the returned function is called, once. */
+  /** Keeps all members' lists of instances current until the returned function is called. Call that function once. */
   follow(): () => void {
     if (this.readers++ === 0)
       for (const member of this.serf.members()) this.pooled.set(member.name, this.inPools(member));
@@ -102,12 +102,12 @@ export class Catalog {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Returns a member for pools: during a restart of its agent, it is as before. */
+  /** Returns a member as pools see it. While the member's agent restarts, that is its state from before the restart. */
   inPools(member: SerfMember): CatalogMember {
     return this.pooled.get(member.name) ?? member;
   }
 
-  /** Returns a member for listings: with its true state, and a mark on the instances that pools keep despite it. */
+  /** Returns a member for listings, with its true state. `kept` marks unavailable instances that pools still use. */
   describe(member: SerfMember): CatalogMember {
     const listed = this.withList(member);
     if (!this.restarts.has(member.name) && member.status !== "failed") return listed;
@@ -146,8 +146,8 @@ export class Catalog {
   }
 
   /**
-   * Whether an agent has crashed while its programs keep running. If it restarts before it is marked as failed, the
-   * crash shows in a program's instance that was available and is "starting" again.
+   * Whether an agent has crashed while its programs keep running. The agent may restart before it is marked as failed.
+   * The sign of the crash is then that a program's instance was available and is "starting" again.
    */
   private hasCrashed({ instances = [], status }: CatalogMember, before: CatalogMember): boolean {
     if (before.status !== "alive" || !this.hasLivingProgram(before)) return false;
@@ -157,7 +157,7 @@ export class Catalog {
     return status === "failed" || (status === "alive" && instances.some(isAwaited));
   }
 
-  /** Removes an ended program's instances from the pools if its agent is restarting, and so cannot report the end. */
+  /** Removes an ended program's instances from the pools if its agent is restarting and cannot announce that itself. */
   private reviewAgentOf(program: string): void {
     for (const before of this.restarts.all) {
       if (!before.instances?.some((one) => one.program === program)) continue;
@@ -195,8 +195,8 @@ export class Catalog {
   }
 
   /**
-   * Returns the member for pools. While its list is being fetched, it keeps its previous instances, because tags lack
-   * weights. A member that had failed stays failed meanwhile, because its list from before the failure is stale.
+   * Returns the member for pools. While its list is being fetched, the member keeps its previous instances, because
+   * tags lack weights. A member that had failed stays failed meanwhile, because its list predates the failure.
    */
   private show(member: CatalogMember, before: CatalogMember | undefined): CatalogMember {
     const isAwaited = member.outdated === "" && this.lists.isAwaited(member.name) && this.readers > 0;

@@ -1,13 +1,13 @@
 /**
  * Decides which failed members stay in a pool. A leave, a failed check or a refused connection proves that a member is
- * out of service. Silence may be a problem of the observing node, and probably is if most of a pool falls silent.
+ * out of service. Silence proves nothing: if most of a pool falls silent, the fault is probably at the observing node.
  */
 
 /** A failed member that was in the pool. */
 export interface Absentee {
-  /** The member is given up, such as when its host refuses connections to the agent's port. */
+  /** The member is considered dead, for example because its host refuses connections to the agent's port. */
   readonly isGone: boolean;
-  /** Its service accepts connections from this node. */
+  /** The member's service accepts connections from this node. */
   readonly answers: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Finds the addresses of other members' instances that lead to something else on this machine. */
+/** Finds other members' instances whose addresses would lead to this machine or its containers instead. */
 
 import type { Host, Timer } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -16,13 +16,13 @@ export interface OwnNetworks {
 interface Deps extends Pick<Host, "timers" | "logger"> {
   readonly networks: OwnNetworks | undefined;
   ownAddress(): string;
-  /** Called when this machine's networks have changed, so that the instances of this member are judged again. */
+  /** Called when this machine's networks have changed, so that the addresses of the member `name` are tested again. */
   changed(name: string): void;
 }
 
 export class ForeignAddresses {
   private readonly deps: Deps;
-  /** The members with an instance at an address other than their own. True if a warning about it has been logged. */
+  /** The members with an instance at an address that is not the member's. The value: whether a warning was logged. */
   private readonly watched = new Map<string, boolean>();
   private timer: Timer | undefined;
 
@@ -36,7 +36,7 @@ export class ForeignAddresses {
     return !isNeighbour && (isLocalAddress(address) || this.deps.networks?.hides(address, owner) === true);
   }
 
-  /** Returns the member as this machine's pools may use it. */
+  /** Returns the member without the instances whose addresses would reach this machine or its containers. */
   withoutMisleading<M extends ServiceProvider>(member: M): M {
     const { instances = [], name } = member;
     const elsewhere = instances.filter(({ address = member.address }) => address !== member.address);
@@ -68,7 +68,7 @@ export class ForeignAddresses {
     this.timer = undefined;
   }
 
-  /** Polls this machine's networks, because Docker can create one at any time. */
+  /** Polls this machine's networks, because Docker can create a network at any time. */
   private refresh(): void {
     const { changed, networks, timers } = this.deps;
     if (networks === undefined) return;

@@ -15,7 +15,7 @@ const retryMsMax = 10_000;
 
 interface Entry {
   member: SerfMember;
-  /** The last list that has arrived. A failure does not remove it. */
+  /** The last list that has arrived. A failed fetch does not remove this list. */
   list?: FetchedList;
   /** Why the last fetch has failed. */
   problem: string;
@@ -26,7 +26,7 @@ interface Entry {
 interface Deps extends Pick<Host, "timers" | "logger"> {
   fetch(owner: SerfMember, done: (list: Checked<FetchedList>) => void): void;
   isWanted(): boolean;
-  /** A fetch has ended. */
+  /** Called when a fetch of the member's list has ended. */
   changed(name: string): void;
 }
 
@@ -99,8 +99,8 @@ export class MemberLists {
   }
 
   /**
-   * Handles the result of a fetch. The list can be newer than the hash in the member's tag. Unless the tag catches up,
-   * the list is fetched again, because the owner may have returned to the earlier list.
+   * Handles the result of a fetch. The list can be newer than the hash in the member's tag. If the tag keeps the old
+   * hash, the list is fetched again, because the member may have returned to its earlier list.
    */
   private receive(entry: Entry, asked: SerfMember, result: Checked<FetchedList>): void {
     const { timers, logger, changed } = this.deps;

@@ -38,7 +38,7 @@ export class Restarts<M extends ServiceProvider> {
     return this.restarts.has(name);
   }
 
-  /** Like `show`, and begins a restart that the member announces. */
+  /** Like `show`. If the member announces a restart, also records its present state for the time of the restart. */
   follow(member: M): M {
     const shown = this.show(member);
     if (member.status === "alive" && isRestarting(member)) this.begin(shown);
@@ -64,7 +64,7 @@ export class Restarts<M extends ServiceProvider> {
     this.restarts.set(before.name, { before, cancel });
   }
 
-  /** Replaces what is shown during a restart that is under way. Its time limit is not reset. */
+  /** Replaces the member's state that pools see during its restart. Does not reset the restart's time limit. */
   amend(before: M): void {
     this.restarts.set(before.name, { ...this.restarts.get(before.name)!, before });
   }
@@ -79,7 +79,7 @@ export class Restarts<M extends ServiceProvider> {
   }
 }
 
-/** An instance that was available, or a node that was down, stays so until the first result of the new process. */
+/** Until the restarted agent has check results, an available instance stays available, and a down node stays down. */
 function withFormerVerdicts<M extends ServiceProvider>(member: M, before: M): M {
   const placeOf = (one: ListedInstance) => `${instanceKey(one)} ${one.address} ${one.port}`;
   const available = new Set(servicesOf(before).filter(isAvailable).map(placeOf));

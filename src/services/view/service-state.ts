@@ -38,7 +38,7 @@ export function judgeService(instances: readonly ListedInstance[], sites: readon
   return { kind: isUnknown ? "unknown" : "up" };
 }
 
-/** "check fails on web-1, agent failed on web-2" */
+/** Returns a text such as "check fails on web-1, agent failed on web-2" */
 function describeInstances(instances: readonly ListedInstance[]): string {
   const standingOf = (one: ListedInstance) =>
     one.why === "down" && isPlaceholder(one) ? "none runs" : (standings[one.why] ?? one.why);

@@ -25,7 +25,6 @@ export type PoolsOf = (member: Member) => readonly (readonly [pool: string, serv
 export const availableServices: PoolsOf = (member) =>
   servicesOf(member).flatMap((one) => (isAvailable(one) ? [[one.service, one] as const] : []));
 
-/** The parts of a plugin's context that `SilentMembers` needs. */
 interface Surroundings {
   readonly options: { readonly keepSilent: boolean };
   readonly scheduler: Scheduler;
@@ -52,13 +51,13 @@ const serviceTimeoutMs = 2_000;
 const testsAtOnce = 64;
 /** The longest that a plugin delays its first file or answer for connection tests. Later results update the pools. */
 const settleMsMax = 3_000;
-/** A member is given up this long after its failure or its last answer. Another machine may get its address. */
+/** Pools drop a member this long after its failure or last answer, because another machine may get its address. */
 const forgetMs = 10 * 60_000;
 
 interface Failure {
   /** The failed member, with its status set back to "alive". */
   readonly member: Member;
-  /** The member is known only from before this node's restart. If its agent is reachable, it is in another cluster. */
+  /** Known only from before this node's restart. If such a member's agent is reachable, it is in another cluster. */
   readonly isUnmet: boolean;
   readonly memberships: Map<string, PoolMembership>;
   isGone: boolean;
@@ -93,7 +92,7 @@ export class SilentMembers {
     if (context.options.keepSilent) known.onChange(() => this.review());
   }
 
-  /** Returns the failed members that stay in a pool, as they were alive, with the instances that answer. */
+  /** Returns the failed members that stay in a pool, with the status "alive" and only the instances that answer. */
   failOpenIn(pool: string): readonly Member[] {
     return [...(this.failOpen.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
   }
@@ -106,18 +105,18 @@ export class SilentMembers {
       .map((one) => withAnswering(one, ({ service }) => this.failOpen.get(service)?.has(one) === true));
   }
 
-  /** For the status of the plugin. Empty if no member is kept. */
+  /** A line for the plugin's status. Empty if the pools keep no failed member. */
   get note(): string {
     const { size } = this.known.failOpenNames;
     return size === 0 ? "" : `keeps ${plural(size, "failed member")} whose service answers`;
   }
 
-  /** Calls `listener` when a test has changed the fail-open members. */
+  /** Calls `listener` when a connection test has changed which failed members stay in the pools. */
   onChange(listener: () => void): void {
     this.listeners.push(listener);
   }
 
-  /** Waits a moment for the first test of each doubted member. Call it before the first use, and if pools are added. */
+  /** Waits briefly for the connection tests of failed members. Call it before first use, and if pools are added. */
   async settle(): Promise<void> {
     if (this.context.options.keepSilent) this.review();
     if (this.testing.size === 0) return;
@@ -159,7 +158,7 @@ export class SilentMembers {
     this.testLater();
   }
 
-  /** Returns the pool memberships by pool and member. */
+  /** Returns the endpoints of the failed members, by pool and then by member. */
   private findAbsentees(justFailed: ReadonlySet<Failure>): ReadonlyMap<string, ReadonlyMap<Failure, PoolMembership[]>> {
     const absentees = new Map<string, Map<Failure, PoolMembership[]>>();
     for (const failure of this.failures.values()) {
@@ -243,7 +242,7 @@ export class SilentMembers {
         this.testing.delete(membership);
         open -= 1;
         hasNews ||= hasChanged;
-        // A review reads all pool memberships. So if there are many to test, it runs only once, after the whole batch.
+        // A review reads all memberships. So if many must be tested, the review runs only once, after the whole batch.
         if (hasNews && (open === 0 || this.doubted.size <= testsAtOnce)) this.reviewAfterTest();
       });
       this.testing.set(membership, done);
@@ -269,7 +268,7 @@ export class SilentMembers {
     const pools = this.context.pools!;
     const result = await pools.connect(address, port, agentTimeoutMs);
     if (result !== "refused") return isUnmet && result === "accepted";
-    // The refusal may come from this machine's firewall. In that case, a connection to this agent is refused too.
+    // The refusal may come from this machine's firewall. Then a connection to this node's own port is refused too.
     const self = this.known.self();
     return (await pools.connect(self.address, self.port, agentTimeoutMs)) !== "refused";
   }
@@ -280,7 +279,7 @@ export class SilentMembers {
   }
 }
 
-/** A member that has just failed counts as answering until its test, so that the pool has no gap. */
+/** A member that has just failed counts as answering until it is tested, so that it does not briefly leave the pool. */
 function membershipOf(failure: Failure, { address, port }: Endpoint, hasJustFailed: boolean): PoolMembership {
   const key = formatEndpoint({ address, port });
   const membership = failure.memberships.get(key) ?? {

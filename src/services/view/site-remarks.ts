@@ -44,7 +44,7 @@ export function withAdvice({ kind, text }: SiteRemark): string {
   return kind === "works" || kind === "redirects" ? `${text}.` : `${text}. ${siteAdvice[kind]}`;
 }
 
-/** Returns the field for a JSON answer, which is absent without a URL. Pass all instances of a service. */
+/** Returns the field `sites` of a JSON answer, or `{}` if no instance has a URL. Pass all instances of a service. */
 export function reportSites(instances: readonly ListedInstance[], nowMs: number): { sites?: ReportedSite[] } {
   const sites = judgeSites(instances, nowMs).map((site) => ({ ...site, messages: remarksOn(site).map(withAdvice) }));
   return sites.length === 0 ? {} : { sites };

@@ -1,4 +1,4 @@
-/** Judges each URL by what the live members see. The doctor, the dashboard, alerts and deploys all use this. Pure. */
+/** Decides from live members' reports whether each URL works, for the doctor, dashboard, alerts and deploys. Pure. */
 
 import type { ListedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
@@ -19,7 +19,7 @@ export interface Site {
   readonly service: string;
   readonly url: string;
   readonly state: SiteState;
-  /** All its instances are in maintenance or drained, so a failure is only a note. */
+  /** All instances of the site are in maintenance or drained, so a failure is not an outage. */
   readonly isResting: boolean;
   /** The results that count: one for each member, sorted by name. */
   readonly sightings: readonly Sighting[];
@@ -39,7 +39,7 @@ export function judgeSites(instances: readonly ListedInstance[], nowMs: number):
   return [...groups.keys()].sort().map((key) => judgeSite(groups.get(key)!, nowMs));
 }
 
-/** "HTTP 502 on web-1, web-2; connection refused on web-3" */
+/** Returns a text such as "HTTP 502 on web-1, web-2; connection refused on web-3" */
 export function describeSightings({ sightings }: Pick<Site, "sightings">, state: UrlResult["state"]): string {
   const chosen = sightings.filter((one) => one.state === state);
   const answers = [...new Set(chosen.map(({ answer }) => answer))].slice(0, namedMembersMax);
@@ -56,7 +56,7 @@ function judgeSite(instances: readonly ListedInstance[], nowMs: number): Site {
   const byNode = new Map<string, Sighting>();
   for (const one of instances) {
     const { node, urlResult } = one;
-    // Ignores a failure from an instance that is out of its pools: it may date from when all instances were out.
+    // Ignores a failure from an instance that is out of its pools. The result may date from when all were out.
     const mayBeStale = urlResult?.state === "fails" && isResting(one) && !areAllResting;
     if (urlResult === undefined || mayBeStale || byNode.get(node)?.state === "works") continue;
     byNode.set(node, { node, ...urlResult });
@@ -74,8 +74,8 @@ function stateOf(sightings: readonly Sighting[]): SiteState {
 }
 
 /**
- * Returns the most urgent certificate. A member for which the site fails reports the last certificate that it saw. That
- * may have been renewed since, so it counts only if the site fails for all members.
+ * Returns the most urgent certificate. A member for which the site fails reports the last certificate that it saw.
+ * That certificate may have been renewed in the meantime, so it counts only if the site fails for all members.
  */
 function judgeCertificates(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
   const current = sightings.filter(({ state }) => state !== "fails");

@@ -1,6 +1,6 @@
 /**
  * When an agent fails, tests whether its whole machine is unreachable, and then treats the programs there as failed.
- * Gossip would need minutes to mark dozens of programs as failed. The verdict only affects this node's pools, calls and
+ * Gossip would need minutes to mark dozens of programs as failed. The verdict affects only this node's pools, calls and
  * streams, so a wrong verdict marks no member as failed in the cluster.
  */
 

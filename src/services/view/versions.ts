@@ -1,14 +1,14 @@
-/** Which versions of a service run. A version is the tag `version` of an instance, never that of its member. */
+/** Which versions of a service run. A version is the tag `version` of an instance, never the tag of its member. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { lacksList } from "../../base/cluster/services.ts";
 import { plural } from "../../base/text/plural.ts";
 import { listServices, type ServiceProvider } from "../instances.ts";
 
-/** The most common version comes first. Instances without one have "". */
+/** A service's instances by version, the most common version first. Instances without a version are under "". */
 type Versions = readonly (readonly [version: string, instances: readonly ListedInstance[]])[];
 
-/** Returns the services of which an instance has a version. Only live members with known instances count. */
+/** Groups the known instances of live members by service and version. Omits services that have no version at all. */
 export function countVersions(members: readonly ServiceProvider[]): ReadonlyMap<string, Versions> {
   const services = new Map<string, Map<string, ListedInstance[]>>();
   for (const instance of listServices(members.filter((one) => one.status === "alive" && !lacksList(one)))) {

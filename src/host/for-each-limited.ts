@@ -1,6 +1,6 @@
 /**
- * Calls `work` for the items in order, with at most `atOnceMax` calls under way. If a call fails, it rejects once all
- * calls have ended, so that no work outlasts the result.
+ * Calls `work` for the items in order, with at most `atOnceMax` calls under way. If a call fails, the returned promise
+ * rejects only after all calls have ended, so that no work goes on in the background.
  */
 export async function forEachLimited<T>(
   items: readonly T[],

@@ -75,7 +75,7 @@ export function singleLineLogger(logger: Logger): Logger {
 
 const warned = new Set<string>();
 
-/** Returns undefined if the call fails. Also handles a rejected promise. */
+/** Runs `call`. If it throws, warns and returns undefined. Also warns if `call` returns a promise that rejects. */
 function guard<T>(what: "logger" | "metrics", call: () => T): T | undefined {
   try {
     const result = call();

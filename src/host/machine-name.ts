@@ -1,6 +1,6 @@
 /**
  * Decides which of the nodes on one machine uses the host name as its node name. That node listens on a local socket
- * that only one process can bind, and the other nodes detect it there.
+ * that only one process can bind. The other nodes find the socket in use, and so know that the name is taken.
  */
 
 import { connect, createServer, type ListenOptions, type Server, type Socket } from "node:net";
@@ -38,8 +38,8 @@ export async function chooseName(
 }
 
 /**
- * Listens on behalf of an agent that is named after the host. `chooseName` in another process sends its seeds, and gets
- * the answer whether one of them is in the agent's cluster. Resolves to a function that stops listening.
+ * Listens on behalf of an agent that is named after the host. `chooseName` in another process sends a new node's seeds.
+ * The answer says whether one of the seeds is in the agent's cluster. Resolves to a function that stops listening.
  */
 export async function holdNameForAgent(isInCluster: (seed: string) => boolean): Promise<() => Promise<void>> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {

@@ -14,16 +14,14 @@ import { nodeTimers } from "./node-timers.ts";
 export interface NodeHostOptions {
   /** An IP address of this machine, "0.0.0.0" for all IPv4 addresses, or "::" for all IPv4 and IPv6 addresses. */
   readonly bindAddress: string;
-  /** The port for UDP and TCP. 0 selects one that is free for both, which `transport.bound` then contains. */
+  /** The port for UDP and TCP. 0 selects a port that is free for both. `transport.bound` has the selected port. */
   readonly bindPort: number;
   /** Receives each message as one line. Line feeds and other control characters in the names of peers are escaped. */
   readonly logger?: Logger | MethodLogger;
   readonly metrics?: Metrics;
   /** The size of the kernel's buffer for received packets. Default: 2 MiB, as in HashiCorp Serf. */
   readonly udpReceiveBufferBytes?: number;
-  /**
-   * The number of incoming streams that can be open at once. Default: 1,024. Further streams are closed immediately.
-   */
+  /** The most incoming streams that can be open at once. Further streams are closed immediately. Default: 1,024. */
   readonly acceptedStreamsMax?: number;
   /**
    * True to give each sender a share when more packets arrive than can be processed. Packets beyond the share are

@@ -4,20 +4,19 @@ import type { Timer, Timers } from "../base/host.ts";
 const nodeDelayMsMax = 2 ** 31 - 1;
 
 /**
- * In one turn of the event loop, due timers without a delay get this much time, and then timers with a delay get the
- * same. After that, Node reads the packets that are waiting.
+ * In one turn of the event loop, due timers without a delay may run for this long. Then due timers with a delay may run
+ * for as long again. After that, Node reads the packets that are waiting.
  */
 const turnMs = 5;
 
 /**
- * Timers based on those of Node. They never fire early, and can fire up to 1 ms late on an idle machine. Timers with
+ * Timers built on Node's timers. They never fire early, and can fire up to 1 ms late on an idle machine. Timers with
  * the same delay fire in the order in which they were started.
  *
- * Due timers wait until the packets that have already arrived are read. If there are many, timers and packets
- * alternate. Node alone would run all due timers first. After a pause, or with a thousand nodes in a busy process, a
- * node would then suspect others whose answers are already in its socket. Under load, gossip therefore slows down, but
- * answers to pings do not. Timers without a delay run first, for half of the time. They handle packets that were just
- * read.
+ * Due timers wait until the packets that have already arrived are read. If many timers are due, timers and packets
+ * alternate. So under load, gossip slows down, but answers to pings do not. Node's own timers would all run first.
+ * After a pause, or with a thousand nodes in a busy process, a node would then suspect members whose answers are
+ * already in its socket. Timers without a delay handle packets that were just read, and get the first half of a turn.
  *
  * Timers do not keep the process running. The sockets of a node do that.
  */

@@ -32,8 +32,8 @@ export interface System {
   /** The IPv6 addresses that are temporary or deprecated. Empty on macOS and Windows, which list stable ones first. */
   expiringAddresses(): readonly string[];
   /**
-   * The addresses of an interface that Node does not list, because it has no carrier or is down. Undefined if no such
-   * interface is known.
+   * Node does not list an interface that is down or has no carrier. Returns the addresses of such an interface, or
+   * undefined if no interface of that name is known.
    */
   addressesOfIdleInterface(name: string): readonly string[] | undefined;
 }
@@ -120,7 +120,6 @@ export function systemOf(platform: NodeJS.Platform): System {
   return platform === "linux" ? linux : macos;
 }
 
-/** The system of this machine. */
 export const system = systemOf(process.platform);
 
 function readTable(path: string): readonly (readonly string[])[] {

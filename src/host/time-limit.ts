@@ -2,7 +2,7 @@
 const slices = 10;
 
 /**
- * Like `setTimeout`, for waiting for the answer of another program. The limit is counted down in slices, and a stall of
+ * Like `setTimeout`, but for the time limit on another program's answer. The limit is counted in slices. A stall of
  * this process uses up only one slice, however long it lasts. A plain timer would fire right after the stall, before
  * the answer is read or even requested. An agent that is short of CPU would then take healthy services out of their
  * pools. `clearTimeout` cancels the returned timer.

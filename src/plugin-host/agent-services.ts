@@ -13,7 +13,7 @@ const answersMax = 16_384;
 
 type AgentRequest = Extract<ThreadRequest, { name: "send-event" | "ask-query" | "update-tags" | "leave" | "connect" }>;
 
-/** Serves the requests of one plugin, and ends its open queries when it stops. */
+/** Serves the requests of one plugin, and ends the plugin's open queries when the plugin stops. */
 export class AgentServices {
   private readonly agent: HostedAgent;
   private readonly open = new Set<SentQuery>();

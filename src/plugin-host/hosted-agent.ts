@@ -16,7 +16,7 @@ export interface HostedAgent {
     readonly joining: { readonly isLooking: boolean; watch(listener: () => void): () => void };
     readonly membership: { member(name: string): SerfMember | undefined };
   };
-  /** The catalog reports each change of a member at once. `onEvent` reports it later, because events are coalesced. */
+  /** The catalog reports each change of a member at once. `onEvent` is slower, because events are coalesced. */
   readonly catalog: Pick<Catalog, "onChange" | "inPools" | "follow" | "whenComplete" | "isKept">;
   onEvent(listener: (event: SerfEvent) => void): () => void;
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;

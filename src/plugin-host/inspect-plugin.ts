@@ -26,7 +26,7 @@ export async function inspectPlugin(setup: ThreadSetup, spawn: SpawnThread, time
       received: (message: FromThread) => {
         if (message.kind === "notice" && message.notice.kind === "failed") fail(message.notice.reason);
         if (message.kind !== "loaded") return;
-        // Resolve first: the end of the thread counts as a failure otherwise.
+        // Resolve before `finish` terminates the thread, because `ended` would otherwise reject the promise.
         resolve({ description: message.description, options: message.options });
         finish();
       },

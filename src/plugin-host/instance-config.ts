@@ -3,7 +3,7 @@
 import type { KeyedOptions } from "../base/options/keyed-options.ts";
 
 export interface InstanceConfig {
-  /** Also the name of the instance's file, without ".json". */
+  /** The name of the plugin instance, which is also the name of its file without ".json". */
   readonly name: string;
   readonly plugin: string;
   readonly origin: InstanceOrigin;

@@ -1,4 +1,4 @@
-/** The plugin directories, which hold one JSON file per instance. */
+/** The plugin directories, which hold one JSON file per plugin instance. */
 
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -23,7 +23,7 @@ const balancerSchema = v.object({
   ports: v.optional(v.array(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)))),
 });
 
-/** A file that does not describe a valid instance. */
+/** A file that does not describe a valid plugin instance. */
 export interface BrokenFile {
   readonly name: string;
   readonly problem: string;
@@ -43,7 +43,7 @@ export class InstanceFiles {
     this.home = home;
   }
 
-  /** Returns every instance in alphabetical order, or none if the folder does not exist. Throws PLUGIN_FILE_FAILED. */
+  /** Returns all plugin instances in alphabetical order. A missing folder has none. Throws PLUGIN_FILE_FAILED. */
   read(): ReadFiles {
     const configs: InstanceConfig[] = [];
     const broken: BrokenFile[] = [];
@@ -57,7 +57,7 @@ export class InstanceFiles {
     return { configs, broken };
   }
 
-  /** Writes the file of an instance. Throws PLUGIN_FILE_FAILED and keeps the former content if that fails. */
+  /** Writes the file of a plugin instance. On failure, throws PLUGIN_FILE_FAILED and keeps the former content. */
   write({ name, plugin, origin, enabled, options }: InstanceConfig): void {
     const from =
       origin.kind === "built-in"
@@ -75,13 +75,13 @@ export class InstanceFiles {
     if (problem !== undefined) throw failed(problem);
   }
 
-  /** Returns the saved copy of the last configuration with which this instance's load balancer served its pools. */
+  /** Returns the saved copy of the last configuration with which the plugin instance's balancer served its pools. */
   readServed(name: string): InstanceConfig | undefined {
     const config = this.readFile(name, this.servedPathOf(name));
     return "problem" in config ? undefined : config;
   }
 
-  /** Saves or removes the copy that `readServed` returns. The instance works without it, so failures are ignored. */
+  /** Saves or removes the copy that `readServed` returns. The copy is not essential, so failures are ignored. */
   writeServed(name: string, config: InstanceConfig | undefined): void {
     const path = this.servedPathOf(name);
     try {
@@ -90,7 +90,7 @@ export class InstanceFiles {
     } catch {}
   }
 
-  /** Returns the balancer that the instance last announced to the cluster, or undefined if its file is damaged. */
+  /** Returns the balancer that the plugin instance last announced, or undefined if the saved file is damaged. */
   readBalancer(name: string): AnnouncedBalancer | undefined {
     try {
       return readStateFile(this.balancerPathOf(name), { what: "note", schema: balancerSchema, hint: "" });
@@ -99,13 +99,13 @@ export class InstanceFiles {
     }
   }
 
-  /** Saves or removes the file that `readBalancer` reads. The instance works without it, so failures are ignored. */
+  /** Saves or removes the file that `readBalancer` reads. The file is not essential, so failures are ignored. */
   writeBalancer(name: string, balancer: AnnouncedBalancer | undefined): void {
     const path = this.balancerPathOf(name);
     if (balancer !== undefined || existsSync(path)) writeStateFile(path, balancer);
   }
 
-  /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
+  /** Deletes the file of a plugin instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
       for (const folder of this.folders) removeFile(join(folder, `${name}.json`));
@@ -114,7 +114,7 @@ export class InstanceFiles {
     }
   }
 
-  /** Creates and returns the data folder of an instance. Throws PLUGIN_FILE_FAILED. */
+  /** Creates and returns the data folder of a plugin instance. Throws PLUGIN_FILE_FAILED. */
   dataFolder(name: string): string {
     const folder = this.dataFolderOf(name);
     try {
@@ -125,7 +125,7 @@ export class InstanceFiles {
     return folder;
   }
 
-  /** Returns the folder with the npm package of an instance. Without a name, it is the folder for new packages. */
+  /** Returns the folder with a plugin instance's npm package or, without a name, the folder for new packages. */
   packagesFolder(name?: string): string {
     return join(name === undefined ? this.home : this.folderOf(name), "packages");
   }

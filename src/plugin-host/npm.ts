@@ -49,12 +49,10 @@ export async function removePackage(name: string, folder: string): Promise<void>
   await npm(["uninstall", "--prefix", folder, "--ignore-scripts", "--", name], installTimeoutMs);
 }
 
-/**
- * Finds packages with the plugin keyword whose name or description matches the word. Rejects as `installPackage` does.
- */
+/** Searches npm for plugin packages whose name or description matches `word`. Rejects as `installPackage` does. */
 export async function searchPackages(word: string): Promise<PluginFound[]> {
   const terms = [`keywords:${keyword}`, ...(word === "" ? [] : [word])];
-  // Without "--", a client's word could be an option of npm, such as a registry or a path.
+  // Without "--", npm could read a client's search word as an option, such as a registry or a path.
   const found = await npm(["search", "--json", "--", ...terms], searchTimeoutMs);
   const packages = JSON.parse(found.stdout) as readonly { readonly name: string; readonly description?: string }[];
   return packages.map(({ name, description = "" }) => ({ name, description, origin: "npm" }));
@@ -79,7 +77,7 @@ async function npm(args: readonly string[], timeoutMs: number): Promise<ProcessR
   throw new SerfError("PLUGIN_FAILED", `npm ${args[0]} failed: ${why}`);
 }
 
-/** Finds the package that npm installed from a tarball. npm records its origin as "file:…". */
+/** Finds the package that npm installed from a tarball. package.json lists such a package as "file:…". */
 function findByFile(folder: string, path: string): string | undefined {
   const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
     readonly dependencies?: Readonly<Record<string, string>>;

@@ -13,7 +13,7 @@ export interface ActionRule {
 export const actionRules: Readonly<Record<PluginActionName, ActionRule>> = {
   list: { needsOwner: false, changes: false },
   search: { needsOwner: false, changes: false },
-  // Any client may ask, because `withoutTexts` hides possible secrets from all but the owner.
+  // Any client may use `info`, because `withoutTexts` hides possible secrets from all but the owner.
   info: { needsOwner: false, changes: false },
   // Any client may read a plugin's log, because `serf monitor` shows the same lines.
   logs: { needsOwner: false, changes: false },
@@ -22,7 +22,7 @@ export const actionRules: Readonly<Record<PluginActionName, ActionRule>> = {
   enable: { needsOwner: false, changes: true },
   disable: { needsOwner: false, changes: true },
   remove: { needsOwner: false, changes: true },
-  // This rule does not apply to an action that its plugin declares as `open`. Any client may call such an action.
+  // `needsOwner` does not apply if the plugin declares the called action as `open`. Any client may call such an action.
   call: { needsOwner: true, changes: false },
 };
 

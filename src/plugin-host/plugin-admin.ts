@@ -12,7 +12,7 @@ import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
 import { findEntry, sourceOf } from "./sources.ts";
 
-/** How long disabling or removing an instance waits for it to finish starting. */
+/** The longest wait for a plugin instance to finish starting, before it is disabled or removed. */
 const retireWaitMs = 5_000;
 
 type Texts = readonly (readonly [key: string, text: string])[];
@@ -26,7 +26,7 @@ export class PluginAdmin {
     this.host = host;
   }
 
-  /** Starts the instances of the plugin directory. An invalid file only affects its own instance. */
+  /** Starts the plugin instances of the plugin directory. An invalid file does not affect the others. */
   start(): void {
     const { files, logger } = this.host.options;
     try {
@@ -39,7 +39,7 @@ export class PluginAdmin {
     }
   }
 
-  /** Describes an installed instance or a built-in plugin. Rejects with PLUGIN_UNKNOWN. */
+  /** Describes an installed plugin instance or a built-in plugin. Rejects with PLUGIN_UNKNOWN. */
   async describe(
     name: string,
   ): Promise<{ readonly description: PluginDescription; readonly instance?: PluginInstance }> {
@@ -57,8 +57,8 @@ export class PluginAdmin {
   }
 
   /**
-   * Installs a plugin and starts it. If it rejects, nothing is installed. The codes are PLUGIN_UNKNOWN, PLUGIN_INVALID,
-   * PLUGIN_IN_USE, PLUGIN_FAILED and PLUGIN_FILE_FAILED.
+   * Installs a plugin and starts it. On failure, installs nothing and rejects with PLUGIN_UNKNOWN, PLUGIN_INVALID,
+   * PLUGIN_IN_USE, PLUGIN_FAILED or PLUGIN_FILE_FAILED.
    */
   install(what: string, as: string, texts: Texts): Promise<PluginInstance> {
     return this.inTurn(async () => {
@@ -82,7 +82,7 @@ export class PluginAdmin {
     });
   }
 
-  /** Changes the options of an instance. If it rejects, the former options stay. The codes are those of `install`. */
+  /** Changes a plugin instance's options. On failure, keeps the former options and rejects as `install` does. */
   configure(name: string, texts: Texts): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.find(name);
@@ -94,9 +94,7 @@ export class PluginAdmin {
     });
   }
 
-  /**
-   * Enables an instance. Resolves even if the instance fails to start: its state shows the failure, and it is retried.
-   */
+  /** Enables a plugin instance. Resolves even if the start fails: the state shows that, and the start is retried. */
   enable(name: string): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.find(name);
@@ -109,7 +107,7 @@ export class PluginAdmin {
     });
   }
 
-  /** Stops and disables an instance. Rejects with PLUGIN_IN_USE while other plugins need it. */
+  /** Stops and disables a plugin instance. Rejects with PLUGIN_IN_USE while other plugins need it. */
   disable(name: string): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.findUnused(name);
@@ -122,7 +120,7 @@ export class PluginAdmin {
     });
   }
 
-  /** Removes an instance but keeps its data directory. Rejects as `disable` does. */
+  /** Removes a plugin instance but keeps its data directory. Rejects as `disable` does. */
   remove(name: string): Promise<void> {
     return this.inTurn(async () => {
       const instance = this.findUnused(name);
@@ -136,8 +134,8 @@ export class PluginAdmin {
   }
 
   /**
-   * Reads the files again and applies the differences. If a change cannot be applied, it is logged and the instance
-   * keeps its configuration.
+   * Reads the plugin files again and applies the differences. If a change cannot be applied, the problem is logged and
+   * the plugin instance keeps its configuration.
    */
   reload(): Promise<void> {
     return this.inTurn(async () => {
@@ -157,7 +155,7 @@ export class PluginAdmin {
     });
   }
 
-  /** Returns the instance with that name. Throws PLUGIN_UNKNOWN. */
+  /** Throws PLUGIN_UNKNOWN. */
   find(name: string): PluginInstance {
     const instance = this.host.instances.get(name);
     if (instance === undefined) throw this.unknownInstance(name);
@@ -165,8 +163,8 @@ export class PluginAdmin {
   }
 
   /**
-   * Starts an instance when the agent starts. If a load balancer's file has a mistake, the instance runs with the last
-   * configuration that it served, as it does after SIGHUP. Otherwise nothing would update the balancer's servers.
+   * Starts a plugin instance when the agent starts. If the file of a balancer plugin has a mistake, the plugin runs
+   * with its last working configuration, as after SIGHUP. Otherwise nothing would update the balancer's servers.
    */
   private async resume(instance: PluginInstance): Promise<void> {
     const { config } = instance;
@@ -230,16 +228,16 @@ export class PluginAdmin {
   }
 
   /**
-   * Restarts the instance with a new configuration, and returns to the former one if that fails. An instance that was
-   * started automatically then counts as installed.
+   * Restarts the plugin instance with a new configuration, and returns to the former one if that fails. On success, a
+   * plugin instance that was started automatically counts as installed.
    */
   private async replace(instance: PluginInstance, config: InstanceConfig, saves: boolean): Promise<void> {
     const { config: before, cause } = instance;
     let { automatic } = instance;
     const dependants = this.host.dependantsOf(instance);
-    // Clear the flag during the restart. The dependants stop next, and the host removes an unused automatic instance.
+    // Clear `automatic` for the restart. Otherwise the host would remove the plugin instance once its dependants stop.
     instance.automatic = false;
-    // Dependants stop first and start again when the instance runs.
+    // Dependants stop first and start again when the plugin instance runs.
     await Promise.all(dependants.map((dependant) => dependant.halt()));
     await instance.halt(config.enabled ? "stopped" : "removed");
     instance.config = config;
@@ -313,8 +311,8 @@ export class PluginAdmin {
   }
 
   /**
-   * Stops an instance for good, but first lets it finish starting. Only a running plugin can undo its changes to files
-   * outside its data directory.
+   * Stops a plugin instance for good, but first lets it finish starting. The reason is that only a running plugin can
+   * undo its changes to files outside its data directory.
    */
   private async retire(instance: PluginInstance): Promise<void> {
     await new Promise<void>((resolve) => {
@@ -341,8 +339,8 @@ export class PluginAdmin {
   }
 
   /**
-   * Returns the configuration that is in the instance's file. Throws if the file has an edit that the agent could not
-   * apply and has not kept in `refused`, because a command that saves the file would overwrite that edit.
+   * Returns the configuration in the plugin instance's file. Throws if the file has an edit that the agent has neither
+   * applied nor kept in `refused`. A command that saves the file would overwrite that edit.
    */
   private savedConfigOf({ fileProblem, refused, config }: PluginInstance): InstanceConfig {
     if (fileProblem === "" || refused !== undefined) return refused ?? config;

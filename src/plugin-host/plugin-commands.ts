@@ -77,8 +77,8 @@ export class PluginCommands {
   }
 
   /**
-   * Runs one action. Rejects with a SerfError, which is INVALID_OPTION if the action is unknown or its input invalid,
-   * and PLUGIN_REFUSED if the caller may not use it.
+   * Runs one action. Rejects with a SerfError: INVALID_OPTION if the action is unknown or its input invalid, and
+   * PLUGIN_REFUSED if the caller may not use the action.
    */
   async perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown> {
     if (!Object.hasOwn(inputs, action)) throw new SerfError("INVALID_OPTION", `Unknown plugin action "${action}"`);
@@ -96,12 +96,12 @@ export class PluginCommands {
     throw new SerfError("PLUGIN_REFUSED", refusal);
   }
 
-  /** Returns the log of an instance. The caller can also subscribe to its new lines. Throws PLUGIN_UNKNOWN. */
+  /** Returns the log of a plugin instance. The caller can also subscribe to its new lines. Throws PLUGIN_UNKNOWN. */
   logs(instance: string): LogBuffer {
     return this.admin.find(instance).logs;
   }
 
-  /** Returns one line per instance, for `serf info`. */
+  /** Returns one line per plugin instance, for `serf info`. */
   summary(): Readonly<Record<string, string>> {
     return Object.fromEntries(
       this.views().map(({ instance, state, status, problem }) => [

@@ -17,11 +17,11 @@ type Places = Pick<AgentConfig, "pluginDir" | "dataDir" | "configPaths">;
 
 export interface PluginFolders {
   /**
-   * All plugin directories. The agent reads and changes an instance's file in the first directory that has it. So a
-   * copy that the agent has saved never hides a file that the operator has deployed with the configuration.
+   * All plugin directories. The agent reads and changes a plugin instance's file in the first directory that has it.
+   * So a copy that the agent has saved never hides a file that the operator has deployed with the configuration.
    */
   readonly all: readonly string[];
-  /** The directory in which the agent saves new instances. */
+  /** The directory in which the agent saves new plugin instances. */
   readonly home: string;
 }
 
@@ -33,12 +33,12 @@ export function choosePluginFolders(places: Places, isVolume = isLastingVolume):
   const first = all[0];
   const last = all.at(-1);
   if (first === undefined || last === undefined) return undefined;
-  // New instances go to the data directory, unless only the configuration directory outlives the container.
+  // New plugin files go to the data directory, unless only the configuration directory outlives the container.
   const lasts = (folder: string) => [folder, dirname(folder)].some((path) => isVolume(path) && mayWrite(path));
   return { all, home: first !== last && lasts(first) && !lasts(last) ? first : last };
 }
 
-/** Returns a warning for the instances in the default directories that the agent does not read. */
+/** Returns a warning if the default directories contain plugin files that the agent does not read. */
 export function findUnusedPlugins(places: Places, { all }: PluginFolders): string | undefined {
   const [first = ""] = all;
   const others = defaultFolders(places).filter((folder) => !isSameFile(folder, first));

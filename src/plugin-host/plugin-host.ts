@@ -50,7 +50,7 @@ export class PluginHost {
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));
   }
 
-  /** Adds an instance without starting it. Call the instance's `begin` to start it. */
+  /** Adds a plugin instance without starting it. Its method `begin` starts it. */
   add(config: InstanceConfig, automatic = false): PluginInstance {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
@@ -66,18 +66,18 @@ export class PluginHost {
     return instance;
   }
 
-  /** Forgets an instance that has stopped, and stops announcing its balancer to the cluster. */
+  /** Forgets a plugin instance that has stopped, and stops announcing its balancer to the cluster. */
   delete(name: string): void {
     this.instances.get(name)?.announceBalancer(undefined);
     this.instances.delete(name);
   }
 
-  /** Reports a signal that the agent's process received. */
+  /** Notifies all plugins of a signal that the agent's process received. */
   signal(signal: PluginSignal): void {
     this.eachSession((session) => session.happened({ kind: "signal", signal }));
   }
 
-  /** Stops all instances, dependants first. No instance can start afterwards. */
+  /** Stops all plugin instances, dependants first. None can start afterwards. */
   async stop(): Promise<void> {
     this.stopping = true;
     this.options.services.handOver();
@@ -101,7 +101,7 @@ export class PluginHost {
     this.eachSession((session) => session.kill());
   }
 
-  /** Returns the instances that need this one and are not disabled. */
+  /** Returns the plugin instances that need `base` and are not disabled. */
   dependantsOf(base: PluginInstance): PluginInstance[] {
     return [...this.instances.values()].filter(
       (instance) =>
@@ -113,8 +113,8 @@ export class PluginHost {
   }
 
   /**
-   * Returns the instance that other plugins use if they depend on `plugin`. It is the enabled instance that is named
-   * like the plugin, or else the plugin's first enabled instance.
+   * Returns the plugin instance that other plugins use if they depend on `plugin`. Among the enabled instances of
+   * `plugin`, that is the one named like the plugin, or else the first.
    */
   baseFor(plugin: string): PluginInstance | undefined {
     const enabled = [...this.instances.values()].filter(({ config }) => config.plugin === plugin && config.enabled);
@@ -177,9 +177,9 @@ export class PluginHost {
   }
 
   /**
-   * Returns the other instances of the same plugin that have priority over this one if both want the same file or
-   * address. An instance that has served its pools always has priority. If neither has served, this one yields if it
-   * was just added or changed, or if its name sorts later.
+   * Returns the other instances of `plugin` that win against the plugin instance `name` if both want the same file or
+   * address. A rival that has served its pools always wins. If neither has served, the rival wins if `name` was just
+   * added or changed, or if `name` sorts later.
    */
   private rivalsOf({ name, plugin }: InstanceConfig, cause: StartCause): InstanceConfig[] {
     const yields = (other: string) => !this.instances.get(name)?.served && (cause !== "restart" || other < name);
@@ -224,7 +224,7 @@ export class PluginHost {
     return base.session.call("api", method, args);
   }
 
-  /** Starts, restarts and removes instances as their dependencies require, until nothing changes. */
+  /** Starts, restarts and removes plugin instances as their dependencies require, until nothing changes. */
   private review(): void {
     this.reviewAgain = true;
     if (this.reviewing || this.stopping) return;
@@ -267,7 +267,7 @@ export class PluginHost {
     instance.proceed(this.options.agent.serf.localMember.name, this.members());
   }
 
-  /** Returns whether an instance needs another one, directly or indirectly. */
+  /** Returns whether `instance` needs `other`, directly or indirectly. */
   private buildsOn(instance: PluginInstance, other: PluginInstance, seen = new Set<PluginInstance>()): boolean {
     for (const plugin of instance.description?.buildsOn ?? []) {
       const base = this.baseFor(plugin);
@@ -280,7 +280,7 @@ export class PluginHost {
   }
 
   private addAutomatic(plugin: string): PluginInstance | undefined {
-    // Do not replace a disabled or broken instance of that name: the operator intends that instance to be used.
+    // Do not replace a disabled or broken plugin instance of that name: the operator intends it to be used.
     if (!Object.hasOwn(this.options.builtIn, plugin) || this.instances.has(plugin)) return undefined;
     const base = this.add(builtInConfig(plugin), true);
     if (this.options.builtIn[plugin]!.startsOnDemand) {

@@ -16,14 +16,14 @@ import type { PluginSession, SessionListener } from "./plugin-session.ts";
 /** The delay after the first failure. It doubles with each further failure. */
 const retryMsMin = 1_000;
 const retryMsMax = 60_000;
-/** A session of at least this length was healthy, so the next failure counts as the first. */
+/** If a plugin ran at least this long before it failed, the retry delay starts again at `retryMsMin`. */
 const healthyMs = 60_000;
 
 const linesOfOneMax = 32;
 
 export interface InstanceDeps {
   readonly timers: TimerSource;
-  /** Starts a thread for the instance. Throws if there is no such plugin or the agent is stopping. */
+  /** Starts a thread for the plugin instance. Throws if there is no such plugin or the agent is stopping. */
   createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession;
   /** Called after each change of state. */
   changed(): void;
@@ -37,16 +37,16 @@ export interface InstanceDeps {
 /** A plugin instance. It keeps the state, the log and the schedule of retries across its threads (sessions). */
 export class PluginInstance {
   config: InstanceConfig;
-  /** The instance was not installed. It runs because other plugins need it. */
+  /** True if the plugin instance was not installed, and runs only because other plugins need it. */
   automatic: boolean;
   state: PluginState = "disabled";
-  /** The description from the last session that could be loaded. */
+  /** The plugin's description, from the last session in which the plugin loaded. */
   description: PluginDescription | undefined;
   status = "";
   /** The names of the failed members that the plugin keeps in its pools. */
   kept: readonly string[] = [];
   failOpenEndpoints: ReadonlySet<string> = new Set();
-  /** False while the plugin's load balancer serves its pools with neither the current nor the former options. */
+  /** False while the plugin's balancer does not serve its pools at all, not even with the former options. */
   isServing = true;
   /** The last configuration with which the plugin's load balancer served its pools. It survives agent restarts. */
   served: InstanceConfig | undefined;
@@ -54,16 +54,16 @@ export class PluginInstance {
   restarts = 0;
   /** Why the plugin is being started. Retries keep the same cause until a start succeeds. */
   cause: StartCause = "restart";
-  /** The problem with the instance's file, or an empty string. */
+  /** The problem with the plugin instance's file, or an empty string. */
   fileProblem = "";
   /**
-   * The configuration that was in the instance's file when the agent started, if it failed to load and `served` runs
-   * instead. Commands such as `serf plugin configure` start from it, so they can still correct it.
+   * The configuration in the plugin instance's file, if it failed to load at the agent's start and `served` runs
+   * instead. Commands such as `serf plugin configure` edit this configuration, so they can still correct the file.
    */
   refused: InstanceConfig | undefined;
   readonly logs = new LogBuffer(512, 4096);
   session: PluginSession | undefined;
-  /** True while the instance counts as running without a started thread: from `standBy` until one starts or ends. */
+  /** True from `standBy` until a thread has started or ended. Meanwhile the plugin instance counts as running. */
   isOnStandby = false;
 
   private readonly deps: InstanceDeps;
@@ -89,13 +89,13 @@ export class PluginInstance {
     return this.state === "running" || this.isOnStandby;
   }
 
-  /** Marks the instance as running without starting its thread. The first call to the plugin starts the thread. */
+  /** Marks the plugin instance as running without a thread. The first call to the plugin starts the thread. */
   standBy(): void {
     this.isOnStandby = true;
     this.enter("running");
   }
 
-  /** Starts the thread of an instance on standby. Resolves when it runs or has ended. */
+  /** Starts the thread of a plugin instance on standby. Resolves when the plugin runs or the thread has ended. */
   async wake(): Promise<void> {
     this.begin();
     await Promise.race([this.settled(), this.session?.ended]);
@@ -165,7 +165,7 @@ export class PluginInstance {
     void this.session?.stop(reason);
   }
 
-  /** Resolves to undefined when the plugin runs or if it is disabled, or to the reason why it cannot start now. */
+  /** Resolves to undefined once the plugin runs, or if it is disabled. If it cannot start, resolves to the reason. */
   settled(): Promise<string | undefined> {
     if (this.state === "running" || this.state === "disabled") return Promise.resolve(undefined);
     if (this.state === "failed") return Promise.resolve(this.problem);

@@ -1,6 +1,6 @@
 /**
- * The service instances that plugins have declared. They outlast a plugin's failure and a restart of the agent, until
- * the plugin declares them again. Until then, their health checks decide whether they are available.
+ * The service instances that plugins have declared. They stay after a plugin's failure and after a restart of the
+ * agent. Until the plugin declares its instances again, their health checks decide whether they are available.
  */
 
 import { join } from "node:path";
@@ -60,7 +60,7 @@ export class PluginServices {
 
   /**
    * Restores the service instances that `handOver` saved, and deletes the state files. Call it before the agent joins.
-   * A file is ignored after a long downtime or a reboot, because its ports can then belong to other containers.
+   * A file is ignored after a long downtime or a reboot, because the saved ports can then belong to other containers.
    */
   takeOver(): void {
     try {

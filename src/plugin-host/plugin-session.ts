@@ -265,7 +265,7 @@ export class PluginSession {
     this.linesTaken.set(id, taken);
     return this.deps.programs.start(id, command, options, {
       lines: (lines) => {
-        // The thread has ended. Discard the lines so that the program can exit.
+        // If the thread has ended, discard the lines, so that the program can exit.
         if (this.hasEnded) return Promise.resolve();
         this.thread.post({ kind: "lines", process: id, lines });
         return new Promise((resolve) => taken.push(resolve));
@@ -277,10 +277,7 @@ export class PluginSession {
     });
   }
 
-  /**
-   * Pings the thread. The limit counts pings instead of time: if the machine was suspended, the thread could not
-   * answer.
-   */
+  /** Pings the thread. Counts unanswered pings instead of time, so that a suspended machine causes no failure. */
   private ping(): void {
     this.cancelPing = this.deps.timers.after(pingIntervalMs, () => {
       if (this.unansweredPings >= pingsUnansweredMax) {
@@ -309,7 +306,7 @@ export class PluginSession {
 
   /**
    * Terminates the thread. Node 24 and 26 cannot interrupt some V8 loops, for instance one that fills arrays beyond the
-   * heap limit. Nothing else reports that, so it is logged here.
+   * heap limit. Nothing else reports a thread that does not end, so a timer logs it.
    */
   private terminate(): void {
     this.cancelDeadline?.();

@@ -8,13 +8,13 @@ import type { PluginSource } from "../plugins/thread/messages.ts";
 import type { InstanceConfig } from "./instance-config.ts";
 
 /**
- * The module names to try in a folder whose package.json does not name one. The `.ts` names are tried only if this
+ * The module names to try in a folder whose package.json names no module. The `.ts` names are tried only if this
  * version of Node runs TypeScript.
  */
 const usualEntries = ["index.js", "index.mjs", "index.cjs", "plugin.js", "plugin.mjs", "plugin.cjs"];
 const typescriptEntries = ["index.ts", "plugin.ts"];
 
-/** Returns the module of an instance. Throws PLUGIN_INVALID if it does not exist. Packages are in `packagesFolder`. */
+/** Returns a plugin instance's module. Throws PLUGIN_INVALID if it is missing. npm packages are in `packagesFolder`. */
 export function sourceOf({ plugin, origin }: InstanceConfig, packagesFolder: string | undefined): PluginSource {
   switch (origin.kind) {
     case "built-in":

@@ -48,7 +48,7 @@ export class UpdateFeed {
     this.schedule();
   }
 
-  /** The plugin has handled the last update. */
+  /** Call this when the plugin has handled the last update. The next update can then be sent. */
   handled(): void {
     this.underWay = false;
     if (this.droppedCount > 0) this.receiver.dropped(this.droppedCount);

@@ -12,11 +12,11 @@ import type { SpawnThread } from "./worker-thread.ts";
 
 export interface PluginValidation {
   readonly problems: string[];
-  /** The instances whose options were not checked, each with the reason. */
+  /** The plugin instances whose options were not checked, each with the reason. */
   readonly unchecked: string[];
 }
 
-/** A disabled instance needs only a readable file, because the agent does not load it. */
+/** A disabled plugin instance needs only a readable file, because the agent does not load its plugin. */
 export async function validatePlugins(
   files: InstanceFiles,
   spawn: SpawnThread,

@@ -4,7 +4,6 @@ import { Worker } from "node:worker_threads";
 import { messageOf } from "../base/errors.ts";
 import type { FromThread, ThreadSetup, ToThread } from "../plugins/thread/messages.ts";
 
-/** A running thread. */
 export interface ThreadHandle {
   /** Sends a message. Does nothing if the thread has ended. */
   post(message: ToThread): void;
@@ -21,7 +20,7 @@ export interface ThreadListener {
 export type SpawnThread = (setup: ThreadSetup, listener: ThreadListener) => ThreadHandle;
 
 const heapMbMax = 256;
-/** Limits V8's young generation. A busy thread fills it and keeps the memory, so every running plugin costs this. */
+/** Limits V8's young generation. A busy thread fills it and keeps the memory, so each plugin costs this many MiB. */
 const youngMbMax = 4;
 
 /** Returns a function that starts threads with the module at `path`. Each thread has its own heap limit. */
@@ -35,8 +34,8 @@ export function workerThreads(path: string | URL): SpawnThread {
       stdout: true,
       stderr: true,
     });
-    // The thread turns its output into log lines. Only Node's own messages about exhausted memory arrive here, so
-    // discard them.
+    // The thread sends its own output as log lines. These streams carry only Node's messages about exhausted memory, so
+    // discard their data.
     worker.stdout.resume();
     worker.stderr.resume();
     let why: string | undefined;

@@ -30,7 +30,7 @@ export interface Difference {
   readonly isClear: boolean;
 }
 
-/** Compares runs with two settings and the same seeds. Skips values that a run did not measure. */
+/** Compares the runs before and after a change of settings, with the same seeds. Skips values that a run lacks. */
 export function compareReports(before: readonly ForecastReport[], after: readonly ForecastReport[]): Difference[] {
   return Object.entries(measurements).flatMap(([name, measure]) => {
     const valuesOf = (reports: readonly ForecastReport[]) =>

@@ -96,7 +96,7 @@ export interface ForecastReport {
 }
 
 /**
- * Simulates a cluster with the given settings. Nodes start and join the first one. Then the forecast measures the
+ * Simulates a cluster with the given settings. All nodes join the first node. Then the forecast measures the
  * normal traffic, a user event and the detection of failures. The simulation runs the real protocol code. `advance`
  * simulates a short time, so that the caller can do other work in between.
  */
@@ -123,10 +123,7 @@ export class Forecast {
     this.course = this.play();
   }
 
-  /**
-   * Simulates at most 0.1 s. Returns false when the forecast is complete. Throws INVALID_OPTION if an option is
-   * invalid.
-   */
+  /** Simulates at most 0.1 s. Returns false when the forecast is complete. Throws INVALID_OPTION for a bad option. */
   advance(): boolean {
     const { done } = this.course.next();
     const [violation] = this.simulation.violations;

@@ -7,10 +7,7 @@ import type { Simulation } from "./simulation.ts";
 /** How long the new nodes run alone. In this time they drop their first broadcasts, because they know no member. */
 const aloneMs = 100;
 
-/**
- * Starts nodes that know each other, as if they had joined long ago. Yields the completed share of the work, from 0 to
- * 1.
- */
+/** Starts nodes that know each other, as if they had joined long ago. Yields the progress, from 0 to 1. */
 export function* startFormedCluster(simulation: Simulation, count: number): Generator<number, void> {
   for (let started = 0; started < count; started++) {
     simulation.start(`n${started + 1}`);

@@ -10,7 +10,7 @@ const joinAgainMs = 10_000;
 
 /**
  * Gives a node the address of `target()` as its seed, and calls `target` again after each failed join. If `keeps` is
- * true, the node keeps the seed after it has answered.
+ * true, the node keeps the seed even after the seed has answered.
  */
 export function giveSeed(
   network: SimulatedNetwork,
@@ -46,9 +46,9 @@ export function recallMembers(node: SimulatedNode, former: SimulatedNode): void 
 }
 
 /**
- * Returns the nodes that have lost all contact: no running node knows them or has them as its seed, and they know none.
- * This happens if all members they knew have stopped, or if another node took their name. New nodes that never had
- * contact are not included.
+ * Returns the nodes that have lost all contact. Such a node knows no running node, and no running node knows it or has
+ * it as a seed. This happens if all members that the node knew have stopped, or if another node took its name. New
+ * nodes that never had contact are not included.
  */
 export function findForgotten({ lives, running }: CheckedWorld): SimulatedNode[] {
   return running.filter((node) => {
@@ -62,8 +62,8 @@ export function findForgotten({ lives, running }: CheckedWorld): SimulatedNode[]
 }
 
 /**
- * True if `one` has `other` as its seed, or lists it at its current address. An entry with the status "left" does not
- * count: nodes do not contact such a member, even if it is running again.
+ * True if `one` has `other` as its seed, or lists `other` at the right address. An entry with the status "left" does
+ * not count: nodes do not contact such a member, even if it is running again.
  */
 function knows(one: SimulatedNode, other: SimulatedNode): boolean {
   const member = one.serf.member(other.name);

@@ -4,7 +4,7 @@ import type { SimulatedNode } from "./simulated-node.ts";
 
 /**
  * Rotates the key like an operator. Each operation starts after the previous one has succeeded on all nodes. `used` is
- * called once all of them use the new key.
+ * called when all nodes use the new key.
  */
 export function rotateKey(
   world: CheckedWorld,

@@ -1,7 +1,7 @@
 import { SerfError } from "../base/errors.ts";
 import { type Latency, latencyProblem } from "./latency.ts";
 
-/** The faults and limits of a link. Shares are in [0, 1]. A value of 0 uses no random numbers and no time. */
+/** The faults and limits of a link. Shares are in [0, 1]. A fault set to 0 uses no random numbers and no time. */
 export interface LinkConditions {
   /** The time in one direction. */
   readonly latency: Latency;
@@ -23,8 +23,8 @@ export interface LinkConditions {
   /** The share of stream segments that are sent again. The delay doubles with each attempt. */
   readonly streamLoss: number;
   /**
-   * The share of streams that break after a random number of bytes. Half of them are reset. The others stop without a
-   * notification.
+   * The share of streams that break after a random number of bytes. Half of the broken streams are reset. The others
+   * stop without a notification.
    */
   readonly streamBreaks: number;
   /** The share of stream segments that are delayed by up to `streamStallMs`. */

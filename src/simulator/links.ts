@@ -5,12 +5,12 @@ import { checkConditions, fairConditions, type LinkConditions } from "./link-con
 /** The length of the IP and UDP headers of a packet. */
 const headerBytes = 28;
 /**
- * A segment is sent again at most this often and then arrives. Real TCP gives up only after minutes, later than the
- * protocol does.
+ * A lost segment is sent again at most this many times, and then always arrives. Real TCP can give up, but only after
+ * minutes, when Serf's own timeouts have already expired.
  */
 const resendsMax = 6;
 const resendAfterMs = 200;
-/** The most bytes that a stream carries before it breaks. */
+/** A stream that is chosen to break carries at most this many bytes first. */
 const breakBytesMax = 65_536;
 /** The highest latency of a link that counts as sound. On a slower link, an answer can miss its query's time limit. */
 const soundLatencyMsMax = 250;

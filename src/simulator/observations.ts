@@ -26,8 +26,8 @@ export interface Detection {
   readonly member: string;
   readonly atMs: number;
   /**
-   * The number of nodes that could notice the crash: all that were running then, except any that stopped before they
-   * noticed.
+   * The number of nodes that could notice the crash: the nodes that were running at the crash, except any that stopped
+   * before they noticed it.
    */
   observers: number;
   /** The time until each node marked the member as failed, shortest first. */
@@ -67,7 +67,7 @@ export class Observations implements Checker {
   slow: ReadonlySet<string> = new Set();
   private readonly world: CheckedWorld;
   private readonly current = new Map<string, SimulatedNode>();
-  /** The number of running nodes that list a member as alive, without the member itself. */
+  /** By member name: the number of other running nodes that list the member as alive. */
   private readonly believers = new Map<string, number>();
   private readonly open = new Map<string, Pending<Detection>>();
   private readonly sent = new Map<string, Pending<Dissemination>>();
@@ -189,7 +189,7 @@ export class Observations implements Checker {
   }
 }
 
-/** Records how long `node` took to notice a crash or receive an event. Returns false if it was not waited for. */
+/** Records how long `node` took to notice a crash or receive an event. Returns false unless `node` was awaited. */
 function note(pending: Pending<Detection | Dissemination> | undefined, node: SimulatedNode, nowMs: number): boolean {
   if (pending === undefined || !pending.waiting.delete(node)) return false;
   pending.seen.afterMs.push(nowMs - pending.seen.atMs);
@@ -200,7 +200,7 @@ export function isKnownToAll({ observers, afterMs }: Detection): boolean {
   return observers > 0 && afterMs.length >= observers;
 }
 
-/** Creates a factory for a simulation or scenario, to be used like a checker. `made` receives the observations. */
+/** Returns a factory to put in the `checkers` of a simulation or scenario. `made` receives the new `Observations`. */
 export function observe(made: (observations: Observations) => void): CheckerFactory {
   return {
     name: "observations",

@@ -36,7 +36,7 @@ export interface RunReport {
   readonly traffic: Readonly<TrafficCounts>;
   /** The time from the last fault until all checkers were satisfied. Undefined if the scenario has no "calm" step. */
   readonly settledAfterMs: number | undefined;
-  /** By checker name: how many deliveries (of events, answers and so on) had to succeed, and how many could fail. */
+  /** By checker name: how many deliveries (of events, answers and so on) had to succeed, and how many were excused. */
   readonly deliveries: Readonly<Record<string, Deliveries>>;
 }
 
@@ -53,7 +53,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): RunRe
 /** The virtual time of one call of `advance` during a wait. */
 const sliceMs = 100;
 
-/** A run in steps, so that the caller can read its state in between. */
+/** Runs a scenario step by step, so that the caller can read the simulation's state between steps. */
 export class ScenarioRun {
   readonly simulation: Simulation;
   private readonly scenario: CheckedScenario;

@@ -177,7 +177,7 @@ export class ScenarioSteps {
     }
   }
 
-  /** Restarts a node. If its snapshot contains other members, it rejoins by itself. Otherwise it has to join. */
+  /** Restarts a node. If its snapshot contains other members, the node rejoins by itself. Otherwise it needs a seed. */
   private restart(node: SimulatedNode, { storage, address, seeds }: Restart): void {
     const { simulation } = this;
     if (node.isUp) simulation.crash(node);
@@ -234,10 +234,7 @@ export class ScenarioSteps {
     });
   }
 
-  /**
-   * Returns the newest nodes with these names. Skips unknown names, because a shrunk scenario can refer to removed
-   * nodes.
-   */
+  /** Returns the newest node of each name. Skips unknown names, because a shrunk scenario can name removed nodes. */
   find(names: readonly string[]): SimulatedNode[] {
     const { simulation } = this;
     const found = new Set<SimulatedNode>();

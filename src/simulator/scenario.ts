@@ -97,25 +97,25 @@ const step = v.variant("kind", [
     storage: v.optional(v.picklist(["kept", "lost"]), "kept"),
     address: v.optional(v.picklist(["same", "new"]), "same"),
     /**
-     * False for a node without seeds: it joins only through its snapshot, or waits for the others. With "own", its only
-     * seed is its own address. With "remembered", it also tries former members, as a seed with a data directory does. By
-     * default, it gets a seed only if it needs one.
+     * With false, the node has no seeds: it joins only through its snapshot, or waits for the others. With "own", its
+     * only seed is its own address. With "remembered", the node also tries former members, as a seed with a data
+     * directory does. By default, the node gets a seed only if it cannot rejoin by itself.
      */
     seeds: v.optional(v.union([v.boolean(), v.picklist(["own", "remembered"])])),
   }),
   /** Gives running nodes new addresses. */
   v.strictObject({ kind: v.literal("move"), nodes }),
-  /** From now on, the push/pulls of these processes do not carry the ages of events, like those of HashiCorp Serf. */
+  /** From now on, these processes omit the ages of events from their push/pulls, as HashiCorp Serf does. */
   v.strictObject({ kind: v.literal("omitAges"), nodes }),
-  /** Makes each node join the oldest other node, even if it is already in the cluster. */
+  /** Makes each node join the oldest other node, even if both are already in the same cluster. */
   v.strictObject({ kind: v.literal("join"), nodes }),
   /** Stops nodes in an orderly way, but without a leave. */
   v.strictObject({ kind: v.literal("shutdown"), nodes }),
-  /** Gives the addresses of stopped nodes to another cluster, if no member lists them as alive. */
+  /** Gives the addresses of stopped nodes to another cluster, unless a member lists such a node as alive. */
   v.strictObject({ kind: v.literal("takeOver"), nodes }),
-  /** Stops the whole process. With `forMs`, it continues after that time. */
+  /** Suspends the whole process. With `forMs`, the process continues after that time. */
   v.strictObject({ kind: v.literal("pause"), nodes, forMs: v.optional(milliseconds) }),
-  /** Stops messages to and from the process, but not its timers. With `forMs`, this ends after that time. */
+  /** Holds back messages to and from the process, while its timers run. With `forMs`, the stall lasts that long. */
   v.strictObject({ kind: v.literal("stall"), nodes, forMs: v.optional(milliseconds) }),
   /** Ends a pause or a stall. */
   v.strictObject({ kind: v.literal("resume"), nodes }),
@@ -157,7 +157,7 @@ const step = v.variant("kind", [
   v.strictObject({ kind: v.literal("wait"), ms: milliseconds }),
   /**
    * Ends all faults. Crashed nodes are not restarted. The conditions of the checkers must then be met within
-   * `withinMs`. The default follows from the constants of the protocol.
+   * `withinMs`. The default for `withinMs` is computed from the constants of the protocol.
    */
   v.strictObject({ kind: v.literal("calm"), withinMs: v.optional(milliseconds) }),
   /** Checks that every node in `at` lists the member with this status within `withinMs`. */
@@ -202,7 +202,7 @@ export type Scenario = {
   profile?: "lan" | "wan" | "local" | undefined;
   /** True if the nodes keep snapshots. */
   snapshots?: boolean | undefined;
-  /** False if the nodes join without asking for past user events, as agents do by default. */
+  /** False if the nodes join without asking for past user events. Agents do not ask by default either. */
   replay?: boolean | undefined;
   /** True if the nodes keep their seed address after they have joined, like agents with `-retry-join`. */
   keepSeeds?: boolean | undefined;
@@ -224,8 +224,8 @@ export type Scenario = {
 };
 
 /**
- * Creates a function that checks a value. The type declarations of the package then contain plain types, not the
- * schema.
+ * Wraps a schema in a function that validates a value. Types are derived from that function, so that the package's type
+ * declarations contain plain types and not the schema.
  */
 function checkerOf<Given, Checked>(schema: v.GenericSchema<Given, Checked>): (given: Given) => Checked {
   return (given) => {

@@ -1,6 +1,6 @@
 /**
  * Virtual time: a queue of events, ordered by due time and then by the order in which they were added. The time does
- * not change while an event fires. It then jumps to the next event.
+ * not change while an event fires. Afterwards, the time jumps to the next event.
  */
 
 import { assert } from "../base/errors.ts";
@@ -18,8 +18,8 @@ export abstract class ScheduledEvent {
 }
 
 /**
- * The limit on events at one instant of virtual time. No real simulation reaches it. It detects a timer with delay 0
- * that restarts itself forever.
+ * The limit on events at one instant of virtual time. It detects a timer with delay 0 that restarts itself forever. No
+ * correct simulation reaches the limit.
  */
 const eventsPerInstantMax = 20_000_000;
 const heapLengthAtFirst = 1_024;
@@ -76,10 +76,7 @@ export class Schedule {
     return this.addAt(new Call(fire), dueMs);
   }
 
-  /**
-   * Cancels an event. It stays in the heap and is skipped later, which is fast. Has no effect after the event has
-   * fired.
-   */
+  /** Cancels an event, unless it has fired. For speed, the event stays in the heap and is skipped later. */
   cancel(event: ScheduledEvent): void {
     if (!event.isWaiting) return;
     event.isWaiting = false;

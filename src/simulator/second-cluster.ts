@@ -7,15 +7,15 @@ import { strangerPrefix } from "./checkers/separation.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** The options that keep the second cluster from merging with the first. `excuse` says why the defaults do not. */
+/** The options that keep the second cluster from merging with the first. `excuse` says why options are needed. */
 interface Protection {
   readonly excuse?: string;
   readonly memberlist: Partial<MemberlistOptions>;
 }
 
 /**
- * Starts another cluster of two nodes, one of them at the address of a node that has stopped. It does nothing while a
- * member lists that node as alive. `keys` are those of the new cluster.
+ * Starts another cluster of two nodes, one of them at the address of a node that has stopped. Does nothing while a
+ * member lists the stopped node as alive. `keys` are the encryption keys of the new cluster.
  */
 export function takeOverAddress(simulation: Simulation, former: SimulatedNode, keys: readonly Uint8Array[]): void {
   const { lives, network } = simulation;
@@ -49,7 +49,7 @@ function protectionOf(
   if (lives.some(({ endedMs, seed }) => endedMs === undefined && seed === former.endpoint))
     return { excuse: "a seed's address needs a label or key", memberlist: label };
   if (!isListed) return { memberlist: {} };
-  // The first cluster still gossips member updates to the stopped node's address, and they do not name their receiver.
+  // The first cluster still gossips member updates to the stopped node's address, and an update names no receiver.
   // `allowedNetworks` blocks these updates, but not other gossip.
   const excuse = "an address reused within a minute needs a label, key or allowed networks";
   const isShared = lives.some(
@@ -60,7 +60,7 @@ function protectionOf(
 
 /**
  * Describes an event that shows contact with the first cluster, or returns undefined. Every user event and query shows
- * that, because the second cluster sends none itself.
+ * such contact, because the second cluster sends none itself.
  */
 function describeLeak(event: SerfEvent): string | undefined {
   if (!("members" in event)) return `received ${event.name}`;

@@ -8,9 +8,9 @@ import type { Simulation } from "./simulation.ts";
 const attempts = 20;
 
 /**
- * Returns the time that a cluster can need to agree after the last fault, based on the constants of the protocol. It
- * includes probing all members and the longest suspicion. In each reconnect interval, a failed member is contacted with
- * a probability of about 2/3. It also includes enough push/pulls to reach every node.
+ * Returns the time that a cluster can need to agree after the last fault, based on the constants of the protocol. The
+ * time covers probing all members, the longest suspicion, and enough push/pulls to reach every node. It also covers
+ * `attempts` reconnect intervals. In each interval, a failed member is contacted with a probability of about 2/3.
  */
 export function settlingMs({ running, nodes }: Simulation): number {
   const serf = running[0]?.serf;

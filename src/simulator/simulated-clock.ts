@@ -45,10 +45,7 @@ export class SimulatedClock implements Clock {
     return this.wallOffsetMs + this.monotonicMs();
   }
 
-  /**
-   * Sets the rate: the milliseconds that the clock counts in one true millisecond. Existing timers keep their old
-   * delay.
-   */
+  /** Sets the rate: the milliseconds that the clock counts in one true millisecond. Running timers are not changed. */
   drift(rate: number): void {
     assert(rate > 0, `a clock runs at the rate ${rate}`);
     this.driftedBeforeMs = this.driftedMs;

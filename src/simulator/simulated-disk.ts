@@ -8,7 +8,7 @@ interface FileContent {
 
 /**
  * The files of one machine, in memory. A scenario can set faults. When a process crashes, its unfinished writes are
- * lost. Only `tornBytes` of the first one reach the disk.
+ * lost. Only `tornBytes` bytes of the first unfinished write reach the disk.
  */
 export class SimulatedDisk {
   /** The total capacity for all files. A write that exceeds it fails, but the part that fits is written. */
@@ -17,7 +17,7 @@ export class SimulatedDisk {
   isReadOnly = false;
   /** The duration of a write in milliseconds. Change it only while there are no unfinished writes. */
   latencyMs = 1;
-  /** The part of an unfinished append that is written in a crash. */
+  /** The number of bytes of an unfinished append that reach the disk in a crash. */
   tornBytes = 0;
   private readonly files = new Map<string, FileContent>();
 
@@ -26,7 +26,7 @@ export class SimulatedDisk {
     return this.files.get(path)?.bytes;
   }
 
-  /** Replaces the content of a file, like an operator with an editor. Faults do not affect it. */
+  /** Replaces the content of a file, like an operator with an editor. Disk faults do not affect this write. */
   write(path: string, bytes: Uint8Array): void {
     this.files.set(path, { bytes: bytes.slice(), syncedBytes: bytes.length });
   }

@@ -33,7 +33,7 @@ export class SimulatedHost implements Host {
   readonly random: Random;
   readonly transport: SimulatedTransport;
   readonly resolver: Resolver;
-  /** The disk of the machine. The next process at this address uses the same one. */
+  /** The disk of the machine. The next process at this address uses the same disk. */
   readonly disk: SimulatedDisk;
   readonly storage: SimulatedStorage;
   readonly logger: RecordingLogger;
@@ -101,7 +101,7 @@ export class SimulatedHost implements Host {
     this.transport.close();
   }
 
-  /** Like `crash`, and the machine loses power too. It stops answering, and data that was not synced is lost. */
+  /** Like `crash`, but the machine also loses power: it stops answering, and data that was not synced is lost. */
   losePower(): void {
     this.process.die();
     this.storage.crash();
@@ -127,7 +127,7 @@ export class SimulatedHost implements Host {
     this.process.stall();
   }
 
-  /** Continues the process. It then handles everything that arrived in the meantime. */
+  /** Ends a pause or a stall. The process then handles everything that arrived in the meantime. */
   resume(): void {
     if (this.process.isPaused) this.resumed = this.clock.monotonicMs();
     this.process.resume();

@@ -14,15 +14,13 @@ import type { SimulatedTransport } from "./simulated-transport.ts";
 export interface SimulatedNetworkOptions {
   /** Any number. The same seed and the same calls always give the same run. */
   readonly seed: number;
-  /** The latency in one direction. Default: 0.5. A distribution is drawn for each packet. */
+  /** The latency in one direction. Default: 0.5. With a distribution, each packet draws its own latency. */
   readonly latencyMs?: Latency;
   /** The share of lost packets, in [0, 1]. Default: 0. */
   readonly loss?: number;
   /** The number of log messages that each host keeps. Default: 1,000. With 0, logs and metrics are off. */
   readonly logLinesMax?: number;
-  /**
-   * The most bytes that a stream delivers at once. Default: 65,536. Small values find code that expects whole messages.
-   */
+  /** The most bytes that a stream delivers at once. Default: 65,536. Small values test reading of split messages. */
   readonly streamChunkBytesMax?: number;
   /** The processor time that packets and connections cost each process. Default: none. */
   readonly processor?: ProcessorCosts | undefined;
@@ -105,7 +103,7 @@ export class SimulatedNetwork {
     return this.network.socketAt(place) !== undefined;
   }
 
-  /** Moves the files to another address, as when a machine gets a new one. */
+  /** Moves a disk's files to another address, as when a machine's address changes. */
   moveDisk(from: Endpoint, to: Endpoint): void {
     this.disks.set(formatEndpoint(to), this.disk(from.address, from.port));
     this.disks.delete(formatEndpoint(from));
@@ -145,7 +143,7 @@ export class SimulatedNetwork {
     return true;
   }
 
-  /** Sets the latency of all links in one direction. Throws INVALID_OPTION. */
+  /** Sets the one-way latency of all links. Throws INVALID_OPTION. */
   setLatency(oneWay: Latency): void {
     this.links.set({ latency: oneWay });
   }

@@ -52,7 +52,7 @@ export class SimulatedNode {
   seed: string | undefined;
   /** True once the node has received another member's state in a push/pull. */
   hasExchanged = false;
-  /** True if the node's push/pulls omit the age of each user event, as those of HashiCorp Serf do. */
+  /** True if the node's push/pulls omit the age of each user event, as in HashiCorp Serf. */
   omitsAges = false;
   /** @internal The names of the user events that the node has received in a push/pull without their age. */
   readonly agelessEvents = new Set<string>();
@@ -100,7 +100,7 @@ export class SimulatedNode {
     return `${this.host.address}:${this.host.port}`;
   }
 
-  /** Runs `action` in the process, like an RPC command: now, or after a pause. */
+  /** Runs `action` in the process, like an RPC command. If the process is paused or busy, `action` waits. */
   command(action: () => void): void {
     this.host.process.take("timer", action);
   }

@@ -18,13 +18,11 @@ const packetsPerRound = 32;
 
 /**
  * A process that handles one event at a time. It can be paused, like a process that is stopped by a signal, swapped out
- * or collecting garbage. Events then wait, packets in a buffer of limited size. After the pause, all of them are
- * handled at once. Events also wait while its processor is busy.
+ * or collecting garbage. During a pause, events wait, and packets fill a buffer of limited size. After the pause, all
+ * waiting events are handled at once. Events also wait while the processor is busy.
  */
 export class SimulatedProcess {
-  /**
-   * The size of the buffer for packets to a paused process. Further packets are dropped. HashiCorp Serf requests 2 MiB.
-   */
+  /** The buffer size for packets to a paused process. Further packets are dropped. HashiCorp Serf requests 2 MiB. */
   receiveBufferBytes = 2 * 1024 * 1024;
   /** The number of packets that were dropped because the buffer was full. */
   droppedCount = 0;
@@ -67,8 +65,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Returns true if the process can handle an event now. The caller then handles it and calls `ended`, or else passes
-   * it to `hold`. Frequent events use this in place of `take`, which needs a closure.
+   * Returns true if the process can handle an event now. If so, the caller handles the event and calls `ended`. If not,
+   * the caller passes the event to `hold`. Frequent events use `begins` in place of `take`, which needs a closure.
    */
   begins(cause: TurnCause): boolean {
     if (this.dead || this.paused || this.processor.isBusy || (this.stalled && cause !== "timer")) return false;
@@ -81,7 +79,7 @@ export class SimulatedProcess {
     this.cause = undefined;
   }
 
-  /** Runs `action` now, or when the process continues. */
+  /** Runs `action` now. If the process is paused, stalled or busy, `action` waits until the process can handle it. */
   take(cause: TurnCause, action: () => void, bytes = 0): void {
     if (!this.begins(cause)) {
       this.hold(cause, action, bytes);
@@ -130,15 +128,13 @@ export class SimulatedProcess {
     this.round = this.round.concat(this.timers.splice(0));
   }
 
-  /** Sends a message now, or when the stall ends. */
+  /** Runs `action`, which sends a message. If the process is stalled, `action` waits until the stall ends. */
   depart(action: () => void): void {
     if (this.stalled) this.departures.push(action);
     else action();
   }
 
-  /**
-   * Stops incoming and outgoing messages, but not timers. This simulates a process whose I/O threads get no CPU time.
-   */
+  /** Holds back incoming and outgoing messages while timers run, as if the process's I/O threads got no CPU time. */
   stall(): void {
     this.stalled = !this.dead;
   }

@@ -5,17 +5,17 @@ import type { Network } from "./network.ts";
 import type { ScheduledEvent } from "./schedule.ts";
 import type { SimulatedProcess } from "./simulated-process.ts";
 
-/** The time after which a sender retries data that a cut has blocked. */
+/** The time after which a sender retries data that a cut link has blocked. */
 const retransmitMs = 200;
 /** The time that TCP keep-alive needs to detect that the other end of an idle stream has closed. See `SocketStream`. */
 const keepAliveMs = 70_000;
-/** The size of the kernel's buffer for a process that does not read. When it is full, the sender waits. */
+/** The size of the kernel's buffer for a process that does not read. When the buffer is full, the sender waits. */
 const unreadBytesMax = 65_536;
 
 /**
  * One end of a stream. It sends one chunk at a time and waits until that chunk could have been acknowledged. Large
- * writes therefore take time, and `pendingBytes` shows them. A cut delays data, like retransmission, but does not lose
- * any.
+ * writes therefore take time, and `pendingBytes` counts the unsent bytes. A cut link delays data, as TCP retransmission
+ * does, but loses none.
  */
 export class SimulatedStream implements Stream {
   readonly local: Endpoint;
@@ -100,7 +100,7 @@ export class SimulatedStream implements Stream {
     this.hasKeepAlive = true;
   }
 
-  /** Closes the stream like a kernel closes a socket. The peer sees an end, or a reset if it continues to send. */
+  /** Closes the stream like a kernel closes a socket. The peer sees an end, or a reset if the peer keeps sending. */
   destroy(): void {
     if (this.closed) return;
     this.closeSilently();
@@ -245,7 +245,7 @@ export class SimulatedStream implements Stream {
     return chunk;
   }
 
-  /** Tells the peer that this end is closed. The message is not repeated if it is lost. */
+  /** Notifies the peer that this end is closed. The message is not repeated if it is lost. */
   private notifyPeer(notify: (peer: SimulatedStream) => void): void {
     const { links, schedule } = this.network;
     const { peer } = this;

@@ -143,7 +143,7 @@ export class SimulatedTransport implements Transport {
 
   /**
    * Connects a stream from another host to a new stream on this one. Returns false if there is no listener. The kernel
-   * does this even for a paused process, which handles the stream later.
+   * accepts a stream even for a paused process, which handles the stream later.
    */
   private accept(remoteEnd: SimulatedStream): boolean {
     const { network } = this;

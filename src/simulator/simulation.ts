@@ -59,7 +59,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   readonly violations: Violation[] = [];
   readonly lives: SimulatedNode[] = [];
   readonly checkers: readonly Checker[];
-  /** See `CheckedWorld`. The caller sets this field and `calmSinceMs`, because only it knows when the faults end. */
+  /** See `CheckedWorld`. Only the caller knows when the faults end, so it sets this field and `calmSinceMs`. */
   faultsEndedMs = Number.POSITIVE_INFINITY;
   calmSinceMs = Number.POSITIVE_INFINITY;
   private readonly pairs = pairsOf(this);
@@ -164,17 +164,17 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return node;
   }
 
-  /** Joins the cluster. Repeats the attempt until it succeeds or the node stops. */
+  /** Makes `node` join the cluster. Repeats the attempt until it succeeds or the node stops. */
   join(node: SimulatedNode, target: () => SimulatedNode | undefined = () => this.contactFor(node)): void {
     giveSeed(this.network, node, target, this.options.keepSeeds ?? false);
   }
 
-  /** Joins nodes that have lost all contact. The protocol cannot reconnect them, so an operator has to do it. */
+  /** Makes nodes that have lost all contact join again, as an operator would. The protocol cannot reconnect them. */
   joinForgotten(): void {
     for (const node of findForgotten(this)) this.join(node);
   }
 
-  /** Gives a running node a new address. It notices that a second later. */
+  /** Gives a running node a new address. The node notices the change one second later. */
   move(node: SimulatedNode): void {
     if (!node.isUp) return;
     const { host } = node;
@@ -261,7 +261,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     });
   }
 
-  /** Sends `payload` over a channel to a member, which sends it back. */
+  /** Sends `payload` over a channel to `callee`, which sends the payload back. */
   call(caller: SimulatedNode, callee: SimulatedNode, payload: Uint8Array, times: Partial<MadeCall> = {}): void {
     const call = { ...times, caller, callee };
     caller.command(() => {
@@ -374,7 +374,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     this.ended(node);
   }
 
-  /** Notifies the checkers that a node has stopped. If another running node has the same name, it becomes current. */
+  /** Notifies the checkers that a node has stopped. Another running node of the same name replaces it in `current`. */
   private ended(node: SimulatedNode): void {
     const other = this.lives.findLast(({ name, isUp }) => name === node.name && isUp);
     if (other !== undefined && this.current.get(node.name) === node) this.current.set(node.name, other);

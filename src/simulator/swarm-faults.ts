@@ -70,7 +70,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
     end: [],
   }),
   move: (swarm) => ({ begin: [{ kind: "move", nodes: swarm.some(0.2) }], end: [] }),
-  /** A node restarts among members that omit the ages of events. New events reach it before its first push/pull. */
+  /** A node restarts among members that omit the ages of events. It gets new events before its first push/pull. */
   omitAges: (swarm) => {
     const nodes = [swarm.pick(swarm.names)];
     return {
@@ -103,15 +103,15 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
       end: [{ kind: "restart", nodes, storage, address }, ...send],
     };
   },
-  /** Nodes without seeds and snapshot restart. The others find them, or an operator joins them later. */
+  /** Some nodes restart with neither seeds nor a snapshot. Members find them, or an operator makes them join later. */
   founder: (swarm) => {
     const nodes = swarm.some(0.3);
     const restart: Step = { kind: "restart", nodes, storage: "lost", seeds: false };
     return { begin: [restart, { kind: "wait", ms: swarm.between(0, 45_000) }, { kind: "join", nodes }], end: [] };
   },
   /**
-   * Node n1, the seed of all others, restarts and sends an event. An operator joins it later, in case no member has
-   * kept its address.
+   * Node n1, the seed of all others, restarts and sends an event. An operator makes n1 join later, in case no member
+   * has kept its address.
    */
   seed: (swarm) => {
     const nodes = ["n1"];
@@ -136,7 +136,7 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
       end: [],
     };
   },
-  /** Members miss an event in a short partition, and an operator joins them again. */
+  /** Members miss an event in a short partition, and an operator makes them join again. */
   joinAgain: (swarm) => {
     const nodes = swarm.some(0.4);
     return {

@@ -1,9 +1,9 @@
 import type { Step } from "./scenario.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 
-/** The share of scenarios with slow processors, and the share of their waits before which the processors slow down. */
+/** The share of scenarios that have slow processors, and the share of their "wait" steps that follow a "slow" step. */
 const shares = { scenarios: 0.35, waits: 0.2 } as const;
-/** The possible processor times per packet. An idle node handles about 5 packets a second: the last two overload it. */
+/** The possible processor times per packet. An idle node handles about 5 packets a second: 150 and 400 overload it. */
 const packetCostsMs = [5, 50, 150, 400] as const;
 const durationMs = { min: 2_000, max: 60_000 } as const;
 

@@ -134,8 +134,8 @@ class Swarm implements Choices {
 
   /**
    * Returns the name for an "intrude" step. It is the same name each time, because conflicts about two names at once
-   * may never end. Members vote on which node keeps a name, and votes are counted by name. With two names and two nodes
-   * for each, both pairs can find a majority in a small cluster. The algorithm of HashiCorp Serf has the same limit.
+   * may never end. Members vote on which node keeps a name, and votes are counted by name. If two names have two nodes
+   * each, both pairs can find a majority in a small cluster. The algorithm of HashiCorp Serf has the same limit.
    */
   takenName(): string {
     const drawn = this.pick(this.names);
@@ -155,8 +155,8 @@ class Swarm implements Choices {
   }
 
   /**
-   * Returns queries, events and calls for the time after the faults, when all of them must succeed. The first three
-   * steps name no node, so the oldest running node sends them. A randomly picked node may have stopped.
+   * Returns queries, events and calls for the time after the faults, when all of them must succeed. A randomly picked
+   * node may have stopped. So the first three steps name no node, and the oldest running node sends them.
    */
   private proofOfCalm(): Step[] {
     return [undefined, this.pick(this.names), this.pick(this.names)].flatMap((node): Step[] => [

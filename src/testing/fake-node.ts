@@ -98,7 +98,7 @@ export class FakeNode extends SerfNode {
     return new QueryResults(send, this.host.logger, options.signal);
   }
 
-  /** @internal Registers a call handler whose options `serve` has checked, and records it for `receiveCall`. */
+  /** @internal Registers a call handler, and records it for `receiveCall`. `serve` has checked its options. */
   protected override addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     const remove = super.addHandler(name, handler, gate);
     this.callHandlers.set(name, { handler, gate });
@@ -108,7 +108,7 @@ export class FakeNode extends SerfNode {
     };
   }
 
-  /** Calls a member. If it is another member, its answer comes from the option `call` of `createFakeNode`. */
+  /** Calls a member. For any member but this node, the answer comes from the option `call` of `createFakeNode`. */
   override async call(
     member: string,
     name: string,
@@ -120,7 +120,7 @@ export class FakeNode extends SerfNode {
     return this.callStandIn(name, { handler: (call) => answer(member, name, call.payload) }, payload, options);
   }
 
-  /** Opens a stream to a member. If it is another member, the option `openStream` of `createFakeNode` handles it. */
+  /** Opens a stream to a member. The option `openStream` of `createFakeNode` handles streams to other members. */
   override async openStream(member: string, name: string, options?: CallOptions): Promise<MemberStream> {
     if (!this.others.has(member)) return super.openStream(member, name, options);
     const handler = this.expectServed(`the stream "${name}"`, member, this.options.openStream);
@@ -139,10 +139,7 @@ export class FakeNode extends SerfNode {
     return String(await this.callStandIn(name, { handler: (call) => handler({ ...call, sourceNode }), gate }, payload));
   }
 
-  /**
-   * Adds or changes a member. Absent properties keep their value. The node receives the same event as in a real
-   * cluster.
-   */
+  /** Adds or changes a member. Absent properties keep their value. The node gets the same event as a real node. */
   setMember(member: FakeMember): void {
     const before = this.others.get(member.name);
     const after = this.complete({ ...before, ...member });
@@ -164,10 +161,7 @@ export class FakeNode extends SerfNode {
     this.receive({ kind: "user", lamportTime: ++this.lamportTime, name, payload: Buffer.from(payload), coalesce });
   }
 
-  /**
-   * Delivers a query from another member. Resolves with the answer as a string, or with undefined if there is none in
-   * time.
-   */
+  /** Delivers a query from another member. Resolves with the answer as a string, or with undefined on a timeout. */
   receiveQuery(name: string, payload: Uint8Array | string = "", sourceNode = "other"): Promise<string | undefined> {
     this.pace.wake();
     return new Promise((resolve) => {
@@ -191,7 +185,7 @@ export class FakeNode extends SerfNode {
   }
 
   /**
-   * Registers `handler` on this node under a temporary name, and calls it there. So limits, abort signals and errors
+   * Registers `handler` on this node under a temporary name, and calls that name. So limits, abort signals and errors
    * behave as in a real call.
    */
   private callStandIn(name: string, { handler, gate }: Served, payload?: Uint8Array | string, options?: CallOptions) {

@@ -71,7 +71,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   readonly network: SimulatedNetwork;
   private readonly pace: Pace;
   private readonly hosts = new Map<SerfNode, SimulatedHost>();
-  /** Numbers the nodes' addresses and default names. It counts failed starts too, because they use up an address. */
+  /** The counter for addresses and default names. Failed starts count too, because they use up an address. */
   private startCount = 0;
   /** The primary encryption key that each node started with, or "" for a node without keys. */
   private readonly primaryKeys = new Set<string>();

@@ -1,8 +1,8 @@
 /**
- * A lock on a directory that ends with its process, however that ends. Node has no `flock`, and a process id means
+ * A directory lock that is released when its process exits or is killed. Node has no `flock`, and a process id means
  * nothing in another container. So the holder listens on a Unix socket in the directory.
  *
- * A contender first listens under a name of its own, and then tries the other sockets. It has the lock if none answers.
+ * A contender first listens on its own socket, and then connects to the other sockets. It has the lock if none answers.
  * Of two contenders, the later one always finds the earlier one. If both find each other, both withdraw.
  */
 
@@ -33,7 +33,7 @@ export async function tryLockDirectory(directory: string): Promise<DirectoryLock
   let server: Server | undefined;
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
-    // Close the server first. That removes the socket's file, whose path under /proc needs the open descriptor.
+    // Close the server first. Closing removes the socket's file by a path under /proc, which needs `descriptor` open.
     released ??= Promise.resolve(server && close(server)).then(() => closeSync(descriptor));
     return released;
   };
@@ -45,7 +45,7 @@ export async function tryLockDirectory(directory: string): Promise<DirectoryLock
     server = await listen(join(base, own));
     const others = readdirSync(base).filter((name) => lockName.test(name) && name !== own);
     const held = await Promise.all(others.map((name) => isHeld(join(base, name))));
-    // Check that the own socket still exists. Before it listened, another contender may have removed it as stale.
+    // Another contender may have removed this process's socket as stale, just before the socket began to listen.
     if (!held.includes(true) && existsSync(join(base, own))) return { release };
   } catch (error) {
     // "chmod ENOENT" is a lost race, not a failure: another contender removed the socket before Node set its mode.
@@ -84,8 +84,8 @@ function close(server: Server): Promise<void> {
 }
 
 /**
- * Whether a process listens on this lock socket. If none does, the stale file is removed. It can also be an ordinary
- * file, if it was restored from a backup.
+ * Whether a process listens on this lock socket. If none does, the stale file is removed. After a restore from a
+ * backup, that file can be an ordinary file instead of a socket.
  */
 async function isHeld(path: string): Promise<boolean> {
   const socket = connect({ path });

@@ -9,12 +9,11 @@ import { replaceFile, withFile } from "./replace-file.ts";
 const fileMode = 0o644;
 /** HashiCorp Serf uses the same suffix when it compacts a snapshot. */
 const temporarySuffix = ".compact";
-/** The time that a file stays open after a write. Opening and closing it take most of the time of a short write. */
+/** The time that a file stays open after a write. Reopening it would take most of the time of a short write. */
 const keptOpenMs = 1_000;
 /** About three times the size of a snapshot with a million members. */
 const contentBytesMax = 256 * 1024 * 1024;
 
-/** Access to the files of the system. */
 export class FileStorage implements Storage {
   private readonly files: SystemFile[] = [];
 
@@ -44,8 +43,8 @@ export class FileStorage implements Storage {
 }
 
 /**
- * A file that is opened for writing and closed again after one second. Writes therefore recover without special
- * handling after the file was removed, or the disk was full or unavailable.
+ * A file that a write opens, and that is closed again one second later. Because the next write reopens the file, writes
+ * recover by themselves after the file was removed, or the disk was full or unavailable.
  */
 class SystemFile implements StoredFile {
   private readonly path: string;

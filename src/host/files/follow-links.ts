@@ -6,14 +6,14 @@ const linksMax = 40;
 
 /**
  * Returns the final target of a symbolic link, even if the target does not exist. Returns any other path unchanged.
- * A file is replaced by renaming another file over it. Renaming over the target keeps a link that an operator created.
+ * Callers replace a file by a rename. They rename onto the target, so that an operator's link is not overwritten.
  */
 export function followLinks(path: string): string {
   let target = path;
   for (let links = 0; links < linksMax; links++) {
     const next = readLink(target);
     if (next === undefined) return target;
-    // A ".." in a link is relative to the link's real directory, even if `target` reaches it through another link.
+    // A ".." in a link is relative to the link's real directory, even if `target` leads through a linked one.
     target = resolve(realpathSync(dirname(target)), next);
   }
   return path;

@@ -2,8 +2,8 @@ import { parseJson } from "../../base/text/json-problem.ts";
 import { readTextFile } from "./read-file.ts";
 
 /**
- * Returns the value in a JSON file, or the problem in its content with its position. Throws the system's error if the
- * file cannot be read.
+ * Returns the value in a JSON file or, if the content is invalid, the problem and its position. Throws the system's
+ * error if the file cannot be read.
  */
 export function readJsonFile(path: string): ReturnType<typeof parseJson> {
   const read = readTextFile(path);

@@ -20,10 +20,7 @@ export function readTextFile(path: string): DecodedText {
   }
 }
 
-/**
- * Reads everything from the current position. Returns undefined if that is more than `bytesMax`. Also reads pipes and
- * devices.
- */
+/** Reads a file, pipe or device from the current position to its end. Returns undefined if that exceeds `bytesMax`. */
 export function readWhole(descriptor: number, bytesMax: number): Uint8Array | undefined {
   const { size } = fstatSync(descriptor);
   if (size > bytesMax) return undefined;

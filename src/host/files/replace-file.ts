@@ -83,7 +83,7 @@ export function removeFile(path: string): void {
   syncDirectory(dirname(path));
 }
 
-/** Creates a directory that only this user can enter, and its parents. Throws errors of the system. */
+/** Creates a directory and its missing parents. Only this user can enter them. Throws errors of the system. */
 export function makePrivateDirectory(path: string): void {
   const first = mkdirSync(resolve(path), { recursive: true, mode: 0o700 });
   if (first === undefined) return;

@@ -20,12 +20,12 @@ import type { AddressSource, MovableNode } from "./movable-node.ts";
 import { type PathTest, ReturnPath, testByConnection } from "./return-path.ts";
 
 /**
- * How often the machine's addresses are polled, because Node has no event for a change. Members need longer than this
- * to mark a node as failed.
+ * How often the machine's addresses are polled, because Node has no event for a change. The interval is shorter than
+ * the time that members need to mark a node as failed.
  */
 const lookEveryMs = 2_000;
 const rememberedMax = 8;
-/** If an address was added at most this long before the node's address was lost, it counts as the replacement. */
+/** An address that appeared at most this long before the node lost its own address counts as the replacement. */
 const renumberingMs = 5 * 60_000;
 
 const explanations: Partial<Record<Choice["reason"], string>> = {
@@ -54,9 +54,9 @@ export class AddressWatch {
   private sources: readonly string[] = [];
   /** The remote endpoints of the latest outgoing connections, one for each machine. The newest comes last. */
   private peers: readonly Endpoint[] = [];
-  /** Tests whether members' replies reach an address of this machine at which nothing seems to arrive. */
+  /** The test of a local address that seems to receive nothing. It shows whether members' replies arrive. */
   private path: ReturnPath | undefined;
-  /** The address that the node gave up because nothing arrived there. The node moves back once it works again. */
+  /** The address that the node gave up because it received nothing. The node moves back once the address works. */
   private failed: Candidate | undefined;
   /** The machine's addresses, each with the time when it appeared. Not updated while the node's address is lost. */
   private addresses: ReadonlyMap<string, number> | undefined;
@@ -154,15 +154,15 @@ export class AddressWatch {
     // A substitute for a lost address must not become `own`, so that the node returns to the lost address when it can.
     const isByChoice =
       reason === "route" || reason === "listed" || (reason === "best" && address !== current && loss === undefined);
-    // Remember the address that the node leaves as failed, to test it later. This includes "listed", because the node's
-    // previous process may have left the same address as unreachable.
+    // Store the address that the node gives up in `failed`, to test it later. Do so for the reason "listed" too: the
+    // node's previous process may have given up the same address as unreachable.
     if (address !== current && (reason === "listed" || (isUnreached && reason === "route"))) this.failed ??= this.own;
     if (isByChoice && place !== undefined && isStable(place, machine)) this.own = place;
     if (reason === "wait") this.warnOfLoss(current, "Waiting for an address");
     else if (address !== current) this.move(address, explanations[reason]);
   }
 
-  /** Returns true if nothing arrives at `current`. Also tests `failed`, and makes it `own` again once it works. */
+  /** Returns true if nothing arrives at `current`. Also tests `failed`, which becomes `own` again once it works. */
   private testPath(current: string): boolean {
     const { failed, peers } = this;
     const isSilent = this.node.reach.isUnanswered && !this.hasAccepted;
@@ -218,7 +218,7 @@ export class AddressWatch {
     return undefined;
   }
 
-  /** The address of a living member with this node's name and port, unless this process has advertised it. */
+  /** The address at which the cluster lists this node's name and port as alive, unless this process gave it up. */
   private listedAddress(): string | undefined {
     const { localMember, memberlist } = this.node;
     const { holder } = memberlist.names.own;

@@ -1,4 +1,4 @@
-/** Pure functions that choose the address that a node advertises. `machine-addresses.ts` reads their input. */
+/** Pure functions that choose the address that a node advertises. Their input comes from `machine-addresses.ts`. */
 
 import type { NetworkInterfaceInfo } from "node:os";
 import { Networks } from "../../base/networks.ts";
@@ -18,14 +18,14 @@ export interface Machine {
 }
 
 /**
- * An address with its interface. An `internal` address is on the loopback interface. Other machines can reach it if a
- * routing daemon announces it, or if it is shared with a load balancer.
+ * An address with its interface. An `internal` address is on the loopback interface. Other machines can still reach
+ * such an address if a routing daemon announces it, or if it is shared with a load balancer.
  */
 export interface Candidate extends Entry {
   readonly interfaceName: string;
 }
 
-/** The facts from which a node chooses its advertised address. When it starts, only `listensOn` is known. */
+/** The facts from which a node chooses its advertised address. At startup, only `listensOn` is known. */
 export interface Situation {
   /** "0.0.0.0" for IPv4 only, or "::". */
   readonly listensOn: string;
@@ -37,7 +37,7 @@ export interface Situation {
   readonly own?: Candidate | undefined;
   /** True if the node has joined a cluster, so that other nodes know its address. */
   readonly isMember?: boolean;
-  /** Nothing has arrived at `current`, although members know it. */
+  /** True if nothing has arrived at `current`, although members know that address. */
   readonly isUnreached?: boolean;
   /** The address at which members still list this node as alive, from before its restart. */
   readonly listed?: string | undefined;
@@ -45,15 +45,14 @@ export interface Situation {
   readonly loss?: { readonly agoMs: number; readonly before: readonly string[] } | undefined;
 }
 
-/** An address and the reason for it. */
 export interface Choice {
   readonly address: string;
   /**
    * - `best`: the best-ranked address, for a node that no member knows yet.
-   * - `route`: this address has a route to the seeds or members, and the usual choice does not work.
+   * - `route`: this address has a route to the seeds or members, and the best-ranked or current one does not work.
    * - `listed`: the members know the node at this address.
    * - `own`: the node keeps its own address, or returns to it.
-   * - `substitute`: it stands in for an own address that is lost or not stable.
+   * - `substitute`: this address stands in for the node's own address, which is lost or not stable.
    * - `wait`: the machine has lost this address, and the node keeps it for now.
    */
   readonly reason: "best" | "route" | "listed" | "own" | "substitute" | "wait";
@@ -71,14 +70,14 @@ const guestAddress = "10.0.2.15";
 /**
  * Chooses the address of a node that listens on all addresses. Without a network, that is a loopback address.
  *
- * The source address of a connection to the cluster is known to work, but the usual choice may work too: both networks
- * may be routed. So the source address wins only if the usual choice is local to the machine, or receives nothing.
+ * The source address of a connection to the cluster is known to work. The best-ranked address may be routed too. So the
+ * source address wins only if the best-ranked address is local to the machine, or the current address receives nothing.
  */
 export function chooseAddress(machine: Machine, situation: Situation): Choice {
   const { current, isMember, isUnreached, listed, loss, own } = situation;
   const has = (address: string) => locate(address, machine.interfaces) !== undefined;
-  // Keep the address that the members list. If the node chose another, they would still get answers at the listed one,
-  // and would conclude that two nodes have the same name.
+  // Keep the address that the members list for this node. If the node advertised another, the listed address would
+  // still answer, and the members would conclude that two nodes have the same name.
   if (listed !== undefined && !isLoopback(listed) && has(listed)) return { address: listed, reason: "listed" };
   if (isMember && !isUnreached && own !== undefined && own.address === current && has(current))
     return { address: current, reason: "own" };
@@ -176,8 +175,8 @@ function listOptions(machine: Machine, { listensOn, own, sources = [] }: Situati
 
 /**
  * False for an IPv6 address that expires, and for an IPv4 address that floats between machines. keepalived and kube-vip
- * add a floating address as a /32, inside the network of another address of the interface. `former`, an address that
- * the interface had earlier, also counts as such another address.
+ * add a floating address as a /32, inside the network of another address of the interface. The network of `former`, an
+ * earlier address of the interface, counts too.
  */
 export function isStable(one: Candidate, machine: Machine, former?: Candidate): boolean {
   const { address, cidr, family, interfaceName } = one;
@@ -218,9 +217,7 @@ export function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1";
 }
 
-/**
- * True for an address that is valid only on one link. An IPv6 address of this kind is incomplete without its interface.
- */
+/** True for an address that is valid only on one link. In IPv6, such an address also needs its interface's name. */
 export function isLinkLocal(address: string): boolean {
   return isIn(linkLocalNetworks, address);
 }

@@ -1,4 +1,4 @@
-/** The networks of this machine's containers. Other machines have the same addresses, for other containers. */
+/** The networks of this machine's containers. Other machines use the same addresses for their own containers. */
 
 import { networkInterfaces } from "node:os";
 import { Networks } from "../../base/networks.ts";
@@ -10,7 +10,7 @@ export class ContainerNetworks {
   /** The networks seen so far, by CIDR. None is removed, because Node does not list a bridge without containers. */
   private readonly networks = new Map<string, Networks>();
 
-  /** Returns whether a network has been added. */
+  /** Reads the networks of the machine's container bridges again. Returns true if it found a new network. */
   refresh(): boolean {
     const { size } = this.networks;
     for (const { cidr } of listBridgeAddresses()) if (cidr !== null) this.networks.set(cidr, new Networks([cidr]));
@@ -18,7 +18,7 @@ export class ContainerNetworks {
   }
 
   /**
-   * Whether `address` would reach a local container instead of the member that announces it. That is so if it is in a
+   * Whether `address` would reach a local container instead of the member that announces it. True if `address` is in a
    * container network of this machine, and `owner`, the member's own address, is outside that network.
    */
   hides(address: string, owner: string): boolean {

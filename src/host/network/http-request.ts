@@ -12,19 +12,18 @@ import { messageOf } from "../../base/errors.ts";
 import { setTimeLimit } from "../time-limit.ts";
 import { chooseProxy } from "./proxy-choice.ts";
 
-/** A request and its limits. */
 export interface HttpRequest {
   /** An http or https URL with any port. A user and password in it become the header Authorization. */
   readonly url: string;
   /** Default: GET. */
   readonly method?: string;
-  /** Names are case-insensitive, and the last of equal names counts. White space around values is removed. */
+  /** Names are case-insensitive, and a repeated name keeps its last value. White space around values is removed. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
   /** The limit for the whole request: connecting, the answer, and the requested part of its body. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
-  /** Ignores the proxy settings of the environment. Use it for health checks. */
+  /** True to ignore the proxy settings of the environment, as a health check should. */
   readonly isDirect?: boolean;
   /** Replaces the look-up of the host's name in a request without a proxy. */
   readonly lookup?: LookupFunction;
@@ -36,7 +35,6 @@ export interface HttpRequest {
   readonly tls?: Pick<ConnectionOptions, "ca" | "rejectUnauthorized" | "servername">;
 }
 
-/** The answer of the server. */
 export interface HttpAnswer {
   readonly status: number;
   /** The names are in lower case. */
@@ -45,14 +43,12 @@ export interface HttpAnswer {
   readonly body: Buffer;
 }
 
-/**
- * How long to read a body that is not wanted, so that the server can finish sending it. Then the connection is closed.
- */
+/** How long to read an unwanted body before closing the connection, so that the server can finish sending. */
 const leftoverMsMax = 1000;
 
 /**
  * Sends a request on a new connection and returns the answer, whatever its status. Does not follow redirects. Rejects
- * if there is no answer in time. The error message contains at most the host of the URL.
+ * if there is no answer in time. The error message contains no part of the URL except the host.
  */
 export function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
   return readHttp(wanted, async (response) => {
@@ -63,7 +59,7 @@ export function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
   });
 }
 
-/** Like `requestHttp`, but `read` gets the answer after its headers. `limit` is aborted when the request is cut off. */
+/** Like `requestHttp`, but `read` gets the answer once its headers arrive. A timeout or cancel aborts `limit`. */
 export async function readHttp<T>(
   wanted: HttpRequest,
   read: (response: IncomingMessage, limit: AbortSignal) => Promise<T>,
@@ -113,7 +109,6 @@ function exchange(options: RequestOptions, body?: string | Uint8Array): Promise<
   });
 }
 
-/** Opens a tunnel through the proxy to the host of the URL. */
 function openTunnel(proxy: URL, { hostname, port }: URL, signal: AbortSignal): Promise<Socket> {
   const path = `${hostname}:${port || 443}`;
   const { auth: _, ...options } = urlToHttpOptions(proxy);
@@ -144,7 +139,7 @@ function secure(socket: Socket, url: URL, tls: HttpRequest["tls"]): Socket {
   return connectSecure({ socket, host, servername: serverNameOf(url), ...tls });
 }
 
-/** Returns the TLS server name (SNI), or "" for an IP address. By default, Node would take it from the Host header. */
+/** Returns the TLS server name (SNI), or "" for an IP address. Node's default would be the Host header. */
 function serverNameOf(url: URL): string {
   const host = urlToHttpOptions(url).hostname ?? "";
   return isIP(host) === 0 ? host : "";
@@ -185,9 +180,7 @@ async function readBody(response: IncomingMessage, bytesMax: number): Promise<Bu
   return Buffer.concat(chunks).subarray(0, bytesMax);
 }
 
-/**
- * Returns the error message. A host with several addresses fails with an AggregateError, whose own message is empty.
- */
+/** Returns the error message. A host with several addresses fails with an AggregateError, which has no message. */
 function reasonOf(error: unknown): string {
   return error instanceof AggregateError ? error.errors.map(messageOf).join("; ") : messageOf(error);
 }

@@ -6,9 +6,9 @@ import { type Interfaces, isAnyAddress, isLinkLocal, isStable, type Machine } fr
 import { readMachine } from "./machine-addresses.ts";
 
 /**
- * Returns the address to listen on if an interface is given by name. It returns `bindAddress` if the interface has that
- * address. If `bindAddress` means all addresses, it returns the first one that is not link-local. It prefers IPv4, or
- * IPv6 for "::", and then a stable address. Throws INVALID_ADDRESS.
+ * Returns the address of the interface `name` to listen on: `bindAddress`, if the interface has that address. For the
+ * wildcards "0.0.0.0" and "::", returns the interface's first address that is not link-local. The wildcard's IP version
+ * is preferred, and then a stable address. Throws INVALID_ADDRESS.
  */
 export function chooseInterfaceAddress(
   name: string,

@@ -32,8 +32,8 @@ export function isOwnMachine(address: string): boolean {
 }
 
 /**
- * Returns a `lookup` for a connection that omits loopback and link-local addresses, and fails if no others remain. The
- * connection uses exactly the addresses that were checked, so a second DNS answer cannot redirect it.
+ * Returns a `lookup` function that omits loopback and link-local addresses, and fails if no others remain. A connection
+ * then uses exactly the addresses that were checked, so a second DNS answer cannot redirect it.
  */
 export function lookupElsewhere({ inDns, inSystem }: Resolver = resolverOfSystem): LookupFunction {
   const others = (addresses: readonly string[]) => addresses.filter((address) => !isOwnMachine(address));

@@ -2,7 +2,6 @@
 
 import type { Endpoint } from "../../base/address.ts";
 
-/** The node whose address is watched. */
 export interface MovableNode {
   readonly localMember: Endpoint;
   readonly membership: { readonly size: number };
@@ -15,7 +14,7 @@ export interface MovableNode {
 
 /** Where a node's addresses come from. */
 export interface AddressSource {
-  /** The operator has set the advertised address. It never changes. */
+  /** True if the operator has set the advertised address. That address then never changes. */
   readonly isConfigured: boolean;
   /** The node has taken its bind address from this interface. */
   readonly interfaceName?: string | undefined;

@@ -37,8 +37,8 @@ const hopsMax = 255;
 const linksMax = 32;
 
 /**
- * A multicast group on the links of this machine. Queries are sent from a separate port. The answers therefore arrive
- * here, not at another process that shares the port of the group.
+ * A multicast group on the links of this machine. Queries are sent from a separate port. The answers therefore reach
+ * this process, and not another process that shares the port of the group.
  */
 export class MulticastLink {
   private readonly options: MulticastLinkOptions;
@@ -61,10 +61,7 @@ export class MulticastLink {
     }
   }
 
-  /**
-   * Rejects with LISTEN_FAILED if the port of the group cannot be shared, or this machine does not support the IP
-   * version.
-   */
+  /** Rejects with LISTEN_FAILED if the group's port cannot be shared, or this machine lacks the IP version. */
   static async open(options: MulticastLinkOptions): Promise<MulticastLink> {
     const listener = await bind(options.family, options.port);
     const querySocket = await bind(options.family, 0).catch((error: unknown) => {
@@ -74,7 +71,7 @@ export class MulticastLink {
     return new MulticastLink(options, listener, querySocket);
   }
 
-  /** Receives packets to the group and answers to own queries. Ignores senders outside the link. */
+  /** Passes the group's packets, and the answers to this node's queries, to `receive`. Ignores off-link senders. */
   listen(receive: (packet: Uint8Array, from: LinkSender) => void): void {
     this.receive = receive;
   }
@@ -97,9 +94,7 @@ export class MulticastLink {
     for (const link of this.links) this.multicast(this.querySocket, link, packet);
   }
 
-  /**
-   * Answers a query. If it came from the port of the group, the answer is multicast. Otherwise only the sender gets it.
-   */
+  /** Sends the answer by multicast if the query came from the group's port, and otherwise to the sender alone. */
   answer(packet: Uint8Array, to: LinkSender): void {
     if (to.port !== this.options.port) {
       this.listener.send(packet, to.port, to.address, ignoreFailure);

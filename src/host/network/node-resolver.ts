@@ -19,10 +19,10 @@ const targetsMax = 16;
 /**
  * Looks up all addresses of a name, IPv4 first.
  *
- * Like HashiCorp Serf, it first sends a name with a dot to the name servers. They return all addresses, while the
- * resolver of the system passes on only a few. A truncated answer is requested again over TCP. HashiCorp Serf starts
- * with TCP. The resolver of the system, which also reads /etc/hosts, handles names without a dot and names that the
- * name servers do not know.
+ * A name with a dot first goes to the name servers, as in HashiCorp Serf. They return all addresses, while the system's
+ * resolver passes on only a few. A truncated answer is requested again over TCP, whereas HashiCorp Serf uses TCP from
+ * the start. The system's resolver, which also reads /etc/hosts, handles names without a dot and names that the name
+ * servers do not know.
  */
 export class NodeResolver implements Resolver {
   private readonly timeoutMs: number;
@@ -67,10 +67,7 @@ export class NodeResolver implements Resolver {
     );
   }
 
-  /**
-   * Each lookup has its own client. The client reads /etc/resolv.conf when it is created, and the name servers can
-   * change.
-   */
+  /** Each lookup needs a new client: the name servers can change, and a client reads /etc/resolv.conf only once. */
   private createDnsClient(): dns.Resolver {
     const client = new dns.Resolver({ timeout: queryTimeoutMs, tries: 2 });
     if (this.servers !== undefined) client.setServers(this.servers);

@@ -1,4 +1,4 @@
-/** The addresses of this machine, and whether a program listens there. */
+/** Lists the addresses of this machine, and tests whether a program listens on given ports of these addresses. */
 
 import { networkInterfaces } from "node:os";
 import { canonicalIp } from "../../base/address.ts";

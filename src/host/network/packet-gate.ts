@@ -1,23 +1,23 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 
 /**
- * The most packets that Node reads in one turn of its event loop. The number comes from libuv. After a full turn, more
- * packets are usually waiting.
+ * The most packets that Node reads in one turn of its event loop. The number comes from libuv. After a turn that read
+ * this many, more packets are usually waiting.
  */
 const readsAtOnce = 32;
-/** The packets of one turn arrive at shorter intervals than this, unless handling one of them takes long. */
+/** A gap of this length between two packets means a new event loop turn, unless the first was slow to handle. */
 const pauseMs = 5;
 /**
- * How long the socket must have had a backlog before that counts as a flood. The backlog after a pause of the machine
- * is read in less time.
+ * How long the socket must have had a backlog before that counts as a flood. A pause of the machine also leaves a
+ * backlog, but reading that backlog takes less time.
  */
 const floodAfterMs = 500;
 const windowMs = 100;
-/** The packets that are accepted from each member in a window. A busy member sends a tenth of that. */
+/** During a flood, the packets that each member may send per `windowMs`. A busy member sends a tenth of that. */
 const memberShare = 32;
 /**
- * The packets that are accepted from all other addresses together in a window. These are new nodes, members behind an
- * address translation, and senders that flood.
+ * During a flood, the packets that all addresses outside the member list may send together per `windowMs`. Such
+ * addresses belong to new nodes, members behind NAT, and senders that flood.
  */
 const othersShare = 64;
 /** The flood ends if at most this many packets were dropped in a window. The node can process that many extra. */
@@ -36,7 +36,7 @@ export interface PacketGateOptions {
 /**
  * Selects the packets to process when more arrive than can be read. Decrypting and answering a packet takes several
  * times as long as dropping it. The kernel drops packets that are not read in time, no matter who sent them. During a
- * flood, each member therefore has a share, and all other senders have one together. A sender that floods uses up its
+ * flood, each member therefore has a share, and all other senders split one share. A sender that floods uses up its
  * own share, and the pings, acks and answers of members are still processed. Without a flood, every packet is accepted.
  */
 export class PacketGate {
@@ -47,7 +47,7 @@ export class PacketGate {
   private refused = 0;
   private windowEndMs = 0;
   private isFlooded = false;
-  /** With `countsTurns`, the packets read in this event loop turn. Otherwise, those since the last gap of `pauseMs`. */
+  /** With `countsTurns`, the packets read in this event loop turn. Otherwise, those after the last gap of `pauseMs`. */
   private readInTurn = 0;
   private lastReadMs = Number.NEGATIVE_INFINITY;
   private countsTurns = false;
@@ -58,9 +58,7 @@ export class PacketGate {
     this.options = options;
   }
 
-  /**
-   * Returns true if the packet should be processed. Call it once for each packet, with its monotonic time of arrival.
-   */
+  /** Returns true if the packet should be processed. Call it once per packet, with the monotonic time of arrival. */
   admits(from: Endpoint, atMs: number): boolean {
     this.count(atMs);
     if (!this.isFlooded) return true;

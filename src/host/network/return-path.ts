@@ -9,8 +9,8 @@ const pauseMs = 10_000;
 export type PathTest = (from: string, to: Endpoint, done: (isAnswered: boolean) => void) => void;
 
 /**
- * Tests the path with a TCP connection. A refused connection counts as an answer too. The member's process may be slow
- * or stopped, because its kernel accepts the connection.
+ * Tests the path with a TCP connection. A refused connection counts as an answer too. The test works even if the
+ * member's process is slow or stopped, because the kernel accepts the connection.
  */
 export const testByConnection: PathTest = (from, to, done) => {
   void probePort(to, limitMs, from).then((state) => done(state !== "silent"));

@@ -1,13 +1,13 @@
 import type { Socket } from "node:dgram";
 
-/** Each attempt consumes one pending error. More than a few errors mean that the system rejects every packet. */
+/** Each failed send clears one pending ICMP error. If this many fail in a row, the system rejects every packet. */
 const triesMax = 4;
 
 /**
- * Sends a packet on a socket that reports ICMP errors. Bun's sockets do that, those of Node do not. After a packet to a
- * closed port, the next `send` fails with ECONNREFUSED, even if it goes to another address. That packet is lost.
+ * Sends a packet on a socket that reports ICMP errors. Bun's sockets do that, but Node's do not. After a packet to a
+ * closed port, the next `send` fails with ECONNREFUSED and loses its packet, even if it goes to another address.
  * Without a retry, a crashed member would therefore disturb the gossip to others. `failed` is called for any other
- * error, and after several refused attempts. `socket` returns undefined after it is closed.
+ * error, and after several refused attempts. `socket()` returns undefined once the socket is closed.
  */
 export function sendAgainIfRefused(
   socket: () => Pick<Socket, "send"> | undefined,

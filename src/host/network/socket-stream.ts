@@ -11,8 +11,8 @@ import { toTransportFailure } from "./transport-failure.ts";
 const keepAliveMs = 60_000;
 
 /**
- * A TCP connection. `siblings` contains the open streams of its transport. The stream adds itself, and removes itself
- * when it closes.
+ * A TCP connection. `siblings` contains the open streams of the same transport. The stream adds itself to that set, and
+ * removes itself when it closes.
  */
 export class SocketStream implements Stream {
   readonly remote: Endpoint;
@@ -48,7 +48,7 @@ export class SocketStream implements Stream {
 
   /**
    * Waits for an outgoing connection. Calls `opened` when it is established, unless `refuse` then returns a reason.
-   * Closes the stream after `timeoutMs`.
+   * Closes the stream if it is not connected within `timeoutMs`.
    */
   awaitConnection(timeoutMs: number, detail: string, refuse: () => string | undefined): void {
     this.connectTimeout = setTimeout(() => this.fail({ kind: "timeout", detail }), Math.ceil(timeoutMs));

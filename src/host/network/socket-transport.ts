@@ -37,7 +37,7 @@ export interface SocketTransportOptions {
   readonly udpReceiveBufferBytes: number;
   /** The number of incoming streams that can be open at once. Further streams are closed immediately. */
   readonly acceptedStreamsMax: number;
-  /** True to drop packets beyond the share of their sender during a flood. */
+  /** True to limit each sender to a share of the packets during a flood, and to drop the rest. See `PacketGate`. */
   readonly sharesOutPackets: boolean;
 }
 
@@ -86,7 +86,7 @@ export class SocketTransport implements Transport {
     this.prepareSockets();
   }
 
-  /** Closes the listening sockets, and uses these instead. Open streams are not affected. */
+  /** Closes the listening sockets, and uses `sockets` instead. Open streams are not affected. */
   replaceSockets(sockets: BoundSockets): void {
     for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
     this.closeSpare();
@@ -180,7 +180,7 @@ export class SocketTransport implements Transport {
     return stream;
   }
 
-  /** Sets whether the sockets keep the process running. The default is true. Streams always do, but they are short. */
+  /** Sets whether the sockets keep the process running. Default: true. Streams always do, but they are short-lived. */
   keepAlive(wanted: boolean): void {
     this.keepsAlive = wanted;
     for (const socket of [this.udp, this.tcp]) {
@@ -252,7 +252,7 @@ const reportsRefusals = process.versions["bun"] !== undefined;
 const rejectNames: LookupFunction = (name, _options, callback) =>
   callback(new Error(`"${name}" is not an IP address`), "");
 
-/** Sets the size of the receive buffer. Halves the size if the system rejects it. Linux reduces it silently. */
+/** Sets the size of the receive buffer. Halves a size that the system rejects. Linux silently caps the size instead. */
 function growReceiveBuffer(udp: UdpSocket, wantedBytes: number): void {
   for (let bytes = wantedBytes; bytes >= 1_024; bytes = Math.floor(bytes / 2)) {
     try {

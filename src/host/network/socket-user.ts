@@ -28,7 +28,7 @@ export async function findSocketUser(client: Endpoint, server: Endpoint): Promis
 /** Whether the socket that accepts connections to `server` belongs to the user of this process. */
 export async function isOwnListener({ address, port }: Endpoint): Promise<boolean> {
   const tables = await readTablesInTurn();
-  // As in the kernel, the exact address comes before the wildcards.
+  // As in the kernel, a socket bound to the exact address takes precedence over a socket bound to a wildcard.
   const columns = [address, "0.0.0.0", "::"].flatMap((ip) =>
     [4, 16].flatMap((width) => column({ address: ip, port }, width) ?? []),
   );
@@ -69,7 +69,7 @@ export function findRow(
   client: Endpoint,
   server: Endpoint,
 ): { user: number; inode: string } | Exclude<SocketUser, number> {
-  // Where the tables work, they list at least the server's own socket. WSL 1 has only their headings.
+  // Working tables list at least the server's own socket. On WSL 1, the tables contain only headings.
   if (!/^ *\d+: /m.test(tables)) return "unsupported";
   for (const width of [4, 16]) {
     const from = column(client, width);
@@ -123,8 +123,8 @@ async function standsForOthers(user: number): Promise<boolean> {
 }
 
 /**
- * Whether a process of this user, in this user namespace, holds the socket. The kernel shows a process's open files
- * only to the same user, and never shows those of a process outside the namespace.
+ * Whether a process of this user, in this user namespace, holds the socket. The kernel hides the open files of other
+ * users' processes, and of all processes outside the namespace.
  */
 async function isHeldHere(inode: string): Promise<boolean> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name)))

@@ -1,6 +1,6 @@
 /**
- * A packet for a machine of the local network waits in the kernel until ARP has an answer, or for three seconds. It uses
- * the send buffer of its socket meanwhile. So a few machines that are switched off can block the packets for all others.
+ * A packet for a machine of the local network waits in the kernel until ARP has an answer, or for three seconds. The
+ * packet occupies its socket's send buffer meanwhile. So a few switched-off machines can block packets to all others.
  */
 
 import type { Socket } from "node:dgram";
@@ -12,8 +12,8 @@ export function isBlocked(socket: Socket): boolean {
 }
 
 /**
- * Sends from another port while the node's own socket is blocked. Members answer to the address inside a message. This
- * socket reads nothing, because a firewall that guards the node's port may leave this one open.
+ * Sends from another port while the node's own socket is blocked. Members still answer to the address inside a message.
+ * This socket reads nothing, because a firewall that guards the node's port may leave the spare port open.
  */
 export class SpareSocket {
   private readonly address: string;

@@ -8,7 +8,6 @@ interface SystemError extends NodeJS.ErrnoException {
   readonly port?: number;
 }
 
-/** Converts a system error into a failure of a packet or stream. */
 export function toTransportFailure(error: SystemError): TransportFailure {
   return { kind: failureKind(error.code), detail: describe(error) };
 }

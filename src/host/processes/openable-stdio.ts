@@ -25,7 +25,7 @@ const pipesMax = 8;
 /** Bun cannot read from a pipe that is given by its descriptor. */
 const isSupported = process.platform === "linux" && process.versions["bun"] === undefined;
 
-/** Returns undefined on systems other than Linux, and if no file can be created in `folder`, which is in memory. */
+/** `folder` is a file system in memory. Returns undefined if no file can be created in it, or if this is not Linux. */
 export function openStdio(input: Uint8Array | string, folder = "/dev/shm"): OpenableStdio | undefined {
   if (!isSupported) return undefined;
   const opened: number[] = [];

@@ -1,4 +1,4 @@
-/** Deals with the processes that outlive the leader of their group, as a server outlives `npm start` after SIGTERM. */
+/** Waits for and ends processes that outlive their group's leader, as a server outlives `npm start` after SIGTERM. */
 
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
@@ -19,7 +19,7 @@ export async function groupEndsIn({ pid }: ChildProcess, timeoutMs: number): Pro
   return true;
 }
 
-/** Sends SIGTERM to the group's processes that ignore `signal`, as a shell's background jobs do with SIGINT. */
+/** Sends SIGTERM to the group's processes that ignore `signal`. A shell's background jobs ignore SIGINT. */
 export function terminateIgnoring(leader: ChildProcess, signal: NodeJS.Signals): void {
   const all = listProcesses();
   // Only Linux shows which signals a process ignores. Elsewhere, any process of the group may be a background job.

@@ -5,24 +5,20 @@ import { totalmem } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** The used amount of a resource and its limit. */
 export interface Usage {
   readonly used: number;
   readonly limit: number;
 }
 
 /**
- * The descriptor of /proc/self/limits. It stays open after the first read, because the open-file limit can be lowered
- * below the number of open files. The file could then not be opened again.
+ * The descriptor of /proc/self/limits. It stays open after the first read. Reopening would fail if the open-file limit
+ * were lowered below the number of open files.
  */
 let limitsFile: number | undefined;
 /** Enough for /proc/self/limits, which has about 1,300 bytes. */
 const limitsBytesMax = 4_096;
 
-/**
- * Returns the limit for open files and sockets. Returns undefined if there is no limit or it is unknown, as on systems
- * other than Linux.
- */
+/** Returns the limit for open files and sockets, or undefined if there is none or it is unknown, as outside Linux. */
 export function readOpenFilesLimit(): number | undefined {
   try {
     limitsFile ??= openSync("/proc/self/limits", "r");
@@ -47,10 +43,7 @@ export function countOpenFiles(limit: number): number | undefined {
   }
 }
 
-/**
- * Returns the resident memory in bytes. Returns undefined if it cannot be read, for example because no file can be
- * opened.
- */
+/** Returns the resident memory in bytes, or undefined if it cannot be read, as at the open-file limit. */
 export function readResidentBytes(): number | undefined {
   try {
     return process.memoryUsage.rss();
@@ -72,10 +65,7 @@ export function readAnonymousBytes(): number | undefined {
   }
 }
 
-/**
- * Returns the memory limit of the container or service in bytes. Returns undefined if only the memory of the machine
- * limits it.
- */
+/** Returns the memory limit of the container or service in bytes, or undefined if it may use the machine's total. */
 export function readMemoryLimit(): number | undefined {
   const limit = process.constrainedMemory();
   return limit > 0 && limit < totalmem() ? limit : undefined;
@@ -95,7 +85,7 @@ export function readHeldBytes(): number {
 
 /**
  * Runs a full garbage collection, which can take several hundred milliseconds. V8 collects garbage only when memory is
- * allocated. After load was rejected, there are few allocations, and unused memory would stay occupied for minutes.
+ * allocated. A process that sheds load allocates little, so its unused memory would stay occupied for minutes.
  */
 export function collectGarbage(): void {
   setFlagsFromString("--expose-gc");
@@ -103,9 +93,7 @@ export function collectGarbage(): void {
   if (typeof collect === "function") collect();
 }
 
-/**
- * False if the child has no pipes because the limit of open files is reached. Node's types do not include this case.
- */
+/** False if the child has no pipes because the open-file limit is reached. Node's types do not include this case. */
 export function hasPipes({ stdin }: { readonly stdin: unknown }): boolean {
   return stdin !== undefined;
 }

@@ -15,10 +15,10 @@ export interface ProcessFacts {
 /** Linux's O_PATH: a descriptor that refers to a file without opening it. Node has no constant for it. */
 export const keepOnly = 0x200000;
 const pollMs = 25;
-/** How long to wait for processes to die after SIGKILL. One that is blocked on a disk dies only when the I/O ends. */
+/** How long to wait for processes to die after SIGKILL. A process blocked on disk I/O dies only when the I/O ends. */
 const killedMs = 2_000;
 
-/** Reads a line of /proc/PID/stat. Returns undefined for another text, and for a process that has ended. */
+/** Reads a line of /proc/PID/stat. Returns undefined if the line is malformed or the process has ended. */
 export function parseProcess(stat: string): ProcessFacts | undefined {
   const [, pid, rest = ""] = /^(\d+) \(.*\) ([^ZX] .*)/s.exec(stat) ?? [];
   const [, parent, group, session, ...others] = rest.split(" ");
@@ -28,7 +28,7 @@ export function parseProcess(stat: string): ProcessFacts | undefined {
     : { pid: Number(pid), parent: Number(parent), group: Number(group), session: Number(session), started };
 }
 
-/** Reads /proc/PID/FILE. Returns "" if the process has ended, or the file may not be read. */
+/** Reads /proc/PID/FILE. Returns "" if the process has ended, or reading the file is not permitted. */
 export function readOfProcess(pid: number | string, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "latin1");
@@ -118,8 +118,8 @@ export function describeSession(leader: number): string {
 function signalSession(leader: number, signal: NodeJS.Signals | 0): boolean {
   const all = listProcesses();
   const own = all.filter(({ session }) => session === leader);
-  // Fall back to the process group if the list is incomplete, which a missing pid 1 shows. Only Linux has the list, and
-  // its mount option `hidepid` hides the processes of other users.
+  // Without pid 1, the process list is incomplete, so signal the process group instead. The list is empty outside
+  // Linux, and the mount option `hidepid` of /proc hides the processes of other users.
   if (own.length === 0 && !all.some(({ pid }) => pid === 1)) return signalProcess(-leader, signal);
   return own.map(({ pid }) => signalProcess(pid, signal)).includes(true);
 }

@@ -1,6 +1,6 @@
 /**
- * Runs the programs of one plugin or check in the agent's process. The agent can end them even if it has to terminate a
- * plugin's thread. Each program has its own process group, so that its child processes end with it.
+ * Runs the programs of one plugin or check from the agent's main thread. So the agent can end them even if it has to
+ * terminate a plugin's thread. Each program has its own process group, so that its child processes end with it.
  */
 
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
@@ -26,7 +26,7 @@ export const outputBytesMax = 64 * 1024;
 const timeoutMsDefault = 30_000;
 /** The time from SIGTERM to SIGKILL. */
 const graceMsDefault = 5_000;
-/** How long to wait for the end of the output after the program has exited. Child processes may keep it open. */
+/** How long to wait for the end of the output after the program has exited. Its children may keep the pipes open. */
 const lingerMs = 500;
 /** How long a process group may outlive its leader. It covers the longest `stop_timeout` of the plugin `process`. */
 const groupGraceMs = 8_000;
@@ -89,18 +89,12 @@ export class Programs {
     return { pid: child.pid! };
   }
 
-  /**
-   * Sends a signal to the process group of a started program. Does nothing if it has ended. Throws INVALID_OPTION for
-   * an unknown signal.
-   */
+  /** Signals the process group of a program from `start`, if it runs. Throws INVALID_OPTION for an unknown signal. */
   signal(id: number, signal: string): void {
     for (const [child, known] of this.running) if (known.id === id) this.send(child, signal as NodeJS.Signals);
   }
 
-  /**
-   * Ends all programs by SIGTERM, and later by SIGKILL. Resolves when they have exited. No program can start
-   * afterwards.
-   */
+  /** Ends all programs by SIGTERM, and later by SIGKILL. Resolves when they have exited. Refuses new programs. */
   async endAll(): Promise<void> {
     this.closed = true;
     await Promise.all([...this.running.keys()].map((child) => this.end(child)));
@@ -157,12 +151,12 @@ export class Programs {
       throw notStarted(file, messageOf(error));
     }
     const exited = exitOf(child).then(async () => {
-      // Only programs from `start` have an id. A program from `run` keeps its group, because it may leave a service
-      // running on purpose, for instance after a reload.
+      // Only programs from `start` have an id. The group of a program from `run` is not ended: such a program may leave
+      // a service running on purpose, for example after a reload.
       if (id !== undefined) await this.endGroup(child);
       this.running.delete(child);
     });
-    // Register it at once, so that `endAll` also ends a program that is just starting.
+    // Register the child at once, so that `endAll` also ends a program that is just starting.
     this.running.set(child, { id, exited });
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
@@ -174,7 +168,7 @@ export class Programs {
     return child;
   }
 
-  /** Ends the processes that are left in the group of a program after its own exit. */
+  /** Ends the processes that remain in a program's group after the program itself has exited. */
   private async endGroup(child: ChildProcess): Promise<void> {
     // Avoid sending a process a second stop signal, because many servers then skip their graceful shutdown.
     const sent = this.sentStopSignals.get(child);
@@ -201,7 +195,7 @@ function openPipes(input: RunOptions["input"] = ""): readonly [OpenableStdio, Op
   return undefined;
 }
 
-/** Appends the sbin folders to PATH. Servers such as HAProxy and nginx are there, but a user's PATH lacks them. */
+/** Appends the sbin folders to PATH. They hold servers such as HAProxy and nginx, but are not in a user's PATH. */
 function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   if (!system.isUnix) return env;
   const folders = (env["PATH"] || "/usr/local/bin:/usr/bin:/bin").split(":");

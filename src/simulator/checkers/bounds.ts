@@ -1,7 +1,7 @@
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Checker, CheckerFactory, Report } from "./checker.ts";
 
-/** The length that Serf's broadcast queues may reach. Serf trims them only periodically, so they grow in between. */
+/** The length that Serf's broadcast queues may reach. They can grow this long between Serf's periodic trims. */
 const serfQueueMax = 16_384;
 /**
  * The limit on a node's open streams: those that it serves (at most 512), plus those that it opens for probes,
@@ -13,7 +13,7 @@ const streamsMax = 1_024;
  * eight for Serf's messages.
  */
 const inboxShares = 10;
-/** The limit on acks that a node waits for: of its own probes, relayed probes (at most 1,024) and name checks. */
+/** The limit on the acks that a node awaits for its own probes, relayed probes (at most 1,024) and name checks. */
 const acksMax = 1_100;
 
 /** Checks that no queue, table or buffer exceeds its limit, and that each suspicion belongs to a suspect member. */

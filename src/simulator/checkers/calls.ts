@@ -6,7 +6,7 @@ import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
 
 /**
  * Calls from one node to one member that follow each other so closely that they share a channel. A fault during an
- * early call can damage the channel, so it also excuses the later calls.
+ * early call can damage the channel, so the later calls may fail too.
  */
 interface Series {
   readonly beganMs: number;
@@ -32,7 +32,7 @@ const lookMs = 100;
 
 /**
  * Checks calls:
- * - Only the named member serves a call, at most once, and not if the caller is told that nothing was sent.
+ * - Only the named member serves a call, and at most once. If the failure says that nothing was sent, none serves it.
  * - Each call ends once. If it succeeds, the caller has the right answer.
  * - A call in a settled cluster succeeds.
  * - A call between two healthy members (see `HealthyPairs`) succeeds within `deadlineMs` plus its handler's time.

@@ -85,9 +85,9 @@ export interface Checker {
   told?(node: SimulatedNode, event: SerfEvent): void;
   /** Called when a node is asked to send a user event. */
   eventSent?(event: SentEvent): void;
-  /** Called when the sender has reported success to its application. */
+  /** Called when the sender of a user event has reported success to its application. */
   eventAccepted?(event: SentEvent): void;
-  /** Called when the sender has reported an error to its application. */
+  /** Called when the sender of a user event has reported an error to its application. */
   eventRefused?(event: SentEvent): void;
   /** Called when a node is asked to send a query. */
   queryAsked?(query: AskedQuery): void;

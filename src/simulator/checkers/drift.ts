@@ -22,7 +22,7 @@ export class Drift {
     this.atStart.set(node, this.totalMs);
   }
 
-  /** The part of `totalMs` since the start of a node. */
+  /** The part of `totalMs` that was added after the node started. */
   sinceStartMs(node: SimulatedNode): number {
     return this.totalMs - (this.atStart.get(node) ?? 0);
   }

@@ -3,7 +3,7 @@ import { isGone } from "../../memberlist/members/transitions.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report } from "./checker.ts";
 
-/** After a node has stopped, late messages about it can affect the next node with the same name for this time. */
+/** For this long after a node has stopped, late messages about it can affect the next node with the same name. */
 const lateMessageMs = 180_000;
 
 /** When the suspicion of a running member started, for one incarnation. */
@@ -15,10 +15,10 @@ interface Suspicion {
 /**
  * Checks that no running process is marked as failed before the shortest suspicion timeout of HashiCorp Serf. This
  * includes processes that are paused, slow, or behind a lossy link or a rejecting firewall. The fast failure detection
- * uses refused connections, and these alone must not count as a failure.
+ * uses refused connections, but a refusal alone must not count as a failure.
  *
  * Some cases look exactly like a failure and are allowed:
- * - A firewall rejects enough nodes that they confirm each other.
+ * - A firewall rejects so many nodes that they confirm each other's failure reports.
  * - A firewall rejects some nodes, and the others cannot reach the process for other reasons.
  */
 class EarlyDeaths implements Checker {
@@ -76,10 +76,7 @@ class EarlyDeaths implements Checker {
     return ended !== undefined && this.world.nowMs - ended < lateMessageMs;
   }
 
-  /**
-   * Returns the process with that name. Returns undefined if there are several, because messages could refer to any of
-   * them.
-   */
+  /** Returns the running process with that name, or undefined if several run: a message could mean any of them. */
   private findProcess(name: string): SimulatedNode | undefined {
     // The newest process of a name is not always the only one that is running.
     const lives = this.world.lives.filter((node) => node.name === name && node.endedMs === undefined);

@@ -5,13 +5,13 @@ import type { SimulatedNode } from "../simulated-node.ts";
 import type { EventTimes } from "./event-times.ts";
 
 /**
- * Events within this number of Lamport times of the old end of the event buffer are not checked. Nodes can discard them
- * before a push/pull delivers them.
+ * Events in this many of the event buffer's oldest Lamport times are not checked. Nodes can discard such events before
+ * a push/pull delivers them.
  */
 const marginTimes = 112;
-/** Each push/pull carries the events of this number of Lamport times, also if the other side did not ask for them. */
+/** Each push/pull carries the events of this many recent Lamport times, even if the peer did not ask for them. */
 const pushedTimes = 512;
-/** The rounding error allowed in an event's age. Each node that passes it on rounds the age up to a millisecond. */
+/** The rounding error allowed in an event's age. Each forwarding node rounds the age up to a whole millisecond. */
 const roundingMs = 10;
 /** Gossip repeats an event for about this time, so a node that has just restarted can receive it again. */
 const repeatMs = 1_000;
@@ -24,13 +24,13 @@ export interface AcceptedEvent {
   readonly sender: SimulatedNode;
   readonly atMs: number;
   /**
-   * True if the sender had a cluster to join (by its seeds or former members), but had not joined yet. It has to keep
-   * the event, and send it when it joins.
+   * True if the sender had a cluster to join (by its seeds or former members), but had not joined yet. The sender has
+   * to keep the event, and send it after the join.
    */
   isKept: boolean;
 }
 
-/** The expected delivery of an event to one other node that was running when the sender accepted the event. */
+/** The expected delivery of an event to one receiver. The receiver was running when the sender accepted the event. */
 export interface Delivery {
   readonly event: AcceptedEvent;
   readonly receiver: SimulatedNode;
@@ -41,7 +41,7 @@ export interface Delivery {
    * alive, and no packet could be lost or held up.
    */
   isDirect: boolean;
-  /** True if the delivery had no excuse at its deadline. It then stays required, whatever happens later. */
+  /** True if `excuseOf` found no excuse at the deadline. The delivery then stays required, whatever happens later. */
   wasDue?: boolean;
 }
 
@@ -59,12 +59,12 @@ export interface FirstExchange {
 
 /** The facts of the run from which `excuseOf` decides whether an event may be missing. */
 export interface Circumstances {
-  /** The Lamport time of the event. Infinity while its sender holds it back until it has joined. */
+  /** The Lamport time of the event. Infinity while the sender holds the event back for its join. */
   readonly time: number;
   readonly times: EventTimes;
   readonly senderMet: FirstExchange | undefined;
   readonly receiverMet: FirstExchange | undefined;
-  /** True if a running node has the event, or if its sender sent it directly just before an orderly shutdown. */
+  /** True if a running node has the event, or if the sender sent it directly just before an orderly shutdown. */
   readonly hasSurvived: boolean;
   /** The time that clocks have gained or lost since the receiver's start. */
   readonly driftMs: number;
@@ -89,7 +89,7 @@ export function excuseOf(delivery: Delivery, facts: Circumstances): string | und
   if (mayBeBehind && time <= restoredTime) return "not newer than the receiver's snapshot";
   if (time <= (receiverMet?.time ?? 0) && time < newestTime - pushedTimes + marginTimes)
     return "before the Lamport time of the receiver's join, and 512 times old";
-  // Only `replayOnRejoin` ensures replay. A join with replay does not: another node can begin the first push/pull.
+  // Only `replayOnRejoin` guarantees replay. A join with replay does not: a peer's own push/pull can come first.
   return receiver.serf.options.replayOnRejoin ? undefined : whyTakenForOld(delivery, facts);
 }
 
@@ -109,8 +109,8 @@ function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, fac
   // later answers can carry a later clock than the first.
   const joinTime = facts.times.newestUntil(atMs + receiver.serf.memberlist.options.streamTimeoutMs);
   if (!facts.areAgesOmitted || facts.time > joinTime) return undefined;
-  // The receiver must accept gossip as new if it arrives before its first push/pull, and after the repeats of events
-  // from before its start have ended.
+  // The receiver must accept a gossiped event as new in one period. The period begins when gossip stops repeating the
+  // events from before the receiver's start, and ends at the receiver's first push/pull.
   const repeatsEndMs = receiver.startedMs + repeatMs + facts.driftMs;
   const isAfterRepeats = event.atMs > repeatsEndMs && facts.time > facts.times.newestUntil(repeatsEndMs);
   const isInBurst = time - facts.times.newestUntil(receiver.startedMs - burst.repeatMs) >= burst.times;

@@ -45,7 +45,7 @@ export class EventTimes {
     return this.rises[low - 1]?.time ?? 0;
   }
 
-  /** Returns the Lamport time for events in the snapshot with which the node started, or 0 without a snapshot. */
+  /** Returns the event clock in the snapshot with which the node started, or 0 without a snapshot. */
   restoredAt(node: SimulatedNode): number {
     return this.restored.get(node) ?? 0;
   }

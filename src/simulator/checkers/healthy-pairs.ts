@@ -20,7 +20,7 @@ import type { CheckedWorld, MadeCall, MemberChange } from "./checker.ts";
  * second for earlier events, and for the several round trips of the first call to a member.
  */
 export const deadlineMs = 5_000;
-/** A fault counts for this time after its end, because its packets and connection attempts are still under way. */
+/** A fault still counts for this long after its end, because affected packets and connection attempts are under way. */
 const recoveryMs = 5_000;
 /** A node whose pending events and calls take longer than this counts as overloaded: it cannot meet the deadline. */
 const backlogMsMax = 3_000;
@@ -28,7 +28,7 @@ const backlogMsMax = 3_000;
 const streamBytesPerMs = 64;
 /**
  * The options that a scenario may set without turning off the deadline. Other options can lower a limit or lengthen a
- * wait, so that a correct node misses it.
+ * wait, so that a correct node misses the deadline.
  */
 const coveredOptions = ["memberlist", "replayOnRejoin", "compression", "confirmDeaths", "dissemination"];
 
@@ -96,7 +96,7 @@ class HealthyPairs {
     this.listedMs[observer.id]!.set(after.name, this.world.nowMs);
   }
 
-  /** Returns undefined if the two have been a healthy pair since `sentMs`. Otherwise returns the reason. */
+  /** Returns why `a` and `b` were not a healthy pair at some time after `sentMs`, or undefined if they always were. */
   excuse(a: SimulatedNode, b: SimulatedNode, sentMs: number): string | undefined {
     const sinceMs = sentMs - recoveryMs;
     if (!a.isUp || !b.isUp) return "one of the two stopped";
@@ -118,7 +118,7 @@ class HealthyPairs {
 
 const pairsByWorld = new WeakMap<CheckedWorld, HealthyPairs>();
 
-/** Returns the `HealthyPairs` that a simulation shares with its checkers. It is not in the public `CheckedWorld`. */
+/** Returns the `HealthyPairs` that a simulation shares with its checkers. `CheckedWorld` is public, so omits it. */
 export function pairsOf(world: CheckedWorld): HealthyPairs {
   if (!pairsByWorld.has(world)) pairsByWorld.set(world, new HealthyPairs(world));
   return pairsByWorld.get(world)!;

@@ -47,8 +47,8 @@ class Idle implements Checker {
   }
 
   /**
-   * Restarts the count, because an event in a burst waits and is sent only now. The checker `user-events` reports an
-   * event that is never sent.
+   * Restarts the traffic count: in a burst, an event waits in a queue and is sent only when it is accepted. The checker
+   * `user-events` reports an event that is never sent.
    */
   eventAccepted(): void {
     this.restart();

@@ -39,7 +39,7 @@ class OldEvents implements Checker {
     if (event.kind !== "user" || node.replays) return;
     const reporters = this.reporters.get(event.name) ?? new Set();
     this.reporters.set(event.name, reporters.add(node));
-    // Before its first push/pull, a node reports only its own events. They spread later.
+    // Before its first push/pull, a node reports only its own events. Such a report does not mean that they spread.
     if (!node.hasExchanged) return;
     const now = { atMs: this.world.nowMs, driftMs: this.drift.totalMs };
     const last = this.reported.get(event.name) ?? now;
@@ -57,7 +57,7 @@ class OldEvents implements Checker {
 
   /**
    * Returns the reason why the node may report this old event, or undefined if there is none. `certainMs` is how long
-   * before the node's start the event had spread, minus the drift of all clocks since then.
+   * before the node's start the event had spread, minus the drift of all clocks after the spread.
    */
   private excuseOf(node: SimulatedNode, name: string, spreadMs: number, certainMs: number): string | undefined {
     const { lives, nowMs } = this.world;
@@ -75,8 +75,8 @@ class OldEvents implements Checker {
     // Without an age, the event looks like one that was sent behind a partition after the node's start.
     if (node.agelessEvents.has(name) && lives.some(isLacking))
       return "without an age, and it had not reached all members";
-    // If another node also started after the event, the first push/pull may have been with that node. Its Lamport clock
-    // did not show which events are old.
+    // If another node also started after the event, the first push/pull may have been with that node. That node's
+    // Lamport clock did not show which events are old.
     const hasCompany = lives.some((other) => other !== node && other.startedMs > spreadMs);
     return hasCompany && lives.some(({ omitsAges }) => omitsAges)
       ? "without an age, and another node started too"

@@ -21,7 +21,7 @@ class OwnLife implements Checker {
     const { serf } = node;
     if (node.condition !== "up" || serf.state !== "alive") return;
     const { status } = serf.localMember;
-    // Other nodes can still spread a leave from before a restart. The node refutes it immediately.
+    // This holds even if others still spread a leave from before a restart, because the node refutes that at once.
     if (status !== "alive") this.report(`lists itself as ${status}`, node);
   }
 }

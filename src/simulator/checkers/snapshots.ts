@@ -16,8 +16,8 @@ interface ReportedEvent {
 
 /**
  * Checks that a node continues from its snapshot after a restart:
- * - Its clocks are ahead of those in the snapshot.
- * - It does not report events again that the snapshot contains.
+ * - The node's Lamport clocks are ahead of the clocks in the snapshot.
+ * - The node does not repeat the events that the snapshot contains.
  * - The snapshot contains all events that were reported more than `writtenWithinMs` before a crash, unless the disk had
  *   a fault.
  */

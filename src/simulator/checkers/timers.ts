@@ -1,6 +1,6 @@
 import type { CheckerFactory } from "./checker.ts";
 
-/** Timers may fire for this time after a shutdown: the simulated disk uses them to finish the last snapshot writes. */
+/** Timers may fire for this long after a shutdown: the simulated disk uses them to finish the last snapshot writes. */
 const lastWriteMs = 20;
 
 /** Checks that no timer of a node fires later than the node's shutdown. */

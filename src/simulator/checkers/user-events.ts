@@ -9,7 +9,7 @@ import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from 
 import { EventTimes } from "./event-times.ts";
 import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
 
-/** The documented limit on the events that a node sent while alone and sends again when it finds its cluster. */
+/** When a lone node finds its cluster, it sends at most this many of its events again. The limit is documented. */
 const loneEventsMax = 512;
 /** The largest cluster in which a sender sends each event directly to all members. */
 const directMax = 256;
@@ -29,7 +29,7 @@ class UserEvents implements Checker {
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
   private readonly times = new EventTimes();
   private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
-  /** The sender of each event that it has neither accepted nor refused yet, by the name of the event. */
+  /** By event name: the sender of each event that is neither accepted nor refused yet. */
   private readonly unanswered = new Map<string, SimulatedNode>();
   private readonly keptNames = new Set<string>();
   /** By sender: the deliveries of the events that the sender holds back until it has joined. */
@@ -58,8 +58,8 @@ class UserEvents implements Checker {
 
   memberChanged(change: MemberChange): void {
     this.acquaintances.memberChanged(change);
-    // Update `isDirect` for the events accepted at this instant: the sender sends them only after its current turn, to
-    // the members that it then lists as alive.
+    // Update `isDirect` for the events accepted at this instant: they go out only after the sender's current turn, to
+    // the members that the sender then lists as alive.
     for (let at = this.all.length - 1; this.all[at]?.event.atMs === this.world.nowMs; at--) {
       const delivery = this.all[at]!;
       if (delivery.event.sender === change.observer)
@@ -75,8 +75,8 @@ class UserEvents implements Checker {
   }
 
   /**
-   * Checks the deadlines, and records a node's first push/pull. The events that the node held back until then are due
-   * at the members of the cluster that it has joined.
+   * Checks the deadlines, and records a node's first push/pull. The events that the node held back until then must now
+   * reach the members of the cluster that it has joined.
    */
   turned(node: SimulatedNode): void {
     this.checkDeadlines();

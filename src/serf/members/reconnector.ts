@@ -9,9 +9,10 @@ const evenShareMin = 1 / 3;
  * probability failed / alive, so all nodes together try each failed member about once per interval. If more have failed
  * than are alive, the tries are too few for that, and most go to the latest failures.
  *
- * If a node of another cluster takes over a member's address, the two clusters can merge. That can happen while the
- * member is listed as alive, and for about a minute after its failure. Later, the node must also have such a member's
- * name. With a key or a label, a restarted agent joins any node that answers at an address in its snapshot.
+ * A node of another cluster can take over a member's address. The two clusters can then merge while that member is
+ * listed as alive, and for about a minute after its failure. After that minute, they merge only if the foreign node
+ * also has the name of a failed member. An agent with an encryption key or a cluster label makes no such check at its
+ * restart: it joins any node that answers at an address in its snapshot.
  */
 export function decideReconnect(
   failed: readonly SerfMember[],

@@ -91,7 +91,7 @@ export class Memberlist implements TransportReceiver {
 
   /**
    * Throws INVALID_OPTION or INVALID_KEY. Nothing is sent or received before `start`. The nodes of a simulation share
-   * one `directory` to save memory.
+   * one `directory`, the table of members' names and descriptors, to save memory.
    */
   constructor(
     given: Partial<MemberlistOptions>,

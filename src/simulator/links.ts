@@ -84,7 +84,7 @@ export class Links {
     this.random = random;
   }
 
-  /** Sets the conditions of all links. Rules override them. Throws INVALID_OPTION. */
+  /** Sets the default conditions of all links, which a rule can override for some links. Throws INVALID_OPTION. */
   set(conditions: Partial<LinkConditions>): void {
     checkConditions(conditions);
     this.base = { ...this.base, ...conditions };

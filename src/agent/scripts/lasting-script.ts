@@ -22,7 +22,7 @@ export interface LastingFiles {
   readonly label: string;
 }
 
-/** The first content of the notes file. The shell writes over these spaces, which works even on a full disk. */
+/** Spaces that reserve room in `LastingFiles.notes`, so that the shell can note the exit code even on a full disk. */
 export const emptyNotes = " ".repeat(1_024);
 export const lastingOutputBytesMax = 64 * 1024;
 

@@ -42,7 +42,7 @@ export class Listeners {
     return add(this.signals, { to: "*", call: listener });
   }
 
-  /** Registers an answerer. Throws PLUGIN_IN_USE if the name has one already. */
+  /** Registers the function that answers the queries of one name. Throws PLUGIN_IN_USE if the name has an answerer. */
   answer(name: string, answerer: Answerer): () => void {
     if (this.answerers.has(name))
       throw new SerfError("PLUGIN_IN_USE", `the query "${name}" is answered by this plugin already`);

@@ -30,7 +30,7 @@ export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, sign
 };
 
 export class OwnUrls {
-  /** Asks an attached program to request its URL. Otherwise a program could make the agent connect anywhere. */
+  /** Asks an attached program to request its URL. If the agent did that, a program could make it connect anywhere. */
   askProgram: ((one: Visited) => Promise<UrlResult | undefined>) | undefined;
   private readonly deps: OwnUrlsDeps;
   private readonly countsFromMs: number;

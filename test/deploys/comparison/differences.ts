@@ -53,7 +53,7 @@ export const differences: readonly Difference[] = [
   {
     cases: ["neighbours"],
     lines: /^deploy: db (fate is "kept"|Config.User is "1")/,
-    guide: "does not pull, build or replace a running Compose service without the version",
+    guide: "does not pull, build or replace a running Compose service that is not versioned",
   },
   {
     cases: ["env-files"],
@@ -84,7 +84,7 @@ export const differences: readonly Difference[] = [
     cases: ["dependents"],
     before: "5",
     lines: /^deploy: ((proxy|monitor) fate is "restarted"|bystander fate is "kept"), not "new"/,
-    guide: "does not pull, build or replace a running Compose service without the version",
+    guide: "does not pull, build or replace a running Compose service that is not versioned",
   },
   {
     cases: ["migrations"],

@@ -1,6 +1,6 @@
 /** The tests of releases that fail with today's build for a known reason. Mend every other failure. */
 
-import type { Change } from "./changes.ts";
+import { between, type Change } from "./changes.ts";
 
 /**
  * `test` is the beginning of the file and titles, as the report prints them. The failure's message must contain
@@ -40,14 +40,18 @@ const step = "test/interop/differential/differential.test.ts > the differential 
 const agentCommand = "test/e2e/agent-command.test.ts";
 const mistake = `${agentCommand} > a mistake is one line that says what and where, with exit code 1`;
 const readable = "test/interop/dashboard-readable.test.ts > with members in trouble > the view of";
+const pages = "test/interop/runnable-pages.test.ts > the commands in";
 const plugins = "test/e2e/plugins.test.ts";
 const simulate = "test/e2e/simulate.test.ts";
 
+const stepsOfDeploy = "In a pipe, standard error has the steps of a deploy.";
 const oneLineOfJoin = "The log's entry about a failed join has the same words on one line.";
 const joinFailed = /Join failed: 1 error occurred: \* .*, retrying in 1s/;
 
 /** A comparison in which only the standard error differs, and was empty. */
 const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s\S]*\n- +"stderr": "",/;
+const onlyHintOfEncryption =
+  /^(?![\s\S]*\n[-+] (?!Expected|Received|This cluster is not encrypted| +"stderr"))[\s\S]*\n\+ This cluster is not encrypted/;
 
 export const differences: readonly Difference[] = [
   {
@@ -323,27 +327,40 @@ export const differences: readonly Difference[] = [
     failures: [],
   },
   {
-    versions: ["0.7.0"],
+    versions: between("0.5.0", "0.7.0"),
     reason: "wording",
-    what: "The dashboard deploys from a service's page, has a table of instances, lists each run once, and has no count of 0.",
+    what: "The dashboard deploys from a service's page, and has a table of instances.",
     failures: [
       ["test/interop/dashboard-deploy.test.ts > the overview shows a deploy", "getByLabel('As a deploy')"],
       ["test/interop/dashboard-instances.test.ts > the page follows many instances", "locator('.rows li')"],
+    ],
+  },
+  {
+    versions: between("0.4.0", "0.7.0"),
+    reason: "wording",
+    what: "The dashboard lists each run once, has no count of 0, and has other words for a service without members.",
+    failures: [
       ["test/interop/dashboard-page.test.ts > the dashboard page > the dashboard hides the count", "'0 Suspected'"],
       [`${readable} the services`, "getByText('All its members have left')"],
       [`${readable} the runs`, "getByText('run ended')"],
     ],
   },
   {
+    versions: ["0.6.0"],
+    reason: "an addition",
+    what: stepsOfDeploy,
+    failures: [[`${pages} 'docs/guides/GETTING-STARTED.md'`, "alpha: ok (1 of 2 done)"]],
+  },
+  {
     versions: ["0.7.0"],
     reason: "an addition",
-    what: "Standard error has the steps of a deploy in a pipe, and the next step after `serf keys` without encryption.",
-    failures: [
-      [
-        "test/interop/runnable-pages.test.ts > the commands in 'docs/guides/FIRST-DEPLOY.md'",
-        "alpha: ok (1 of 2 done)",
-      ],
-      [`${step} > 'commands' > serf keys -list`, onlyNewStderr],
-    ],
+    what: stepsOfDeploy,
+    failures: [[`${pages} 'docs/guides/FIRST-DEPLOY.md'`, "alpha: ok (1 of 2 done)"]],
+  },
+  {
+    versions: between("0.1.0", "0.7.0"),
+    reason: "an addition",
+    what: "Without encryption, `serf keys` prints the next step on standard error. Its output and exit code are the same.",
+    failures: [[`${step} > 'commands' > serf keys -list`, onlyHintOfEncryption]],
   },
 ];

@@ -54,6 +54,19 @@ export const races: readonly Change[] = [
     '$& profile: founder === "debian" ? "lan" : "local",',
   ],
   [["0.1.0"], "interop/differential/play.ts", /agent : "debian",\s+name,(?=\s+args)/, '$& profile: "lan",'],
+  // HashiCorp's agent logs an error if its own command leaves just before a write. Two monitors then print that line.
+  [
+    between("0.1.0", "0.4.0"),
+    "interop/differential/stages/events.ts",
+    "|agent: Script",
+    "$&|agent.ipc: Failed to stream",
+  ],
+  [
+    between("0.1.0", "0.4.0"),
+    "interop/differential/stages/events.ts",
+    "lines: /./",
+    "lines: /^(?!.*agent.ipc: Failed to stream)./",
+  ],
   // All stages at once starve each other, and the files beside them.
   [
     between("0.1.0", "0.4.0"),

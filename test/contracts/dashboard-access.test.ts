@@ -136,10 +136,9 @@ describe("dashboard limits", () => {
 
   test("the dashboard refuses event streams over the limit until another stream ends", async () => {
     const { url } = await serveDashboard({ limits: { streamsMax: 1 } });
-    const first = new AbortController();
-    await fetch(`${url}/v1/events`, { signal: first.signal });
+    const first = await fetch(`${url}/v1/events`);
     expect((await askJson(`${url}/v1/events`, {}, 503)).detail).toContain("1 streams are open, which is the limit");
-    first.abort();
+    await first.body!.cancel();
     await expect.poll(async () => (await ask(`${url}/v1/events`, { method: "HEAD" })).status).toBe(200);
   });
 

@@ -45,6 +45,11 @@ async function startShops() {
   return { ...cluster, deploy, fetchFromFirst, open };
 }
 
+/** Holds the response until the test ends. Otherwise a garbage collection would close its connection. */
+function keepOpen(response: Response): void {
+  onTestFinished(() => response.body!.cancel());
+}
+
 test("a deploy waits for the end of a response's body, says so, and does not wait for a body that nobody reads", async () => {
   const { client, fetchFromFirst, open, path } = await startShops();
   const unread = await fetchFromFirst("/");
@@ -70,7 +75,8 @@ test("a deploy waits for the end of a response's body, says so, and does not wai
 
 test("a deploy goes on at the limit for requests, and says how many it cuts, also in JSON", async () => {
   const { deploy, fetchFromFirst } = await startShops();
-  await Promise.all([fetchFromFirst("/slow"), fetchFromFirst("/slow")]);
+  keepOpen(await fetchFromFirst("/slow"));
+  keepOpen(await fetchFromFirst("/slow"));
   const { code, stderr, stdout } = await deploy("-drain=300ms", "-format=json");
   expect([code, stderr]).toEqual([
     0,
@@ -84,7 +90,7 @@ test("a deploy goes on at the limit for requests, and says how many it cuts, als
 
 test("with -drain 0, a deploy asks nobody", async () => {
   const { agents, deploy, fetchFromFirst } = await startShops();
-  await fetchFromFirst("/slow");
+  keepOpen(await fetchFromFirst("/slow"));
   agents[0]!.askForRoutes = () => expect.unreachable("a member was asked");
   const { code, stderr, stdout } = await deploy("-drain=0", "-format=json");
   expect([code, stderr, JSON.parse(stdout).drains]).toEqual([0, "", undefined]);

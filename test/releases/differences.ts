@@ -16,10 +16,10 @@ interface Difference {
 }
 
 /**
- * The defaults that a release has changed. Without the option that restores the former one, these tests pass or fail by
- * chance, so they cannot be listed as failures. They get the option, as UPGRADING-OLDER.md advises users.
+ * These tests rely on a former behaviour, and now pass or fail by chance. So they are edited, and not listed as
+ * failures. If a default has changed, a test gets the option that restores it, as UPGRADING-OLDER.md advises users.
  */
-export const changedDefaults: readonly Change[] = [
+export const adaptations: readonly Change[] = [
   // Since 0.2.0, scripts on events start at once. The test then passes only if one packet has all three events.
   [
     ["0.1.0"],
@@ -33,6 +33,14 @@ export const changedDefaults: readonly Change[] = [
     "interop/fast-failure.test.ts",
     /profile: "lan",(?=[\s\S]*fastMsMax)/,
     '$& env: { SERF_FAST_FAILURE_INTERVAL: "750ms" },',
+  ],
+  // Up to 0.7.0, `service.fetch` leaked a response that the program had dropped. Now a garbage collection closes it.
+  [["0.6.0"], "contracts/drain-readers.test.ts", "await Promise.all([fetchFromFirst", "globalThis.keptResponses = $&"],
+  [
+    ["0.7.0"],
+    "contracts/drain-consumers.test.ts",
+    "await Promise.all([fetchFromFirst",
+    "globalThis.keptResponses = $&",
   ],
 ];
 

@@ -151,6 +151,13 @@ export const races: readonly Change[] = [
     "{ kind, name,",
     '{ kind: /^web[12]$/.test(name) ? "ours" : kind, name,',
   ],
+  // The test drops the response of its first event stream, so a garbage collection can close that stream.
+  [
+    between("0.4.0", "0.7.0"),
+    "contracts/dashboard-access.test.ts",
+    /await fetch\(.*first\.signal \}\);/,
+    "globalThis.keptResponse = $&",
+  ],
   // The plugin can run the reload script while the test rewrites it. An empty script succeeds without a reload.
   [
     ["0.6.0"],

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { buildRelease, type Release, root, unpack } from "./builds.ts";
 import { applyChanges } from "./changes.ts";
-import { changedDefaults, differences } from "./differences.ts";
+import { adaptations, differences } from "./differences.ts";
 import { findMissingNames } from "./exported-names.ts";
 import { races, secondTries } from "./races.ts";
 import { redirect } from "./redirect.ts";
@@ -20,7 +20,7 @@ const missedMember = /4\/5 nodes reported success|expected \[ 'n\d' \] to deeply
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
   const folder = realpathSync(unpack(release));
   try {
-    const unmatched = applyChanges(folder, release.version, [...secondTries, ...races, ...changedDefaults]);
+    const unmatched = applyChanges(folder, release.version, [...secondTries, ...races, ...adaptations]);
     if (unmatched.length > 0) return unmatched;
     const redirection = redirect(folder, release.version);
     const missing = findMissingNames(buildRelease(release), folder);

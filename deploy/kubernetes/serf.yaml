@@ -52,7 +52,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: agent
-          image: serf-ts:0.8.0
+          image: serf-ts:0.9.0
           env:
             - name: NAMESPACE
               valueFrom:

@@ -16,7 +16,7 @@ import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ClusterEvent } from "./page/cluster-event.ts";
 import type { Member } from "./page/member.ts";
-import { explainFailure, type Run, type RunRow, summarizeRun } from "./page/run.ts";
+import { explainFailure, type Run, type RunRow, statusesInSummary, summarizeRun } from "./page/run.ts";
 import { Problem } from "./problem.ts";
 import { RunListing } from "./run-listing.ts";
 
@@ -107,7 +107,7 @@ export class ServedRuns {
     const end = events.find((event) => event.kind === "run" && event.id === id);
     const { from: From = "", signer: Signer = "", startedMs, user: User = "" } = report;
     if (startedMs !== undefined) tracker.begin(startedMs, describeCaller({ From, Signer, User }));
-    const missed = report.ok && end?.kind === "run" && end.summary.includes("unreachable");
+    const missed = report.ok && end?.kind === "run" && statusesInSummary(end.summary).includes("unreachable");
     tracker.end(
       missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
     );

@@ -12,6 +12,7 @@ import type {
   PluginChange,
   PluginFound,
 } from "../rpc/plugin-actions.ts";
+import { problemTexts } from "../services/consumers/problem-codes.ts";
 import { searchPackages } from "./npm.ts";
 import { actionRules, findRefusal, withoutTexts } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
@@ -144,7 +145,10 @@ export class PluginCommands {
     const instance = this.admin.find(wanted);
     if (instance.isOnStandby) await instance.wake();
     if (instance.session === undefined || instance.state !== "running")
-      throw new SerfError("PLUGIN_FAILED", `${wanted} is not running: ${instance.state} ${instance.problem}`.trim());
+      throw new SerfError(
+        "PLUGIN_FAILED",
+        `${wanted} ${problemTexts.notRunning}: ${instance.state} ${instance.problem}`.trim(),
+      );
     return instance.session.call("action", action, words);
   }
 }

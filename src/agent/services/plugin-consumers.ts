@@ -6,6 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import { areOwnPortsClosed, ownAddresses } from "../../host/network/own-ports.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
 import { type AnnouncedBalancer, mayHaveService } from "../../services/consumers/balancer-tag.ts";
+import { problemTexts } from "../../services/consumers/problem-codes.ts";
 import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
 import {
   type Consumer,
@@ -107,16 +108,16 @@ async function askPlugin(
   const announced = own.balancers.get(name);
   const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
   if (view.state === "disabled" && announced && (await seemsUnused(own, announced)))
-    return without("blind", "the plugin is disabled, and no program has the ports of its files");
+    return without("blind", `${problemTexts.disabled}, and no program has the ports of its files`);
   if (view.state === "disabled")
     return without(
       "silent",
-      "the plugin is disabled, and its balancer runs. Enable or remove the plugin, or stop the balancer",
+      `${problemTexts.disabled}, and its balancer runs. Enable or remove the plugin, or stop the balancer`,
     );
   if (view.state === "failed")
     return without(
       (await hasLeftServers(own, name, question)) ? "silent" : "blind",
-      `the plugin has failed: ${view.problem}`,
+      `${problemTexts.failed}: ${view.problem}`,
     );
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(consumerAnswerMsMax);

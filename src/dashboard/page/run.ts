@@ -20,6 +20,12 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
+/** Returns the statuses that a text of `summarizeRun` counts. The history stores only that text. */
+export function statusesInSummary(summary: string): string[] {
+  const [counts = ""] = summary.split(". ");
+  return counts.split(", ").flatMap((part) => /^[\d,]+ (\S+)$/.exec(part)?.[1] ?? []);
+}
+
 /** A failure's reason is cut to this length, because it comes from a member and can be very long. */
 const reasonLengthMax = 600;
 

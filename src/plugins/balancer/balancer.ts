@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
+import { problemTexts } from "../../services/consumers/problem-codes.ts";
 import { type PluginRoutes, type Route, surveyWord } from "../../services/consumers/routes.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
@@ -212,7 +213,7 @@ export class Balancer<O extends CommonOptions> {
     const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running, fixed));
     if (await isLate) throw new Error(this.report.failure ?? `an update of ${kind.program.title} has not ended`);
     const found = await finding;
-    if (found === undefined) throw new Error("the plugin is stopping");
+    if (found === undefined) throw new Error(problemTexts.stopping);
     if (found.kind === "stopped")
       return { found: { state: "known", problem: `${kind.program.title} does not run`, routes: [], isStopped: true } };
     const wanted = renderer.model(this.appliedOptions);

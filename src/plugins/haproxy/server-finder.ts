@@ -2,6 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { canonicalIp, formatEndpoint } from "../../base/address.ts";
+import { problemTexts } from "../../services/consumers/problem-codes.ts";
 import { isClosed } from "../balancer/blocked-binds.ts";
 import { commandOf } from "../balancer/child-program.ts";
 import type { RunningServer, RunningServers } from "../balancer/program.ts";
@@ -74,7 +75,7 @@ export class ServerFinder {
     if (closed.length > 0 && !closed.includes(false)) return { kind: "stopped" };
     return {
       kind: "blind",
-      why: `the plugin cannot use ${paths.join(" or ")}. Check that HAProxy runs, the path, and the agent's rights`,
+      why: `${problemTexts.noSocket} ${paths.join(" or ")}. Check that HAProxy runs, the path, and the agent's rights`,
     };
   }
 

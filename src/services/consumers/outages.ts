@@ -38,6 +38,11 @@ export function questionAbout(instances: readonly ListedInstance[]): RouteQuesti
   return { endpoints, services: [], draining: [] };
 }
 
+/** Returns the question that makes balancers list all their pools. */
+export function surveyOf(instances: readonly ListedInstance[]): RouteQuestion {
+  return { ...questionAbout(instances.filter(({ serving }) => serving)), isSurvey: true };
+}
+
 /** Returns the names of the members whose tags show a balancer. Skips templates, whose tag entries have no address. */
 export function announcedBalancers(members: readonly Tagged[]): string[] {
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
@@ -118,15 +123,13 @@ function mayRun(note: UnknownConsumer): boolean {
   return (note.kind === "stranded" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
 }
 
-// The functions below match the text of `reason`, because released agents send no other sign of these cases.
-
 /** Whether the agent answers but its balancer does not. A plugin that starts, stops or is disabled does not count. */
-function isUnresponsive({ kind, consumer, reason }: UnknownConsumer): boolean {
-  if (kind === "blind") return reason.includes(": the plugin has failed");
-  return consumer !== "" && !/: (the plugin is (disabled|stopping)|\S+ is not running: )/.test(reason);
+function isUnresponsive({ kind, consumer, code }: UnknownConsumer): boolean {
+  if (kind === "blind") return code === "plugin-failed";
+  return consumer !== "" && code !== "plugin-off";
 }
 
 /** Whether the plugin cannot use HAProxy's socket, as when HAProxy is stopped because the floating IP is elsewhere. */
-function hasNoSocket({ kind, reason }: UnknownConsumer): boolean {
-  return kind === "blind" && reason.includes(": the plugin cannot use ");
+function hasNoSocket({ kind, code }: UnknownConsumer): boolean {
+  return kind === "blind" && code === "no-socket";
 }

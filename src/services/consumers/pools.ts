@@ -8,6 +8,7 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
+import { codeOfProblem, type ProblemCode } from "./problem-codes.ts";
 import {
   type Absence,
   type AbsentMember,
@@ -73,6 +74,8 @@ export interface UnknownConsumer extends ConsumerNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
   /** The consumer is known to be HAProxy or nginx. */
   readonly isBalancer?: boolean;
+  /** The kind of the problem that the consumer has reported, if it is a known one. */
+  readonly code?: ProblemCode | undefined;
   /** The consumer is the plugin `dns`. */
   readonly isDns?: boolean;
   /** Only the agent's data directory knows the member. */
@@ -179,9 +182,11 @@ function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consume
   // serf-ts 0.6.0 does not send `isBalancer`. In that version, only a balancer can be "silent".
   const { problem, state, isBalancer = state === "silent" } = one;
   if (state === "known") return undefined;
-  if (state === "silent") return { isBalancer, kind: "stranded", reason: withCause("has stopped answering", problem) };
+  const code = codeOfProblem(problem);
+  if (state === "silent")
+    return { isBalancer, code, kind: "stranded", reason: withCause("has stopped answering", problem) };
   const reason = withCause("cannot confirm", problem);
-  return { isBalancer, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
+  return { isBalancer, code, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
 }
 
 function judgeAbsence({

@@ -89,13 +89,13 @@ export class InstanceLists {
   }
 
   private keep(member: Member): void {
-    const { name, outdated, status } = member;
+    const { isAwaited, name, outdated, status } = member;
     const nowMs = performance.now();
     const old = this.entries.get(name);
     if (Object.hasOwn(member.tags, listTag)) this.isAgentOlder = (member.instances ?? outdated) === undefined;
     // After a restart, the agent lacks a member's list until that member answers. The old list is kept meanwhile.
     const instances = member.instances ?? (outdated === undefined ? undefined : old?.list.instances);
-    const list = { name, stamp: stampOf(member), instances, outdated };
+    const list = { name, stamp: stampOf(member), instances, outdated, isAwaited };
     const isSame = old !== undefined && JSON.stringify(old.list) === JSON.stringify(list);
     const { revision, changedMs } = isSame ? old : { revision: ++this.revision, changedMs: nowMs };
     // A list that may change without an event is polled. No event reports that a list has arrived, or that pools begin

@@ -26,13 +26,15 @@ export interface AgentMetric {
 
 /** Writes the fields in the same order as HashiCorp Serf. */
 export function encodeMember(member: AgentMember): MemberRecord {
-  const { instances, outdated, suspicion, versions } = member;
+  const { instances, isAwaited, outdated, suspicion, versions } = member;
   return {
     Addr: ipToBytes(member.address) ?? emptyBytes,
     DelegateCur: versions.delegateCurrent,
     DelegateMax: versions.delegateMax,
     DelegateMin: versions.delegateMin,
-    ...((instances ?? outdated) !== undefined && { Instances: JSON.stringify({ instances, outdated }) }),
+    ...((instances ?? outdated ?? isAwaited) !== undefined && {
+      Instances: JSON.stringify({ instances, outdated, isAwaited }),
+    }),
     Name: member.name,
     Port: member.port,
     ProtocolCur: versions.protocolCurrent,

@@ -4,12 +4,14 @@
  */
 
 import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
-import { maintenanceTag } from "../base/cluster/services.ts";
+import { maintenanceTag, returnTag } from "../base/cluster/services.ts";
 
 type Tags = Readonly<Record<string, string>>;
 
 const nodeReason = "serf run -drain";
 const instanceReason = "serf deploy";
+/** By default, deploys and runs without `-wait-restart` wait this long for a silent member. */
+const returnMsDefault = 60_000;
 
 /**
  * Marks a node as drained. An operator's maintenance keeps its reason. The "short" mark omits the drain's reason, for
@@ -17,6 +19,16 @@ const instanceReason = "serf deploy";
  */
 export function markNode(tags: Tags, length: "full" | "short"): Tags {
   return { [maintenanceTag]: length === "full" ? nodeReason : "", ...tags };
+}
+
+/** Adds how long the run that drains a node waits for its restart, so that other members know when it is overdue. */
+export function markReturn(tags: Tags, restartMs: number): Tags {
+  return restartMs > 0 ? { ...tags, [returnTag]: String(Math.ceil(restartMs / 1000)) } : tags;
+}
+
+/** Returns how long a drained member with these tags may stay failed before that counts as an outage. */
+export function returnMsOf({ [returnTag]: seconds = "" }: Tags): number {
+  return /^\d{1,7}$/.test(seconds) ? Number(seconds) * 1000 : returnMsDefault;
 }
 
 /** Marks an instance as drained. An operator's maintenance keeps its reason. */
@@ -30,6 +42,10 @@ export function isNodeDrain(reason: string | undefined): boolean {
 
 export function isServiceDrain(reason: string | undefined): boolean {
   return reason === instanceReason;
+}
+
+export function isDrain(reason: string | undefined): boolean {
+  return isNodeDrain(reason) || isServiceDrain(reason);
 }
 
 /** Whether an operator, and not a deploy, has put this instance into maintenance. */

@@ -47,7 +47,7 @@ export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Lo
   for (const { id, cutover, deploy, plan } of records.all().filter(({ phase }) => phase !== "done")) {
     try {
       if (cutover !== undefined) drains.restore(id, scopeOfCutover(cutover));
-      else if (plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service));
+      else if (plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service, plan.restartMs));
     } catch {
       // The drain cannot be restored: the configured tags have grown, and leave no space for its maintenance tag.
     }

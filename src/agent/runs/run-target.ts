@@ -137,7 +137,8 @@ export class RunTarget {
     const replaced = request.Deploy ? this.deps.instances.of(request.Deploy.Service) : [];
     const creditMs = replaced.length > 0 && replaced.every(({ verdict }) => verdict === "down") ? request.DrainMs : 0;
     try {
-      await drains.begin(request.ID, scopeOfRun(request.Deploy?.Service), runDrainLeaseMs(request.Targets), creditMs);
+      const scope = scopeOfRun(request.Deploy?.Service, request.RestartTimeoutMs);
+      await drains.begin(request.ID, scope, runDrainLeaseMs(request.Targets), creditMs);
     } catch (error) {
       drains.undo(request.ID);
       return this.reject(request, refused(messageOf(error)));

@@ -105,4 +105,6 @@ export interface KnownInstances {
   readonly instances?: readonly AnnouncedInstance[] | undefined;
   /** @internal Present if the member has a newer list than `instances`. Holds the last error in fetching it, or "". */
   readonly outdated?: string | undefined;
+  /** @internal The member has failed during a drain, and its run still waits for it. The listing node sets this. */
+  readonly isAwaited?: true | undefined;
 }

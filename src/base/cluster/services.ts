@@ -7,6 +7,7 @@
  * serf.instances=HASH      the member has a list of instances, of which the tags show only a part
  * check=down               a check of the whole node fails, so all its services are down
  * serf.maint=REASON        the node is in maintenance
+ * serf.return=600          a run has drained the node, and waits this many seconds for its restart
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
  * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/consumers/balancer-tag`
@@ -36,6 +37,8 @@ export const unknownVersion = "?";
 export const unreachableTag = "serf.unreachable";
 /** The tag of an agent that ends without leaving, because its supervisor restarts it. */
 export const restartTag = "serf.restarting";
+/** The tag of a node that a run has drained for a restart. Its value is the run's limit for that, in seconds. */
+export const returnTag = "serf.return";
 /** The tag with the hash of a member's list of instances. */
 export const listTag = "serf.instances";
 /** The tag of a member that is a program attached to an agent. A program attaches with the option `agent`. */
@@ -107,6 +110,7 @@ export function differInSettings(before: Tags, after: Tags): boolean {
     maintenanceTag,
     unreachableTag,
     restartTag,
+    returnTag,
     listTag,
     balancerTag,
     ...(hidesWeight ? ["weight"] : []),

@@ -34,7 +34,7 @@ export function stampOf(member: Member): string {
 export function withList(member: Member, list: InstanceList | undefined): Member {
   if (list === undefined) return member;
   const isCurrent = list.stamp === stampOf(member) && member.unlistedSinceMs === undefined;
-  if (isCurrent) return { ...member, instances: list.instances, outdated: list.outdated };
+  if (isCurrent) return { ...member, instances: list.instances, outdated: list.outdated, isAwaited: list.isAwaited };
   if (!Object.hasOwn(member.tags, listTag)) return member;
   return { ...member, instances: list.instances?.map(({ kept: _, ...one }) => one), outdated: "" };
 }

@@ -9,6 +9,7 @@ import {
   maintenanceOf,
   maintenanceTag,
   restartTag,
+  returnTag,
   serviceNamesIn,
   unreachableTag,
 } from "../../base/cluster/services.ts";
@@ -100,7 +101,7 @@ function explainNode(
   const reason = maintenanceOf(now);
   if (reason !== maintenanceOf(old)) {
     const text = reason === undefined ? "is out of maintenance" : `is in maintenance${reason && `: ${reason}`}`;
-    add(text, maintenanceTag, healthTag, "weight");
+    add(text, maintenanceTag, returnTag, healthTag, "weight");
   }
   if (isCutOff(now) !== isCutOff(old))
     add(isCutOff(now) ? "cannot be reached by any member" : "can be reached again", unreachableTag, healthTag);

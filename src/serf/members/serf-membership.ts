@@ -112,6 +112,12 @@ export class SerfMembership implements MemberDelegate {
     return this.records.get(name)?.flapsAtMs?.filter((atMs) => atMs >= sinceMs).length ?? 0;
   }
 
+  /** @internal The time since the member failed or left. Undefined for any other name. */
+  goneForMs(name: string): number | undefined {
+    const goneAtMs = this.records.get(name)?.goneAtMs;
+    return goneAtMs === undefined ? undefined : this.host.clock.monotonicMs() - goneAtMs;
+  }
+
   /** Returns true if the name is not a member, and a recent intent says that it left. */
   hasHeardOfLeave(name: string): boolean {
     return this.heardLeaveTime(name) !== undefined;

@@ -10,8 +10,8 @@ import type { Host, Timer } from "../../base/host.ts";
 import type { InstanceChoice, Renames, Restart } from "./sources.ts";
 
 export type DrainScope =
-  /** A run: other members see the node in maintenance. */
-  | { readonly kind: "node" }
+  /** A run: other members see the node in maintenance. `restartMs` is how long the run waits for a restart. */
+  | { readonly kind: "node"; readonly restartMs?: number }
   /** A deploy: other members see the instances of the service in maintenance, even instances added later. */
   | { readonly kind: "service"; readonly service: string }
   /** A start-first deploy: see `withCutover`. `picks` selects the drained instances, which can change over time. */
@@ -57,8 +57,8 @@ export interface DrainDeps extends Pick<Host, "clock" | "timers"> {
 }
 
 /** A deploy drains its service, and a plain run the whole node. */
-export function scopeOfRun(service: string | undefined): DrainScope {
-  return service === undefined ? { kind: "node" } : { kind: "service", service };
+export function scopeOfRun(service: string | undefined, restartMs = 0): DrainScope {
+  return service === undefined ? { kind: "node", restartMs } : { kind: "service", service };
 }
 
 export class Drains {

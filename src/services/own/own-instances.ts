@@ -13,7 +13,7 @@ import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AnnouncedBalancer } from "../consumers/balancer-tag.ts";
-import { markNode } from "../drain-marks.ts";
+import { markNode, markReturn } from "../drain-marks.ts";
 import { describeInstance, instanceKey, isAvailable, isResting, type ServiceProvider } from "../instances.ts";
 import { serveList } from "../list-channel.ts";
 import type { Catalog } from "../view/catalog.ts";
@@ -24,7 +24,15 @@ import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
 import { OwnUrls, type OwnUrlsDeps } from "./own-urls.ts";
-import { declaredIn, type Renames, type Restart, type Sources, withCrashed, withRestart } from "./sources.ts";
+import {
+  declaredIn,
+  type Renames,
+  type Restart,
+  type Sources,
+  withCrashed,
+  withPausedPlaceholders,
+  withRestart,
+} from "./sources.ts";
 
 /** New verdicts are batched for this long after a list is announced, because members must fetch each new list. */
 const gatherMs = 50;
@@ -234,19 +242,26 @@ export class OwnInstances {
     }));
     for (const scope of this.drains.scopes)
       if (scope.kind === "cutover") own = withCutover(own, scope.picks, scope.holdsNew());
-    const { crashed, deployed } = this.current.sources;
-    return withDeploys([...own, ...crashed.map(crashedInstance)], deployed, servicesIn(this.drains.scopes));
+    const { sources } = this.current;
+    const present = [...own, ...sources.crashed.map(crashedInstance)];
+    return withPausedPlaceholders(withDeploys(present, sources.deployed, servicesIn(this.drains.scopes)), sources);
   }
 
   /** The tags that were set, with the marks of a restart and of a drain. */
   private get tags(): Tags {
     const tags = this.isRestarting ? { ...this.current.tags, [restartTag]: "" } : this.current.tags;
-    if (!this.drains.scopes.some(({ kind }) => kind === "node")) return tags;
+    const drain = this.drains.scopes.find((scope) => scope.kind === "node");
+    if (drain === undefined) return tags;
+    const full = markNode(tags, "full");
+    return [markReturn(full, drain.restartMs ?? 0), full].find((one) => this.hasRoom(one)) ?? markNode(tags, "short");
+  }
+
+  private hasRoom(tags: Tags): boolean {
     try {
-      this.expectRoom({ ...this.current, tags: markNode(tags, "full") }, this.drains.scopes);
-      return markNode(tags, "full");
+      this.expectRoom({ ...this.current, tags }, this.drains.scopes);
+      return true;
     } catch {
-      return markNode(tags, "short");
+      return false;
     }
   }
 

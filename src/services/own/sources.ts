@@ -1,13 +1,14 @@
 /** Where a node's instances come from. Each change returns a new value, so a refused change leaves no trace. */
 
 import { isDeepStrictEqual } from "node:util";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Checked } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
 import { type Declaration, expectFewInstances, readFields, readService, serviceToJson } from "./declaration.ts";
-import type { Deployed } from "./deployed.ts";
+import { type Deployed, isPlaceholder } from "./deployed.ts";
 import { serviceToText } from "./service-text.ts";
 
 const crashedMax = 32;
@@ -150,6 +151,14 @@ export function withMaintenance(sources: Sources, choice: InstanceChoice, reason
   if (reason === undefined) return { ...sources, maintenance: others };
   if (reason.length > reasonLengthMax) throw invalid(`The reason must have at most ${reasonLengthMax} characters`);
   return { ...sources, maintenance: [...others, { service, id, reason }].slice(-2 * instancesMax) };
+}
+
+/** Applies the maintenance of a whole service to its placeholder, so that stopping its last instance is not an outage. */
+export function withPausedPlaceholders(instances: readonly AnnouncedInstance[], { maintenance }: Sources) {
+  return instances.map((one) => {
+    const entry = isPlaceholder(one) && maintenance.find((choice) => isChosen(one, choice));
+    return entry ? { ...one, maintenance: entry.reason } : one;
+  });
 }
 
 /** Replaces the instances of a plugin. `problems` has an entry for each given instance, "" if it is accepted. */

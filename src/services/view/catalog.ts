@@ -6,6 +6,7 @@ import { isProgram, isRestarting } from "../../base/cluster/services.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { isDrain, returnMsOf } from "../drain-marks.ts";
 import { announcedBy, describeInstance, instanceKey, isAvailable, servicesOf } from "../instances.ts";
 import { fetchList } from "../list-channel.ts";
 import { ForeignAddresses, type OwnNetworks } from "./foreign-addresses.ts";
@@ -109,7 +110,7 @@ export class Catalog {
 
   /** Returns a member for listings, with its true state. `kept` marks unavailable instances that pools still use. */
   describe(member: SerfMember): CatalogMember {
-    const listed = this.withList(member);
+    const listed = this.withAwaited(this.withList(member));
     if (!this.restarts.has(member.name) && member.status !== "failed") return listed;
     const inPools = new Set(servicesOf(this.inPools(member)).filter(isAvailable).map(instanceKey));
     const mark = (one: AnnouncedInstance): AnnouncedInstance => {
@@ -204,6 +205,12 @@ export class Catalog {
     if (before?.status === "failed") return before;
     const instances = member.instances ?? (before ? announcedBy(before) : []);
     return this.restarts.follow({ ...member, instances });
+  }
+
+  private withAwaited(member: CatalogMember): CatalogMember {
+    if (member.status !== "failed" || !servicesOf(member).some(({ reason }) => isDrain(reason))) return member;
+    const goneForMs = this.serf.membership.goneForMs(member.name) ?? Infinity;
+    return goneForMs < returnMsOf(member.tags) ? { ...member, isAwaited: true } : member;
   }
 
   private withList(member: SerfMember): CatalogMember {

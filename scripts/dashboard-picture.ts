@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { type Agent, createAgent } from "../src/agent/index.ts";
+import { serviceTag } from "../src/base/cluster/services.ts";
 import { connectSerf } from "../src/client/index.ts";
 import { DataDirectory } from "../src/dashboard/history/data-directory.ts";
 import { OutageLog } from "../src/dashboard/history/outage-log.ts";
@@ -66,8 +67,9 @@ function makeUpPast(directory: DataDirectory): void {
   for (let agoMs = 86_400_000; agoMs >= 0; agoMs -= 10_000) {
     const isDown = (name: string) => name === "blog" && Math.abs(agoMs - 30_000_000) < 30_000;
     const names = Object.values(servicesByRole).flat();
-    const verdicts = names.map((name) => [name, { state: isDown(name) ? "down" : "up", cause: "" }] as const);
-    log.look(new Map(verdicts), Date.now() - agoMs);
+    const tags = Object.fromEntries(names.map((name) => serviceTag(name, 80, isDown(name) ? "down" : "up")));
+    const members = [{ name: "web-1", address: "127.0.0.1", status: "alive", tags }];
+    log.look(log.tracker.observe(members), { pools: [], nowMs: Date.now() - agoMs });
   }
   log.pause();
 }

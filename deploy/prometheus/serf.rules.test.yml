@@ -175,6 +175,10 @@ tests:
       - { series: 'serf_service_available{service="weightless"}', values: "1x40" }
       - { series: 'serf_instances_serving{service="weightless"}', values: "0x40" }
       - { series: 'serf_pool_serving{member="lb-1",balancer="nginx",pool="w",service="weightless"}', values: "0x40" }
+      - { series: 'serf_service_status{service="weightless",status="down"}', values: "1x40" }
+      - { series: 'serf_instances_serving{service="paused"}', values: "0x40" }
+      - { series: 'serf_service_status{service="paused",status="maintenance"}', values: "1x40" }
+      - { series: 'serf_service_status{service="vanished",status="down"}', values: "1x40" }
       - { series: 'serf_service_available{service="restarting"}', values: "0x40" }
       - { series: 'serf_instances_serving{service="restarting"}', values: "1x40" }
       - { series: 'serf_balancer_unknown{member="lb-3",cause="no answer"}', values: "1x40" }

@@ -5,9 +5,11 @@ import { messageOf } from "../base/errors.ts";
 import type { CheckView } from "../rpc/checks.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { BalancerView } from "../services/consumers/balancer-view.ts";
-import { questionAbout } from "../services/consumers/outages.ts";
+import { questionAbout, surveyOf } from "../services/consumers/outages.ts";
 import { describeNote, type Pool, viewPools } from "../services/consumers/pools.ts";
 import { endpointsMax, type MemberRoutes } from "../services/consumers/routes.ts";
+import { type ServiceProvider, servicesOf } from "../services/instances.ts";
+import { type PoolHealth, PoolSurvey } from "../services/status/pool-survey.ts";
 import type { SerfClient } from "./client.ts";
 
 export interface DetailedInstance extends ListedInstance {
@@ -78,6 +80,15 @@ export async function askAllConsumers(
     const why = messageOf(cause) === rpcErrors.unsupportedCommand ? "it needs serf-ts 0.6.0" : messageOf(cause);
     throw new Error(`the agent cannot ask the balancers: ${why}`, { cause });
   }
+}
+
+/** Asks all members for the pools of their balancers. Resolves to undefined if the agent cannot ask them. */
+export async function surveyPools(
+  client: SerfClient,
+  members: readonly ServiceProvider[],
+): Promise<readonly PoolHealth[] | undefined> {
+  const answers = await client.routes(surveyOf(members.flatMap(servicesOf)), []).catch(() => undefined);
+  return answers && new PoolSurvey().record(answers, members).health;
 }
 
 function concerns({ service, id = service, state }: CheckView, one: ListedInstance): boolean {

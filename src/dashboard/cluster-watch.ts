@@ -50,6 +50,8 @@ export class ClusterWatch {
   onFailed: ((names: readonly string[]) => void) | undefined;
   /** Called with each new event about members, and its number in the history. */
   onMemberEvent: ((event: MemberEvent, number: number) => void) | undefined;
+  /** Called with the members that an operator has made the dashboard forget. */
+  onForgotten: ((members: readonly Member[]) => void) | undefined;
   /** Counts the connections to the agent. A new connection can mean that the agent has restarted. */
   connection = 1;
   private readonly roster: Roster;
@@ -163,7 +165,9 @@ export class ClusterWatch {
 
   /** Forgets each named member that only the dashboard remembers. Members that the agent lists stay. */
   forget(names: readonly string[]): void {
-    this.applyChange({ kind: "member-reap", members: this.roster.forget(names) });
+    const members = this.roster.forget(names);
+    this.onForgotten?.(members.map((one) => this.lists.complete(one)));
+    this.applyChange({ kind: "member-reap", members });
   }
 
   get counts(): EventCounts {

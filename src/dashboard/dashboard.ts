@@ -9,6 +9,7 @@ import type { LogFeed } from "./log-feed.ts";
 import type { ClusterMetrics } from "./metrics.ts";
 import type { PoolWatch } from "./pool-watch.ts";
 import type { ServedRuns } from "./served-runs.ts";
+import type { ServiceWatch } from "./service-watch.ts";
 
 /** The state and the components of the server, which every route handler receives. */
 export interface Dashboard {
@@ -17,6 +18,7 @@ export interface Dashboard {
   readonly watch: ClusterWatch;
   readonly balancers: PoolWatch;
   readonly outages: OutageLog;
+  readonly services: ServiceWatch;
   readonly coordinates: Coordinates;
   readonly metrics: ClusterMetrics;
   readonly logs: LogFeed;

@@ -9,6 +9,7 @@ import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { connectSerf } from "../client/connect.ts";
 import { servicesOf } from "../services/instances.ts";
+import { surveyEveryMs } from "../services/status/pool-survey.ts";
 import { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";
@@ -20,15 +21,15 @@ import { checkExposure, readPublicUrl } from "./exposure.ts";
 import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
 import { OutageLog } from "./history/outage-log.ts";
+import { OutageRecorder } from "./history/outage-recorder.ts";
 import { recordRuns } from "./history/run-recorder.ts";
-import { SiteRecorder } from "./history/site-recorder.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
 import type { LogEntry } from "./page/cluster-event.ts";
-import { PoolWatch, surveyMsDefault } from "./pool-watch.ts";
+import { PoolWatch } from "./pool-watch.ts";
 import { ServedRuns } from "./served-runs.ts";
 import { lookEveryMs, ServiceWatch } from "./service-watch.ts";
 
@@ -51,7 +52,7 @@ export interface DashboardOptions extends WatchOptions {
   /** The directory that keeps history and members across restarts. With "", both are kept only in memory. */
   readonly dataDirectory?: string;
   readonly warn?: (message: string) => void;
-  /** @internal The interval at which the balancers are asked for their pools, and changes of URLs are recorded. */
+  /** @internal The interval at which the balancers are asked for their pools, and the shortest outage in the history. */
   readonly surveyMs?: number;
   readonly limits?: Partial<Limits>;
 }
@@ -133,32 +134,14 @@ async function openDashboard(
   };
   keepUp();
   const upkeep = setInterval(keepUp, upkeepMs);
-  const balancers = new PoolWatch(pool, watch);
-  const sites = new SiteRecorder(watch.history);
-  const survey = (): void => {
-    void balancers.survey();
-    if (watch.doubt !== undefined) return;
-    const instances = [...watch.members].flatMap((one) => servicesOf(watch.lists.complete(one)));
-    sites.look(instances, Date.now());
-  };
-  const surveyTimer = setInterval(survey, options.surveyMs ?? surveyMsDefault);
-  const outages = new OutageLog(directory);
-  const services = new ServiceWatch(watch, balancers, outages, closed);
-  let isInformed = false;
-  const lookTimer = setInterval(() => isInformed && services.look(), lookEveryMs);
   closed.addEventListener("abort", () => {
-    clearInterval(lookTimer);
-    outages.pause();
-    clearInterval(surveyTimer);
     clearInterval(upkeep);
     watch.stop();
     pool.close();
     directory?.repair();
   });
   await watch.followInstances(pool);
-  // Outages are recorded only after the balancers have reported their pools. Until then, a service with an empty pool
-  // would count as up.
-  void balancers.survey().then(() => (isInformed = true));
+  const { balancers, outages, services } = watchServices({ watch, pool, directory }, closed, options.surveyMs);
   const runs = new ServedRuns(cluster, watch, closed);
   void recordRuns({ cluster, runs, watch }, closed);
   return {
@@ -167,17 +150,50 @@ async function openDashboard(
     watch,
     balancers,
     outages,
+    services,
     coordinates,
     diagnostics,
     directory,
     rpcAddress,
     publicUrl,
     readOnly,
-    metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), balancers, directory),
+    metrics: new ClusterMetrics(
+      cluster,
+      watch,
+      coordinates,
+      new CheckWarnings(pool, watch),
+      { balancers, services },
+      directory,
+    ),
     logs: new LogFeed(cluster),
     runs,
     epoch: randomBytes(4).toString("hex"),
   };
+}
+
+/** Follows the pools, statuses and outages until `closed` fires. */
+function watchServices(
+  { directory, pool, watch }: Pick<Dashboard, "directory" | "pool" | "watch">,
+  closed: AbortSignal,
+  surveyMs = surveyEveryMs,
+): Pick<Dashboard, "balancers" | "outages" | "services"> {
+  const balancers = new PoolWatch(pool, watch);
+  const outages = new OutageLog(directory);
+  const recorder = new OutageRecorder(watch.history, surveyMs);
+  const services = new ServiceWatch({ watch, balancers, log: outages, recorder, closed });
+  watch.onForgotten = (members) => {
+    for (const { service } of members.flatMap(servicesOf)) outages.retire(service, Date.now());
+  };
+  void balancers.survey();
+  const surveyTimer = setInterval(() => void balancers.survey(), surveyMs);
+  // The watched time begins when the balancers have reported their pools.
+  const lookTimer = setInterval(() => balancers.last.health && services.look(), lookEveryMs);
+  closed.addEventListener("abort", () => {
+    clearInterval(lookTimer);
+    clearInterval(surveyTimer);
+    outages.pause();
+  });
+  return { balancers, outages, services };
 }
 
 /** Connects to an agent and starts a server for its cluster. Rejects as `connectSerf` and `startDashboard` do. */

@@ -21,6 +21,7 @@ import { counter, type Family, gauge, renderFamilies, type Sample } from "./metr
 import { describeFailing, type Member, stateOf } from "./page/member.ts";
 import { groupServices, type Service } from "./page/services.ts";
 import type { PoolWatch } from "./pool-watch.ts";
+import type { ServiceWatch } from "./service-watch.ts";
 
 const statuses = ["alive", "leaving", "left", "failed"] as const;
 const memberEvents = ["join", "leave", "failed", "update", "reap"] as const;
@@ -41,6 +42,7 @@ export class ClusterMetrics {
   private readonly coordinates: Coordinates;
   private readonly warnings: CheckWarnings;
   private readonly balancers: PoolWatch;
+  private readonly services: ServiceWatch;
   private readonly directory: DataDirectory | undefined;
   private readonly roundTrips = new Histogram({
     name: "serf_round_trip_seconds",
@@ -56,10 +58,11 @@ export class ClusterMetrics {
     watch: ClusterWatch,
     coordinates: Coordinates,
     warnings: CheckWarnings,
-    balancers: PoolWatch,
+    { balancers, services }: { readonly balancers: PoolWatch; readonly services: ServiceWatch },
     directory?: DataDirectory,
   ) {
     this.balancers = balancers;
+    this.services = services;
     this.warnings = warnings;
     this.directory = directory;
     this.cluster = cluster;
@@ -90,7 +93,12 @@ export class ClusterMetrics {
       counter("serf_event_gaps_total", "Times at which events of the agent were lost.", counts["missed"] ?? 0),
       ...this.countMembers(),
       ...this.nameTroubles(),
-      ...poolGauges(this.balancers.found, this.watch.selfName),
+      gauge(
+        "serf_service_status",
+        "1 for each service, with its status: up, degraded, down, maintenance or unknown.",
+        this.services.statuses().map(({ service, status }) => ({ labels: { service, status }, value: 1 })),
+      ),
+      ...poolGauges(this.balancers.last.found, this.watch.selfName),
       gauge(
         "serf_check_warning",
         "1 for each check that passes with a warning. The members are asked once a minute at most.",
@@ -138,10 +146,11 @@ export class ClusterMetrics {
     // That applies only after the agent has joined, because until then the agent has met no member.
     const vanished =
       this.watch.doubt === undefined ? this.watch.unlisted.filter(({ status }) => status === "alive") : [];
+    const { previous } = this.services.inputs;
     const services = groupServices([
       ...members,
       ...vanished.map((one) => ({ ...lists.complete(one), status: "left" as const })),
-    ]);
+    ]).filter(({ instances, name }) => instances.length > 0 || previous?.get(name) !== "retired");
     return [
       gauge(
         "serf_member_failed",

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { RouteQuestion } from "../services/consumers/routes.ts";
+import { observeServices } from "../services/status/observed-service.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import { PoolWatch } from "./pool-watch.ts";
@@ -19,7 +20,7 @@ function start(size: number, balancers: Set<string>) {
   const survey = async (times: number) => {
     routes.mockClear();
     for (let i = 0; i < times; i++) await watch.survey();
-    return watch.found.pools.map(({ member }) => member).sort();
+    return watch.last.found.pools.map(({ member }) => member).sort();
   };
   return { cluster, routes, survey, watch };
 }
@@ -58,10 +59,10 @@ test("an empty pool is the cause of an outage only if its service had an instanc
   await survey(2);
   expect(watch.troubles?.empty).toMatchObject([{ name: "shop", services: [] }]);
   routes.mockClear();
-  watch.followUp(new Set());
+  watch.followUp([]);
   expect(routes).not.toHaveBeenCalled();
   cluster.members[0]!.tags = { "svc.shop": "80:up" };
   cluster.members[0] = { ...cluster.members[0]!, address: "10.0.0.1" } as never;
-  watch.followUp(new Set(["shop"]));
+  watch.followUp(observeServices(cluster.members as never));
   await vi.waitFor(() => expect(watch.troubles?.empty).toMatchObject([{ services: ["shop"] }]));
 });

@@ -1,22 +1,17 @@
 import { isProgram } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
-import {
-  announcedBalancers,
-  announcedServices,
-  type Balancers,
-  judgeBalancers,
-  questionAbout,
-} from "../services/consumers/outages.ts";
+import { announcedBalancers, questionAbout, surveyOf } from "../services/consumers/outages.ts";
 import { labelOf } from "../services/consumers/pools.ts";
 import { type Consumer, type MemberRoutes, programConsumer, type RouteQuestion } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
+import type { ObservedService } from "../services/status/observed-service.ts";
+import { PoolSurvey } from "../services/status/pool-survey.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
-import type { PoolTroubles } from "./page/standing.ts";
+import type { PoolTroubles } from "./page/verdict.ts";
 import { type PoolRow, poolRows } from "./pool-rows.ts";
 
-export const surveyMsDefault = 10_000;
 const followUpMs = 1_500;
 const callMsMax = 25_000;
 /**
@@ -28,7 +23,7 @@ const formerMembersMax = 8;
 
 /** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
 export class PoolWatch {
-  found: Balancers = { pools: [], standby: [], unknown: [], unresponsive: [] };
+  readonly last = new PoolSurvey();
   pools: readonly PoolRow[] = [];
   private readonly connections: ConnectionPool;
   private readonly watch: ClusterWatch;
@@ -40,8 +35,6 @@ export class PoolWatch {
    */
   private refusedConnection: number | undefined;
   private isSurveying = false;
-  /** The services that had a serving instance when the last survey began. */
-  private served: ReadonlySet<string> = new Set();
   private followUpMs = Infinity;
 
   constructor(connections: ConnectionPool, watch: ClusterWatch) {
@@ -58,7 +51,7 @@ export class PoolWatch {
       reason,
       // Names only the services that had a serving instance at the survey. The pool of any other service was empty
       // for lack of instances, and the instances may be back by now.
-      services: services.filter((service) => this.served.has(service)),
+      services: services.filter((service) => this.last.served.has(service)),
     }));
     const impaired = rowsIn("impaired").map(({ reason, services: [service = ""] }) => ({ reason, service }));
     const unknown = rowsIn("unknown").map(({ reason }) => reason);
@@ -68,36 +61,24 @@ export class PoolWatch {
 
   /**
    * Starts a survey early, so that an outage does not seem longer than it was. That happens soon after a pool has a new
-   * problem, which may end with the balancer's reload. It also happens when an empty pool's service is back.
+   * problem, which may end with the balancer's reload. It also happens when the last survey is outdated.
    */
-  followUp(served: ReadonlySet<string>): void {
-    const isBack = (service: string) => served.has(service) && !this.served.has(service);
-    const isOutdated = this.pools.some(({ services, state }) => state === "down" && services.some(isBack));
-    if (isOutdated || performance.now() >= this.followUpMs) void this.survey();
+  followUp(services: readonly ObservedService[]): void {
+    if (this.last.isOutdated(services) || performance.now() >= this.followUpMs) void this.survey();
   }
 
-  /** Asks all balancers for their pools, and updates `found` and `pools`. Never rejects. */
+  /** Asks all balancers for their pools, and updates `last` and `pools`. Never rejects. */
   async survey(): Promise<void> {
     if (this.isSurveying) return;
     this.isSurveying = true;
     const names = await this.findBalancers();
-    const members =
-      names.length + this.pools.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
-    const instances = members.flatMap(servicesOf);
-    const serving = instances.filter((one) => one.serving);
-    const question = { ...questionAbout(serving), isSurvey: true };
+    const hasBalancers = names.length + this.pools.length > 0;
+    const members = hasBalancers ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
+    const question = surveyOf(members.flatMap(servicesOf));
     // The agent is asked even if no balancer is known here, because it adds the balancers saved in its data directory.
     const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
-    this.found = judgeBalancers(answers, members, instances, names);
-    // The tag of a balancer for all services names no service. If such a balancer stops answering, its pools from the
-    // last survey show which services are affected.
-    const former = this.pools;
-    const known = new Set(former.map(({ reason }) => reason));
-    this.pools = poolRows(this.found, (name) => {
-      const last = former.flatMap(({ member, services }) => (member === name ? services : []));
-      return [...new Set([...announcedServices(name, members), ...last])];
-    });
-    this.served = new Set(serving.map(({ service }) => service));
+    const known = new Set(this.pools.map(({ reason }) => reason));
+    this.pools = poolRows(this.last.record(answers, members, names));
     const hasNews = this.pools.some(({ reason }) => reason !== "" && !known.has(reason));
     this.followUpMs = hasNews ? performance.now() + followUpMs : Infinity;
     this.isSurveying = false;

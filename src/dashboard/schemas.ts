@@ -1,6 +1,7 @@
 /** The schemas of the API, for its OpenAPI document and for the validation of requests. */
 
 import * as v from "valibot";
+import { causeCodes, statuses } from "../services/status/status.ts";
 
 export const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
@@ -87,6 +88,10 @@ export const event = v.variant("kind", [
         }),
       ),
       v.description("Only in the history: a change of a URL. `members` is empty, and `changes` has the text."),
+    ),
+    outage: v.pipe(
+      v.exactOptional(v.object({ service: v.string(), change: v.picklist(["down", "works"]) })),
+      v.description("Only in the history: like `site`, for an outage in which no URL is known to fail."),
     ),
     checks: v.pipe(
       v.exactOptional(
@@ -193,6 +198,13 @@ export const runEntry = v.object({
     ),
     v.description("Only while it runs."),
   ),
+});
+
+export const serviceStatus = v.object({
+  service: v.string(),
+  status: v.picklist(statuses),
+  code: v.pipe(v.picklist(causeCodes), v.description("The kind of the cause. Later versions can add codes.")),
+  cause: v.pipe(v.string(), v.description("Empty if it is up.")),
 });
 
 export const span = v.object({ fromMs: timeMs, untilMs: timeMs });

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { OutageLog } from "./history/outage-log.ts";
 import { ServiceWatch } from "./service-watch.ts";
 
@@ -6,6 +6,29 @@ const memberWith = (name: string, maintenance?: string) => {
   const instances = [{ service: "shop", id: "shop", port: 80, verdict: "up", maintenance }];
   return { name, address: "10.0.0.1", status: "alive", tags: {}, instances };
 };
+
+function start(watch: object) {
+  const log = new OutageLog();
+  const others = { balancers: { last: { health: [] }, followUp() {} }, recorder: { look() {} } };
+  return { log, services: new ServiceWatch({ ...others, watch, log, closed: new AbortController().signal } as never) };
+}
+
+test("without an agent, an outage is cut off, no time counts as watched, and the status is unknown", async () => {
+  const watch = {
+    members: [{ ...memberWith("a"), status: "failed" }],
+    lists: { complete: (member: object) => member },
+    refresh: async () => undefined,
+  };
+  const { log, services } = start(watch);
+  await services.look();
+  const watched = structuredClone(log.watched);
+  Object.assign(watch, { doubt: "The agent does not answer" });
+  vi.spyOn(Date, "now").mockReturnValue(Date.now() + 1_000);
+  await services.look();
+  expect(log.watched).toEqual(watched);
+  expect(log.list(0)[0]!.outages).toMatchObject([{ untilMs: watched[0]!.untilMs, isPartial: true }]);
+  expect(services.statuses()).toMatchObject([{ status: "unknown", cause: "The agent does not answer" }]);
+});
 
 test.each([
   ["has returned", undefined, 0],
@@ -16,7 +39,7 @@ test.each([
     lists: { complete: (member: object) => member },
     refresh: async () => void watch.members.splice(0, 1, memberWith("a", reason)),
   };
-  const log = new OutageLog();
-  await new ServiceWatch(watch as never, { followUp() {} } as never, log, new AbortController().signal).look();
+  const { log, services } = start(watch);
+  await services.look();
   expect(log.list(0)[0]!.outages).toHaveLength(count);
 });

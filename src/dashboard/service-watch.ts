@@ -1,15 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ObservedService } from "../services/status/observed-service.ts";
+import { type StatusInputs, serviceStatus } from "../services/status/service-status.ts";
+import { failingStage, type ServiceStatus } from "../services/status/status.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { OutageLog } from "./history/outage-log.ts";
-import { groupServices, type Service } from "./page/services.ts";
-import { judgeStanding, type Standing } from "./page/standing.ts";
+import type { OutageRecorder } from "./history/outage-recorder.ts";
 import type { PoolWatch } from "./pool-watch.ts";
 
 export const lookEveryMs = 1_000;
-/** The server spends at most this share of its time on computing the states of the services. */
-const judgingShareMax = 0.005;
-/** The services' states are computed at least this often, even if that exceeds `judgingShareMax`. */
-const verdictAgeMsMax = 10_000;
+/** The server spends at most this share of its time on reading the instances for their statuses. */
+const readingShareMax = 0.005;
+/** The statuses are computed at least this often, even if that exceeds `readingShareMax`. */
+const statusAgeMsMax = 10_000;
 
 /**
  * A new outage counts only if two fresh reads from the agent confirm it. The first is immediate. The second follows a
@@ -18,56 +20,78 @@ const verdictAgeMsMax = 10_000;
 const confirmationsMax = 2;
 const confirmAfterMs = 300;
 
-/** Computes the state of each service as the page does, and passes the states to the outage log. */
+interface ServiceWatchDeps {
+  readonly watch: ClusterWatch;
+  readonly balancers: PoolWatch;
+  readonly log: OutageLog;
+  readonly recorder: OutageRecorder;
+  readonly closed: AbortSignal;
+}
+
+/** Collects the inputs of the services' statuses, and passes them to the outage log and the history. */
 export class ServiceWatch {
-  private readonly watch: ClusterWatch;
-  private readonly balancers: PoolWatch;
-  private readonly log: OutageLog;
-  private readonly closed: AbortSignal;
-  private standings: ReadonlyMap<string, Standing> = new Map();
+  private readonly deps: ServiceWatchDeps;
   private dueMs = 0;
   private isLooking = false;
 
-  constructor(watch: ClusterWatch, balancers: PoolWatch, log: OutageLog, closed: AbortSignal) {
-    this.watch = watch;
-    this.balancers = balancers;
-    this.log = log;
-    this.closed = closed;
+  constructor(deps: ServiceWatchDeps) {
+    this.deps = deps;
   }
 
-  /** Recomputes the services' states if that is due, and passes the latest states to the outage log. Never rejects. */
+  /** All that `serviceStatus` needs beside the members. */
+  get inputs(): StatusInputs {
+    const { balancers, log } = this.deps;
+    return { pools: balancers.last.health, previous: log.tracker.previous, nowMs: Date.now() };
+  }
+
+  /** Computes the current statuses. */
+  statuses(services = this.readServices()): ServiceStatus[] {
+    const inputs = { ...this.inputs, doubt: this.deps.watch.doubt };
+    return services.flatMap((one) => serviceStatus(one, inputs) ?? []);
+  }
+
+  /** Extends the watched time, and reviews the services if that is due. Never rejects. */
   async look(): Promise<void> {
+    const { balancers, closed, log, recorder, watch } = this.deps;
     if (this.isLooking) return;
     this.isLooking = true;
-    if (this.watch.doubt === undefined && performance.now() >= this.dueMs) await this.judge();
+    const isDue = watch.doubt === undefined && performance.now() >= this.dueMs;
+    const services = isDue ? await this.readConfirmed() : undefined;
     this.isLooking = false;
-    if (this.closed.aborted) return;
-    if (this.watch.doubt === undefined) return this.log.look(this.standings, Date.now());
-    this.log.pause();
-    this.dueMs = 0;
+    if (closed.aborted) return;
+    if (watch.doubt !== undefined) {
+      this.dueMs = 0;
+      return log.pause();
+    }
+    const nowMs = Date.now();
+    log.look(services, { pools: balancers.last.health, nowMs });
+    if (services === undefined) return;
+    recorder.look(services, log.tracker, nowMs);
+    balancers.followUp(services);
   }
 
-  private async judge(): Promise<void> {
-    const { balancers, watch } = this;
+  /**
+   * In a deploy, the drain of the next member can arrive before the update that the previous member is back. That only
+   * looks like an outage, so the agent is asked again before instances cause a new one.
+   */
+  private async readConfirmed(): Promise<ObservedService[]> {
+    const { log, watch } = this.deps;
     const startMs = performance.now();
     let services = this.readServices();
     const costMs = performance.now() - startMs;
-    // Confirms a new outage first. In a deploy, the drain of the next member can arrive before the update that the
-    // previous member is back, which only looks like an outage.
-    const isNewlyOut = ({ name, serving }: Service) => serving === 0 && this.standings.get(name)?.place !== "instances";
-    for (let round = 0; round < confirmationsMax && services.some(isNewlyOut); round++) {
+    const isNewlyOut = (one: ServiceStatus) =>
+      failingStage(one) === "instances" && log.tracker.statuses.get(one.service)?.status !== one.status;
+    for (let round = 0; round < confirmationsMax && this.statuses(services).some(isNewlyOut); round++) {
       await sleep(round * confirmAfterMs);
       await watch.refresh();
       services = this.readServices();
     }
-    const { troubles } = balancers;
-    this.standings = new Map(services.map((one) => [one.name, judgeStanding(one, troubles, Date.now())]));
-    this.dueMs = performance.now() + Math.min(verdictAgeMsMax, costMs / judgingShareMax);
-    balancers.followUp(new Set(services.flatMap(({ name, serving }) => (serving > 0 ? name : []))));
+    this.dueMs = performance.now() + Math.min(statusAgeMsMax, costMs / readingShareMax);
+    return services;
   }
 
-  private readServices(): readonly Service[] {
-    const { lists, members } = this.watch;
-    return groupServices([...members].map((one) => lists.complete(one)));
+  private readServices(): ObservedService[] {
+    const { log, watch } = this.deps;
+    return log.tracker.observe([...watch.members].map((one) => watch.lists.complete(one)));
   }
 }

@@ -4,6 +4,9 @@ import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
 import { type Balancers, judgeBalancers } from "../services/consumers/outages.ts";
 import type { MemberRoutes } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
+import { PoolSurvey } from "../services/status/pool-survey.ts";
+import { serviceStatuses } from "../services/status/service-status.ts";
+import type { ServiceStatus } from "../services/status/status.ts";
 
 /** Everything that the doctor has collected. The findings are computed from these facts alone. */
 export interface Facts {
@@ -59,4 +62,9 @@ export function pathsOf(facts: Facts): Path[] {
 export function balancersOf({ members, others = [], survey = [] }: Facts): Balancers {
   const all = [...members, ...others];
   return judgeBalancers(survey, all, all.flatMap(servicesOf));
+}
+
+export function statusesOf({ members, nowMs, others = [], survey = [] }: Facts): ServiceStatus[] {
+  const all = [...members, ...others];
+  return serviceStatuses(all, { pools: new PoolSurvey().record(survey, all).health, nowMs });
 }

@@ -1,3 +1,5 @@
+import type { ServiceStatus } from "../services/status/status.ts";
+
 /** Something that `serf doctor` found, or could not examine. Its strings can contain text from other members. */
 export interface Finding {
   /** The kind of finding, for programs: "udp-blocked". */
@@ -23,4 +25,6 @@ export interface Diagnosis {
   readonly examinedCount: number;
   /** Problems come first, and notes last. */
   readonly findings: readonly Finding[];
+  /** The status of each service. Absent if the cluster has none. */
+  readonly statuses?: readonly ServiceStatus[];
 }

@@ -7,28 +7,33 @@ import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { balancerPools, explainEmptyPool } from "../services/consumers/outages.ts";
 import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/consumers/pools.ts";
-import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
+import { isDrain, isInOwnMaintenance } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
+import { observeServices } from "../services/status/observed-service.ts";
+import { failingStage, type ServiceStatus } from "../services/status/status.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
-import { balancersOf, type Facts, reportsOf } from "./facts.ts";
+import { balancersOf, type Facts, reportsOf, statusesOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
 
 const readingPlugins = ["haproxy", "nginx", "dns", "template", "monitoring"];
 
+type Statuses = ReadonlyMap<string, ServiceStatus>;
+
 export function instanceSymptoms(facts: Facts): Symptom[] {
   const alive = facts.members.filter(({ status }) => status === "alive");
+  const statuses = new Map(statusesOf(facts).map((one) => [one.service, one]));
   return [
     ...alive.flatMap((one) => unfetched(one, facts.agent)),
     ...unreachable(facts, alive),
-    ...unserved(facts),
-    ...poolSymptoms(facts),
+    ...unserved(facts, statuses),
+    ...poolSymptoms(facts, statuses),
     ...failedDeploys(facts),
     ...resting(alive),
     ...vanished(alive),
     ...mixedVersions(alive),
-    ...weightless(facts),
+    ...weightless(facts, statuses),
     ...missed(facts, alive),
   ];
 }
@@ -59,17 +64,15 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
  * Reports empty pools, and balancers that are off or do not answer. A pool can be empty merely because no instance is
  * serving. That is a problem if instances have failed, and a note if the cause is, for example, maintenance.
  */
-function poolSymptoms(facts: Facts): Symptom[] {
+function poolSymptoms(facts: Facts, statuses: Statuses): Symptom[] {
   const instances = [...facts.members, ...(facts.others ?? [])].flatMap(servicesOf);
   const { pools, standby, unknown, unresponsive } = balancersOf(facts);
-  const down = servicesDown(instances);
   const empty = pools.filter(isEmpty).map((pool): Symptom => {
     const hasInstances =
       pool.members > 0 && (pool.service === "" || instances.some((one) => one.service === pool.service));
     const isProblem = pool.isStopped || pool.servers.some(isFailing) || !hasInstances;
-    const ofService = down.has(pool.service) ? "service-down" : "out-of-service";
     return {
-      id: isProblem ? "pool-empty" : ofService,
+      id: isProblem ? "pool-empty" : findingOf(statuses.get(pool.service)),
       members: [pool.member],
       evidence: explainEmptyPool(pool),
     };
@@ -84,29 +87,20 @@ function poolSymptoms(facts: Facts): Symptom[] {
 }
 
 /** Reports services with no available instance, even if all their members have left. For weight 0, see `weightless`. */
-function unserved({ members, others = [] }: Facts): Symptom[] {
+function unserved({ members, others = [] }: Facts, statuses: Statuses): Symptom[] {
   if (members.some(lacksList)) return [];
-  const instances = [...members, ...others].flatMap((one) =>
-    servicesOf(one.status === "left" ? { ...one, status: "leaving" } : one),
-  );
-  const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
-  const out = instances.filter(({ service }) => !served.has(service));
-  const down = servicesDown(instances);
-  return (["service-down", "out-of-service"] as const).flatMap((id) =>
-    grouped(
-      id,
-      out
-        .filter(({ service }) => down.has(service) === (id === "service-down"))
-        .map(({ node, service }) => [`no instance of ${service} is available`, node]),
-    ),
-  );
+  return observeServices([...members, ...others]).flatMap(({ departed, instances, name }) => {
+    const status = statuses.get(name);
+    const isOut = status === undefined || status.code === "starting" || failingStage(status) === "instances";
+    if (!isOut || status?.code === "weight-zero") return [];
+    const pairs = [...instances, ...departed].map(({ node }) => [`no instance of ${name} is available`, node] as const);
+    return grouped(findingOf(status), pairs);
+  });
 }
 
-/** Returns the services that are down because of a failure. Maintenance, starting and leaving are not failures. */
-function servicesDown(instances: readonly ListedInstance[]): ReadonlySet<string> {
-  const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
-  const hasFailed = ({ health, reason }: ListedInstance) => (health === "down" || health === "failed") && reason === "";
-  return new Set(instances.flatMap((one) => (hasFailed(one) && !served.has(one.service) ? one.service : [])));
+/** A service without requests is a problem only if a failure is the cause. Maintenance, starting and leaving are not. */
+function findingOf(found: ServiceStatus | undefined): Symptom["id"] {
+  return found?.status === "down" && found.code === "instances-fail" ? "service-down" : "out-of-service";
 }
 
 function failedDeploys({ failedDeploys: found = [] }: Facts): Symptom[] {
@@ -134,9 +128,7 @@ function vanished(alive: readonly AgentMember[]): Symptom[] {
 
 function mixedVersions(alive: readonly AgentMember[]): Symptom[] {
   const pairs = [...countVersions(alive)].flatMap(([service, versions]) => {
-    const isDeploying = versions.some(([, all]) =>
-      all.some(({ reason }) => isServiceDrain(reason) || isNodeDrain(reason)),
-    );
+    const isDeploying = versions.some(([, all]) => all.some(({ reason }) => isDrain(reason)));
     if (versions.length === 1 || isDeploying) return [];
     return versions.flatMap(([version, all]) =>
       all.map(({ node }) => [`${service} ${version ? shellQuote(version) : "without a version"}`, node] as const),
@@ -145,11 +137,11 @@ function mixedVersions(alive: readonly AgentMember[]): Symptom[] {
   return grouped("service-versions-differ", pairs);
 }
 
-function weightless({ members }: Facts): Symptom[] {
+function weightless({ members }: Facts, statuses: Statuses): Symptom[] {
   if (members.some(lacksList)) return [];
-  const instances = members.flatMap(servicesOf);
-  const served = new Set(instances.filter(({ serving }) => serving).map(({ service }) => service));
-  const idle = instances.filter(({ available, service }) => available && !served.has(service));
+  const idle = members
+    .flatMap(servicesOf)
+    .filter((one) => one.available && statuses.get(one.service)?.code === "weight-zero");
   return grouped(
     "weight-zero",
     groupNames(idle.map(({ node, service }) => [node, service])).map(([node, services]) => [

@@ -2,7 +2,7 @@ import { plural } from "../base/text/plural.ts";
 import { absenceSymptoms } from "./absence-symptoms.ts";
 import { addressSymptoms } from "./address-symptoms.ts";
 import { catalog, type Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { type Facts, reportsOf, statusesOf } from "./facts.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 import { instanceSymptoms } from "./instance-symptoms.ts";
 import { explainByIsolation } from "./isolation.ts";
@@ -26,7 +26,9 @@ export function judge(facts: Facts): Diagnosis {
   const examinedCount = reportsOf(facts).length;
   const { verdict, result } = conclude(findings);
   const summary = `${result} Members examined in full: ${examinedCount} of ${memberCount}.`;
-  return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings };
+  const statuses = statusesOf(facts);
+  const ofServices = statuses.length > 0 && { statuses };
+  return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings, ...ofServices };
 }
 
 /** Examines addresses, then the network, then members. Later steps omit symptoms that an earlier problem explains. */

@@ -2,16 +2,19 @@
 
 import { unreachable } from "../base/errors.ts";
 import { probePort } from "../host/network/probe-port.ts";
-import type { PluginQueryResult } from "../plugins/plugin.ts";
+import type { PluginMember, PluginQueryResult } from "../plugins/plugin.ts";
 import type { RequestInput } from "../plugins/runtime/link.ts";
 import type { ThreadRequest } from "../plugins/thread/messages.ts";
 import type { SentQuery } from "../serf/queries/open-queries.ts";
-import type { HostedAgent } from "./hosted-agent.ts";
+import { type HostedAgent, toPluginMember } from "./hosted-agent.ts";
 
 /** Responses and acknowledgements kept for one query. Further ones are dropped. */
 const answersMax = 16_384;
 
-type AgentRequest = Extract<ThreadRequest, { name: "send-event" | "ask-query" | "update-tags" | "leave" | "connect" }>;
+type AgentRequest = Extract<
+  ThreadRequest,
+  { name: "send-event" | "ask-query" | "update-tags" | "leave" | "connect" | "describe-members" | "routes" }
+>;
 
 /** Serves the requests of one plugin, and ends the plugin's open queries when the plugin stops. */
 export class AgentServices {
@@ -36,6 +39,10 @@ export class AgentServices {
         return agent.leave();
       case "connect":
         return probePort(request.input, request.input.timeoutMs);
+      case "describe-members":
+        return Promise.resolve(this.describeMembers());
+      case "routes":
+        return agent.askForRoutes(request.input.question, request.input.names);
       default:
         return unreachable(request);
     }
@@ -45,6 +52,15 @@ export class AgentServices {
   followInstances(): Promise<void> {
     this.stopFollowing ??= this.agent.catalog.follow();
     return new Promise((resolve) => this.agent.catalog.whenComplete(resolve));
+  }
+
+  private describeMembers(): PluginMember[] {
+    const { catalog, serf } = this.agent;
+    const fields = ["status", "tags", "instances", "isAwaited"] as const;
+    return serf.members().flatMap((member) => {
+      const [described, pooled] = [catalog.describe(member), catalog.inPools(member)];
+      return fields.every((field) => described[field] === pooled[field]) ? [] : (toPluginMember(described) ?? []);
+    });
   }
 
   private ask({ name, payload, options }: RequestInput<"ask-query">): Promise<PluginQueryResult> {

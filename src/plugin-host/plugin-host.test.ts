@@ -89,6 +89,7 @@ function world() {
     },
     userEvent: async () => undefined,
     query: () => ({ timeoutMs: 1, stop: () => undefined }),
+    askForRoutes: async () => [],
     announceBalancer: () => undefined,
     updateTagsForPlugin: async () => undefined,
     leave: async () => undefined,

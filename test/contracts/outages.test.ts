@@ -85,6 +85,7 @@ const cases: Record<string, Case> = {
     ...unserved,
     answer: balancer([]),
     tags: { "serf.maint": "disk" },
+    headline: "suspected: The service shop is in maintenance",
     detailed: noRoute,
     doctor: "note out-of-service",
   },

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { UrlResult } from "../../src/base/cluster/service-instance.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { judgeCluster } from "../../src/dashboard/page/verdict.ts";
+import { clusterHeadline } from "../../src/dashboard/page/verdict.ts";
 import type { Diagnosis } from "../../src/doctor/finding.ts";
 import { historyReport } from "../../src/plugins/dashboard/history-report.ts";
 import { UrlWatch } from "../../src/services/own/url-watch.ts";
@@ -56,7 +56,11 @@ async function start(shop: object = { url }) {
     api: (path: string) => askJson(`${server.url}${path}`),
     history: () => historyReport(server.history, []).json.map(({ text }) => text),
     metrics: async () => (await ask(`${server.url}/metrics`)).text.split("\n").filter((line) => /^serf_url/.test(line)),
-    headline: async () => judgeCluster(await second.members({ instances: true }), 0),
+    headline: async () =>
+      clusterHeadline({
+        members: await second.members({ instances: true }),
+        ...(await askJson(`${server.url}/v1/statuses`)),
+      }),
     async findings() {
       const { findings }: Diagnosis = JSON.parse((await serf("doctor", "-format=json")).stdout);
       return findings.filter(({ id }) => /^(url|certificate)-/.test(id));
@@ -84,7 +88,8 @@ test.each([
     expect(detailed).toMatchObject({ code: 0, stderr: message });
     expect(detailed.stdout).toContain(`    url ${url}: ${results[0]?.state ?? "unknown"}`);
     expect(JSON.parse((await serf("services", "-detailed", "-format=json")).stdout)).toMatchObject({ sites: [site] });
-    expect(JSON.stringify(await serf("services"))).not.toContain("shop.example");
+    const stderr = state === "down" ? `shop is down: ${url} fails (HTTP 502 on owner, reader)\n` : "";
+    expect(await serf("services")).toMatchObject({ code: 0, stdout: expect.not.stringContaining(url), stderr });
   },
 );
 
@@ -126,9 +131,9 @@ test("the history has an outage, its end and an expiring certificate, and no oth
   expect(await headline()).toMatchObject({ state: "suspected", text: "1 certificate is expiring" });
 });
 
-test("without a URL, the answers have no new field", async () => {
+test("without a URL, the answers have no field for sites", async () => {
   const { api, metrics, serf } = await start({});
   const detailed = JSON.parse((await serf("services", "-detailed", "-format=json")).stdout);
-  expect(Object.keys(detailed)).toEqual(["services", "problems", "unconfirmed"]);
+  expect(Object.keys(detailed)).toEqual(["services", "problems", "unconfirmed", "statuses"]);
   expect([Object.keys(await api("/v1/services")), await metrics()]).toEqual([["services"], []]);
 });

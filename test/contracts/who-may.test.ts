@@ -33,13 +33,13 @@ const dashboard = {
     ...pageFiles.flatMap(({ path }) => (path === "/style.css" ? [] : `GET ${path}`)),
     ...list(`POST /, POST /login, GET /metrics, GET /v1/openapi.json, GET /v1/members, GET /v1/members/NAME,
       GET /v1/services, GET /v1/services/NAME, GET /v1/service-details/NAME, GET /v1/instance-lists, GET /v1/http_sd,
-      GET /v1/outages, GET /v1/balancers,
+      GET /v1/outages, GET /v1/balancers, GET /v1/statuses, GET /v1/status-inputs,
       GET /v1/checks/NAME, GET /v1/coordinates, GET /v1/history, GET /v1/events, GET /v1/runs, GET /v1/runs/NAME,
       GET /v1/deploys, GET /v1/agent, GET /v1/doctor, GET /v1/logs, GET /v1/plugins`),
   ],
   "holders of the token, unless it is read-only": list(`POST /v1/events/NAME, POST /v1/queries/NAME, POST /v1/runs/NAME,
     DELETE /v1/runs/NAME, POST /v1/deploys/NAME, PUT /v1/tags, POST /v1/join, POST /v1/force-leave/NAME,
-    DELETE /v1/missing, GET /v1/keys, POST /v1/keys, PUT /v1/keys, DELETE /v1/keys`),
+    DELETE /v1/missing, DELETE /v1/statuses/NAME, GET /v1/keys, POST /v1/keys, PUT /v1/keys, DELETE /v1/keys`),
 };
 
 const webhook = { "holders of its token, for the allowed names": list("POST /event/NAME, POST /query/NAME") };

@@ -1,13 +1,10 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { askMaster } from "../../src/plugins/haproxy/master.ts";
 import { commandHere } from "../support/agents/command-here.ts";
+import { installHaproxyService } from "../support/agents/haproxy-service.ts";
 import { watchSignals } from "../support/agents/outage-signals.ts";
 import { WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
-import { RunningProcess } from "../support/system/processes.ts";
 
 const soon = { timeout: 20_000, interval: 250 };
 
@@ -54,19 +51,10 @@ async function startBalancer(sandbox: Sandbox, haproxy: string) {
   sandbox.onClose(() => web.close());
   const agent = await sandbox.startAgent({ kind: "ours", name: "lb", args: [`-service=shop:${web.port}`] });
   const signals = await watchSignals(sandbox, agent.rpcAddress);
-  const folder = await sandbox.folder();
-  const [base, config, master] = [join(folder, "base.cfg"), join(folder, "serf.cfg"), join(folder, "master.sock")];
-  const lines = ["global", `stats socket ${folder}/admin.sock level admin`, "defaults", "timeout connect 5s", ""];
-  writeFileSync(base, lines.join("\n"));
-  writeFileSync(config, "");
-  const service = new RunningProcess(haproxy, ["-W", "-S", master, "-f", base, "-f", config], { title: "haproxy" });
-  sandbox.onClose(() => service.kill());
-  await expect.poll(() => askMaster(master), soon).toBeDefined();
-  const paths = [`base_config=${base}`, `config=${config}`, `master_socket=${master}`];
-  const options = ["run=service", ...paths, "service=shop", `bind=127.0.0.1:${await sandbox.port()}`];
-  expect(await signals.serf("plugin", "install", "haproxy", ...options)).toMatchObject({ code: 0 });
+  const pool = ["service=shop", `bind=127.0.0.1:${await sandbox.port()}`];
+  const balancer = await installHaproxyService(sandbox, haproxy, agent.rpcAddress, pool);
   await expect.poll(signals.metrics, soon).toBe("instances 1, pool 1");
-  return { ...signals, agent, service, worker: (await askMaster(master))!.workers[0]! };
+  return { ...signals, agent, service: balancer.service, worker: await balancer.worker() };
 }
 
 const haproxy = requirePeer("haproxy");

@@ -1,9 +1,11 @@
 import { boolean, choice, integer } from "../../base/options/options.ts";
+import { abridge } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { diagnose, sampleSizeDefault } from "../../doctor/doctor.ts";
 import type { Diagnosis, Finding } from "../../doctor/finding.ts";
 import { listNames } from "../../doctor/names.ts";
 import { examinedMax } from "../../rpc/examination.ts";
+import { describeStatus } from "../../services/status/status.ts";
 import { defineCommand, takesColour } from "../command.ts";
 import { fitToScreen, printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -63,8 +65,10 @@ function renderJson({ memberCount, examinedCount, findings, ...rest }: Diagnosis
   return printableJson({ ...rest, members: memberCount, examined: examinedCount, findings });
 }
 
-function renderText({ findings, summary }: Diagnosis, hasColour: boolean): string {
-  return [...findings.map((finding) => renderFinding(finding, hasColour)), summary].join("\n\n");
+function renderText({ findings, statuses = [], summary }: Diagnosis, hasColour: boolean): string {
+  const troubled = statuses.filter(({ status }) => status !== "up").map(describeStatus);
+  const conclusion = [...abridge(troubled, shownMax).map(escapeUnprintable), summary].join("\n");
+  return [...findings.map((finding) => renderFinding(finding, hasColour)), conclusion].join("\n\n");
 }
 
 function renderFinding({ severity, title, members, evidence, remedy }: Finding, hasColour: boolean): string {

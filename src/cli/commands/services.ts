@@ -4,7 +4,12 @@ import { boolean } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { type DetailedInstance, type InstanceDetails, readDetails } from "../../client/instance-details.ts";
+import {
+  type DetailedInstance,
+  type InstanceDetails,
+  readDetails,
+  surveyPools,
+} from "../../client/instance-details.ts";
 import { findFailedDeploys } from "../../client/runs/failed-deploys.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { describeBalancer, describeFile, describeNoRoute } from "../../services/consumers/balancer-view.ts";
@@ -16,6 +21,8 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
+import { serviceStatuses } from "../../services/status/service-status.ts";
+import { describeStatus, type ServiceStatus } from "../../services/status/status.ts";
 import { type ReportedSite, remarksOn, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
@@ -30,6 +37,7 @@ export const servicesCommand = defineCommand({
   synopsis: "List the services of the cluster",
   description: [
     "List the instances of all services, with node, address, port and health. ID, weight and tags, such as the version, follow if the instance has settings of its own.",
+    "A URL that fails from every member is named on standard error.",
     "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
   ],
   example: "services -format=json api",
@@ -46,7 +54,7 @@ export const servicesCommand = defineCommand({
     detailed: {
       type: boolean(),
       default: false,
-      doc: "Also show the result of each check and URL, and what each balancer does with the instance.",
+      doc: "Also show the result of each check and URL, what each balancer does with the instance, and the status of each service that is not up.",
       flag: "detailed",
     },
     format: formatOption("Output format: text or json."),
@@ -60,20 +68,21 @@ export const servicesCommand = defineCommand({
       const why = whyNotJoined(stats);
       const members = await client.members({ instances: true });
       const all = listServices(members);
-      const named = all.filter(({ service }) => (name ?? service) === service);
+      const isNamed = ({ service }: { readonly service: string }) => (name ?? service) === service;
+      const named = all.filter(isNamed);
       const shown = named.filter((one) => !options.available || isAvailable(one));
       const isPlain = plainTest(members);
       const details = options.detailed ? await askForDetails(client, stats, shown, named) : undefined;
-      const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details);
+      const pools = details && (await surveyPools(client, members));
+      const statuses = serviceStatuses(members, { pools, nowMs: Date.now() }).filter(isNamed);
+      const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details && { ...details, statuses });
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(fitReport(report, terminal), options.format, terminal) !== 0) return 1;
       if (terminal.screen !== undefined && options.format === "text")
         printStateRemarks(shown.filter(isPlain), terminal);
       printDetailRemarks(shown, details, terminal);
-      for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
-        terminal.printError(
-          escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
-        );
+      printStatuses(statuses, options.detailed, terminal);
+      printOutdatedLists(members, terminal);
       printVersionRemarks(members, name, terminal);
       await printFailedDeploys(client, shown, terminal);
       const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
@@ -86,6 +95,7 @@ export const servicesCommand = defineCommand({
 
 interface Details extends InstanceDetails {
   readonly sites?: readonly ReportedSite[];
+  readonly statuses?: readonly ServiceStatus[];
 }
 
 /** Collects the data for -detailed. A URL's state comes from all `named` instances, even if -available hides some. */
@@ -107,6 +117,19 @@ function printDetailRemarks(shown: readonly ListedInstance[], details: Details |
       terminal.printError(escapeUnprintable(`${site.service}: ${withAdvice(remark)}`));
   if (terminal.screen !== undefined && details === undefined && shown.some(({ health }) => health === "down"))
     terminal.printError('"serf services -detailed" shows why an instance is down.');
+}
+
+/** Without -detailed, no balancer is asked, and only an outage that the table hides is named. */
+function printStatuses(statuses: readonly ServiceStatus[], isDetailed: boolean, terminal: Terminal): void {
+  for (const one of statuses.filter(({ code, status }) => (isDetailed ? status !== "up" : code === "url-fails")))
+    terminal.printError(escapeUnprintable(describeStatus(one)));
+}
+
+function printOutdatedLists(members: readonly ServiceProvider[], terminal: Terminal): void {
+  for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
+    terminal.printError(
+      escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
+    );
 }
 
 function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): string[] {
@@ -197,7 +220,7 @@ function servicesReport(
   services: readonly ListedInstance[],
   isPlain: InstanceTest,
   hasHeader: boolean,
-  explained?: InstanceDetails,
+  explained?: Details,
 ): Report {
   return {
     json: () => explained ?? { services },

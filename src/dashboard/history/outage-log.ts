@@ -1,6 +1,8 @@
 import * as v from "valibot";
+import type { ObservedService } from "../../services/status/observed-service.ts";
+import { isWithdrawn, type OutageChange, OutageTracker, type Review } from "../../services/status/outage-tracker.ts";
+import { noInstance } from "../../services/status/status.ts";
 import { toJson } from "../json.ts";
-import type { Standing } from "../page/standing.ts";
 import type { Outage, ServicePast, Span } from "../page/strip.ts";
 import { outage, span } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -11,26 +13,29 @@ import type { RecordFile } from "./record-file.ts";
 const gapMsMax = 15_000;
 /** The end of the watched time is saved this often. So a crash makes at most this much time unknown. */
 const saveEveryMs = { usually: 60_000, duringOutage: 2_000 };
-/** A service without instances counts as retired after this time. */
-const goneMsMax = 86_400_000;
+const rules = { confirmMs: 0, expectMs: 30_000, goneMsMax: 86_400_000, tracksPlanned: true };
 /** Bounds the size of the log, because members can announce any number of services, and these can fail often. */
-const limits = { outagesOfService: 100, goneServices: 1_000, spans: 1_000, causeLength: 300 };
+const limits = { outagesOfService: 100, forgottenServices: 1_000, spans: 1_000, causeLength: 300 };
 
-const outageRecord = v.union([
-  v.object({ watched: span }),
-  v.object({ service: v.string(), sinceMs: v.number(), outages: v.array(outage) }),
-]);
+/** Version 0.8.0 saves neither of the optional fields. */
+const serviceRecord = v.object({
+  service: v.string(),
+  sinceMs: v.number(),
+  outages: v.array(outage),
+  isWithdrawn: v.optional(v.boolean()),
+  goneSinceMs: v.optional(v.number()),
+});
+const outageRecord = v.union([v.object({ watched: span }), serviceRecord]);
 
-type Entry = { sinceMs: number; outages: Outage[] };
-type Verdict = Pick<Standing, "state" | "cause">;
-
-const gone: Verdict = { state: "down", cause: "it has no instance" };
+type Entry = v.InferOutput<typeof serviceRecord>;
 
 /**
- * Records the outages of each service, in which it served no client. It also records the time spans in which the
- * dashboard was watching. Nothing is known about other times.
+ * Keeps the outages that the dashboard's tracker finds, and the time spans in which the dashboard was watching. Nothing
+ * is known about other times.
  */
 export class OutageLog {
+  /** Each watched time span has a new tracker. */
+  tracker: OutageTracker;
   private readonly file: RecordFile | undefined;
   private readonly services = new Map<string, Entry>();
   private spans: Span[] = [];
@@ -40,15 +45,16 @@ export class OutageLog {
   constructor(directory?: DataDirectory) {
     this.file = directory?.open("outages", () => [
       ...this.spans.map((watched) => toJson({ watched })),
-      ...[...this.services].map(([service, entry]) => toJson({ service, ...entry })),
+      ...[...this.services.values()].map(toJson),
     ]);
     for (const record of this.file?.read(outageRecord) ?? []) {
       if ("watched" in record) this.keepSpan(record.watched);
-      else this.services.set(record.service, { sinceMs: record.sinceMs, outages: record.outages });
+      else this.services.set(record.service, record);
     }
+    for (const entry of this.services.values()) completeOldEntry(entry, this.lastLookMs);
     // A damaged line may have recorded an outage, so no past time counts as watched.
     if (this.file?.wasDamaged) this.spans = [];
-    this.cutOutages();
+    this.tracker = this.interrupt();
   }
 
   /** The time spans in which the dashboard was watching, the oldest first. */
@@ -56,29 +62,32 @@ export class OutageLog {
     return this.spans;
   }
 
-  /** Returns the services with their outages, the oldest first. Outages that ended before `sinceMs` are omitted. */
+  /** Returns the services with their outages since `sinceMs`, the oldest first. A retired service needs an outage. */
   list(sinceMs: number): Omit<ServicePast, "deploys">[] {
-    return [...this.services].map(([name, entry]) => ({
-      name,
-      sinceMs: entry.sinceMs,
-      outages: entry.outages.filter(({ untilMs = Infinity }) => untilMs >= sinceMs),
-    }));
+    return [...this.services].flatMap(([name, entry]) => {
+      const outages = entry.outages.filter(({ untilMs = Infinity }) => untilMs >= sinceMs);
+      return isRetired(entry) && outages.length === 0 ? [] : { name, sinceMs: entry.sinceMs, outages };
+    });
   }
 
-  /** Records the current state of all services. Call it about every second. */
-  look(verdicts: ReadonlyMap<string, Verdict>, nowMs: number): void {
-    const passedMs = nowMs - (this.spans.at(-1)?.untilMs ?? 0);
+  /** Call it about every second. Without `services`, they count as unchanged. */
+  look(services: readonly ObservedService[] | undefined, review: Review): void {
+    const { nowMs } = review;
+    const passedMs = nowMs - this.lastLookMs;
     if (passedMs < 0 || passedMs > gapMsMax) this.pause();
     const isFirstLook = !this.isWatching;
-    const hasOutage = [...this.services].some(([name, { outages }]) => verdicts.has(name) && isOpen(outages.at(-1)));
+    if (isFirstLook && services === undefined) return;
+    const hasOutage = [...this.tracker.services.values()].some(
+      ({ goneSinceMs, outage }) => outage?.isPlanned === false && goneSinceMs === undefined,
+    );
     this.extendWatch(nowMs, hasOutage ? saveEveryMs.duringOutage : saveEveryMs.usually);
-    for (const [name, { state }] of verdicts) {
-      if (this.services.has(name) || state === "starting") continue;
-      this.services.set(name, { sinceMs: nowMs, outages: [] });
-      this.save(name);
-    }
-    for (const name of this.services.keys()) this.follow(name, verdicts.get(name) ?? gone, nowMs, isFirstLook);
-    this.forgetGone(verdicts, nowMs);
+    if (services === undefined) return;
+    const changes = this.tracker.review(services, review);
+    for (const service of this.tracker.statuses.keys())
+      if (!this.services.has(service)) this.services.set(service, { service, sinceMs: nowMs, outages: [] });
+    for (const entry of this.services.values()) this.saveMemory(entry, nowMs);
+    for (const change of changes) this.record(change, nowMs, isFirstLook);
+    this.dropForgotten(nowMs);
   }
 
   /** Ends the watched time span. Call it when the state of the cluster is unknown, and at shutdown. */
@@ -86,7 +95,18 @@ export class OutageLog {
     if (!this.isWatching) return;
     this.isWatching = false;
     this.file?.append(toJson({ watched: this.spans.at(-1) }));
-    this.cutOutages();
+    this.tracker = this.interrupt();
+  }
+
+  /** Retires a service that has no instance. Its past outages stay. */
+  retire(name: string, nowMs: number): void {
+    const entry = this.services.get(name);
+    this.tracker.retire(name);
+    if (entry !== undefined) this.saveMemory(entry, nowMs);
+  }
+
+  private get lastLookMs(): number {
+    return this.spans.at(-1)?.untilMs ?? 0;
   }
 
   private extendWatch(nowMs: number, unsavedMsMax: number): void {
@@ -104,64 +124,84 @@ export class OutageLog {
     this.spans.push(watched);
   }
 
-  private follow(name: string, { cause, state }: Verdict, nowMs: number, isFirstLook: boolean): void {
-    const entry = this.services.get(name)!;
-    const last = entry.outages.at(-1);
-    const open = last?.untilMs === undefined ? last : undefined;
-    const isPlanned = state === "maintenance";
-    const isOut = isPlanned || state === "down" || state === "starting";
-    if (isOut ? open?.isPlanned === isPlanned : open === undefined) return;
-    if (open)
-      entry.outages.splice(-1, 1, { ...open, untilMs: nowMs, isPartial: open.isPartial || state === "unknown" });
-    if (isOut) {
-      const isPartial = isFirstLook || entry.sinceMs === nowMs;
-      entry.outages.push({ fromMs: nowMs, cause: cause.slice(0, limits.causeLength), isPlanned, isPartial });
-    }
+  /** Saves what the next tracker must know of a service. A service that the tracker has forgotten is retired. */
+  private saveMemory(entry: Entry, nowMs: number): void {
+    const known = this.tracker.services.get(entry.service);
+    const memory = known
+      ? { isWithdrawn: isWithdrawn(known.previous), goneSinceMs: known.goneSinceMs }
+      : { isWithdrawn: true, goneSinceMs: entry.goneSinceMs ?? nowMs };
+    if (memory.isWithdrawn === entry.isWithdrawn && memory.goneSinceMs === entry.goneSinceMs) return;
+    // If a retired service returns, the time in between must not look like uptime.
+    const fromMs = entry.outages.at(-1)?.untilMs;
+    if (isRetired(entry) && !isRetired(memory) && fromMs !== undefined)
+      entry.outages.push({ fromMs, untilMs: nowMs, cause: noInstance, isPlanned: true, isPartial: false });
+    this.save(Object.assign(entry, memory));
+  }
+
+  private record(change: OutageChange, nowMs: number, isFirstLook: boolean): void {
+    const entry = this.services.get(change.service)!;
+    if (change.kind === "ended") entry.outages.at(-1)!.untilMs = change.untilMs;
+    else
+      entry.outages.push({
+        fromMs: change.outage.sinceMs,
+        cause: change.cause.slice(0, limits.causeLength),
+        isPlanned: change.outage.isPlanned,
+        isPartial: isFirstLook || entry.sinceMs === nowMs,
+      });
     dropOldOutages(entry, nowMs);
-    this.save(name);
+    this.save(entry);
   }
 
-  /** Ends the open outages at the time of the last `look`, because their further course is unknown. */
-  private cutOutages(): void {
-    const lastLookMs = this.spans.at(-1)?.untilMs ?? 0;
-    for (const [name, { outages }] of this.services) {
-      const last = outages.at(-1);
+  /** Ends the open outages at the last `look`, because their further course is unknown. Returns a new tracker. */
+  private interrupt(): OutageTracker {
+    const entries = [...this.services.values()];
+    for (const entry of entries) {
+      const last = entry.outages.at(-1);
       if (last === undefined || last.untilMs !== undefined) continue;
-      outages.splice(-1, 1, { ...last, untilMs: Math.max(last.fromMs, lastLookMs), isPartial: true });
-      this.save(name);
+      Object.assign(last, { untilMs: Math.max(last.fromMs, this.lastLookMs), isPartial: true });
+      this.save(entry);
     }
+    const saved = entries.map(({ goneSinceMs, isWithdrawn = false, service }) => ({
+      name: service,
+      isWithdrawn,
+      goneSinceMs,
+    }));
+    return new OutageTracker(rules, saved);
   }
 
-  private forgetGone(present: ReadonlyMap<string, Verdict>, nowMs: number): void {
-    const absent = [...this.services].filter(([name]) => !present.has(name));
-    const retired = absent.filter(
-      ([, { outages }], at) => at < absent.length - limits.goneServices || nowMs - goneSinceMs(outages) >= goneMsMax,
+  private dropForgotten(nowMs: number): void {
+    const forgotten = [...this.services.values()].filter(({ service }) => !this.tracker.services.has(service));
+    const due = forgotten.filter(
+      ({ outages }, at) =>
+        at < forgotten.length - limits.forgottenServices || outages.every((one) => isOld(one, nowMs)),
     );
-    for (const [name] of retired) this.services.delete(name);
-    if (retired.length > 0) this.file?.rewrite();
+    for (const { service } of due) this.services.delete(service);
+    if (due.length > 0) this.file?.rewrite();
   }
 
-  private save(service: string): void {
-    this.file?.append(toJson({ service, ...this.services.get(service) }));
+  private save(entry: Entry): void {
+    this.file?.append(toJson(entry));
   }
 }
 
-function isOpen(outage: Outage | undefined): boolean {
-  return outage !== undefined && outage.untilMs === undefined && !outage.isPlanned;
+function isRetired(entry: Pick<Entry, "isWithdrawn" | "goneSinceMs">): boolean {
+  return entry.isWithdrawn === true && entry.goneSinceMs !== undefined;
 }
 
-/**
- * Returns the time at which a service lost its last instance. Each pause in watching splits that outage into parts, so
- * the result is the start of the first part.
- */
-function goneSinceMs(outages: readonly Outage[]): number {
-  const first = outages.findLastIndex((one, at) => at === 0 || one.cause !== gone.cause || !one.isPartial);
-  return outages[first]?.fromMs ?? 0;
+/** In an entry of version 0.8.0, only the last outages show that a service has vanished, or did so in maintenance. */
+function completeOldEntry(entry: Entry, lastLookMs: number): void {
+  const [last, before] = entry.outages.toReversed();
+  if (entry.isWithdrawn !== undefined || last?.cause !== noInstance || (last.untilMs ?? Infinity) < lastLookMs) return;
+  entry.goneSinceMs = last.fromMs;
+  entry.isWithdrawn = before?.isPlanned === true && before.untilMs === last.fromMs;
+}
+
+function isOld({ untilMs = Infinity }: Outage, nowMs: number): boolean {
+  return untilMs < nowMs - historyLimits.ageMsMax;
 }
 
 /** Drops the outages that are too old or too many. All time up to a dropped outage's end then counts as unknown. */
 function dropOldOutages(entry: Entry, nowMs: number): void {
-  const isOld = ({ untilMs = nowMs }: Outage) => untilMs < nowMs - historyLimits.ageMsMax;
-  while (entry.outages.length > limits.outagesOfService || entry.outages.some(isOld))
+  while (entry.outages.length > limits.outagesOfService || entry.outages.some((one) => isOld(one, nowMs)))
     entry.sinceMs = entry.outages.shift()!.untilMs ?? nowMs;
 }

@@ -34,6 +34,8 @@ export interface MemberEvent {
   readonly changes?: readonly Statement[];
   /** Only in the history: a change of a service's URL. The event then has no members, and `changes` has its text. */
   readonly site?: SiteChange;
+  /** Only in the history: like `site`, for an outage in which no URL is known to fail. */
+  readonly outage?: { readonly service: string; readonly change: "down" | "works" };
   /** Only in the history: the checks that began to fail. They are added a moment after the event. */
   readonly checks?: readonly FailedCheck[];
 }

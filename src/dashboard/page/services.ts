@@ -3,6 +3,7 @@ import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
+import type { Status } from "../../services/status/status.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
 import type { Member, MemberState } from "./member.ts";
@@ -28,6 +29,15 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   leaving: "leaving",
   up: "alive",
   unchecked: "alive",
+};
+
+/** Maps a service's status to a member state, for shape and colour. */
+export const statusMarks: Readonly<Record<Status, MemberState>> = {
+  down: "failed",
+  maintenance: "maintenance",
+  degraded: "suspected",
+  unknown: "suspected",
+  up: "alive",
 };
 
 /** How each remark on a URL is shown, the worst first. Only a URL that works is green. */

@@ -1,9 +1,34 @@
 import { abridge } from "../../base/text/abridge.ts";
+import { servicesOf } from "../../services/instances.ts";
+import {
+  describeStatus,
+  failingStage,
+  type ServiceStatus,
+  type Stage,
+  type Status,
+} from "../../services/status/status.ts";
 import { type SiteRemark, withAdvice } from "../../services/view/site-remarks.ts";
 import { capitalize, count } from "./format.ts";
 import { countStates, type Member } from "./member.ts";
-import { groupServices, type Service, siteRemarks } from "./services.ts";
-import type { PoolTroubles } from "./standing.ts";
+import { siteRemarks } from "./services.ts";
+
+/** What the load balancers report. `reason` and `unknown` are sentences. */
+export interface PoolTroubles {
+  readonly empty: readonly { readonly label: string; readonly reason: string; readonly services: readonly string[] }[];
+  /** The pools that still take requests, but not with all the servers that they should have. */
+  readonly impaired?: readonly { readonly reason: string; readonly service: string }[];
+  readonly unknown: readonly string[];
+}
+
+export interface ClusterFacts {
+  readonly members: readonly Member[];
+  readonly statuses: readonly ServiceStatus[];
+  /** The number of missing members. */
+  readonly missing?: number;
+  /** Why `members` may be outdated. */
+  readonly doubt?: string | undefined;
+  readonly pools?: PoolTroubles | undefined;
+}
 
 /** The cluster's headline. "failed" is red, for an outage. "suspected" is yellow: something needs attention. */
 export interface Verdict {
@@ -16,41 +41,35 @@ export interface Verdict {
 
 const reasonsMax = 2;
 
-/** Returns the cluster's headline. `doubt`, if set, is the reason why `members` may be outdated. */
-export function judgeCluster(
-  members: readonly Member[],
-  missing: number,
-  doubt?: string,
-  pools?: PoolTroubles,
-  nowMs = Date.now(),
-): Verdict {
+export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }: ClusterFacts): Verdict {
   if (doubt !== undefined) return { state: "suspected", text: "The state of the cluster is unknown", more: doubt };
   const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
-  const services = groupServices(members);
-  const out = services.filter(({ serving }) => serving === 0);
-  const { empty = [], impaired = [], unknown = [] } = pools ?? {};
-  const instances = services.flatMap((service) => service.instances);
-  const remarks = siteRemarks(instances, nowMs).filter(({ kind }) => kind !== "works");
+  const having = (wanted: Status) => statuses.filter(({ status }) => status === wanted);
+  const downAt = (stage: Stage) => having("down").filter((one) => failingStage(one) === stage);
+  const [out, sitesDown, paused] = [downAt("instances"), downAt("site"), having("maintenance")];
+  const { empty: allEmpty = [], impaired = [], unknown = [] } = pools ?? {};
+  // Maintenance empties pools on purpose. A pool names its service only if that has a serving instance.
+  const isPaused = (name: string) => paused.some(({ service }) => service === name);
+  const empty = allEmpty.filter(({ services }) => paused.length === 0 || !services.every(isPaused));
+  const instances = members.flatMap(servicesOf);
+  const remarks = siteRemarks(instances, Date.now()).filter(({ kind }) => kind !== "works");
   const urls = (kind: SiteRemark["kind"]) => remarks.filter((remark) => remark.kind === kind).length;
   const starting = instances.filter(({ health }) => health === "starting").length;
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
   const findings: readonly (readonly [size: number, state: Verdict["state"], text: string])[] = [
-    [
-      out.length,
-      "failed",
-      `${out.length === 1 ? `The service ${out[0]!.name} is` : are(out.length, "service")} unavailable`,
-    ],
+    [out.length, "failed", `${servicesAre(out)} unavailable`],
     [
       empty.length,
       "failed",
       `${empty.length === 1 ? `The pool ${empty[0]!.label} is` : are(empty.length, "pool")} down`,
     ],
     [
-      urls("down"),
+      sitesDown.length,
       "failed",
-      `${urls("down") === 1 ? `The site of ${remarks[0]!.service} is` : are(urls("down"), "site")} down`,
+      `${sitesDown.length === 1 ? `The site of ${sitesDown[0]!.service} is` : are(sitesDown.length, "site")} down`,
     ],
+    [paused.length, "suspected", `${servicesAre(paused)} in maintenance`],
     [failed, "suspected", `${share(failed)} failed`],
     [unhealthy, "suspected", `Checks fail on ${share(unhealthy)}`],
     [impaired.length, "suspected", `${count(impaired.length, "pool")} cannot use all instances`],
@@ -64,27 +83,32 @@ export function judgeCluster(
   ];
   const [worst, ...others] = findings.filter(([size]) => size > 0);
   const notes = maintenance > 0 ? [`${are(maintenance, "member")} in maintenance`] : [];
-  const ofPools = [...empty, ...impaired].map(({ reason }) => capitalize(reason));
+  const ofPools = [...allEmpty, ...impaired].map(({ reason }) => capitalize(reason));
   const reasons = abridge([...ofPools, ...unknown], reasonsMax);
   const ofSites = abridge(remarks.map(withAdvice), reasonsMax);
   const more = [...others.map(([, , text]) => text), ...reasons, ...ofSites, ...notes].join(" · ");
-  const affected = new Set([
-    ...out.map(({ name }) => name),
-    ...empty.flatMap((pool) => pool.services),
-    ...remarks.flatMap(({ kind, service }) => (kind === "down" ? service : [])),
-  ]);
+  const affected = new Set([...having("down").map((one) => one.service), ...empty.flatMap((pool) => pool.services)]);
   const [service] = affected.size === 1 ? affected : [];
   if (worst !== undefined) return { state: worst[1], text: worst[2], more, ...(service && { service }) };
-  return describeHealth(total - leaving, maintenance, services, more);
+  return describeHealth(total - leaving, maintenance, statuses, more);
 }
 
-/** The headline if nothing needs attention. It leads with the services, if there are any. */
-function describeHealth(alive: number, maintenance: number, services: readonly Service[], more: string): Verdict {
+/** The headline if no member, pool or URL needs attention. It leads with the services, if there are any. */
+function describeHealth(alive: number, maintenance: number, services: readonly ServiceStatus[], more: string): Verdict {
   if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };
   const ofMembers = `${alive === 1 ? "The only member is" : allAre(alive, "member")} alive`;
   if (services.length === 0) return { state: "alive", text: ofMembers, more };
-  const what = services.length === 1 ? `The service ${services[0]!.name} is` : allAre(services.length, "service");
+  const troubled = services.find(({ status }) => status !== "up");
+  if (troubled) {
+    const { service, status } = troubled;
+    return { state: status === "down" ? "failed" : "suspected", text: describeStatus(troubled), more, service };
+  }
+  const what = services.length === 1 ? servicesAre(services) : allAre(services.length, "service");
   return { state: "alive", text: `${what} up`, more: [ofMembers, more].filter(Boolean).join(" · ") };
+}
+
+function servicesAre(services: readonly ServiceStatus[]): string {
+  return services.length === 1 ? `The service ${services[0]!.service} is` : are(services.length, "service");
 }
 
 function allAre(size: number, noun: string): string {

@@ -1,5 +1,6 @@
 import * as v from "valibot";
 import { defineRoute, json } from "../route.ts";
+import { serviceStatus } from "../schemas.ts";
 
 const finding = v.object({
   id: v.string(),
@@ -24,6 +25,7 @@ export const showDiagnosis = defineRoute({
         memberCount: v.number(),
         examinedCount: v.number(),
         findings: v.array(finding),
+        statuses: v.exactOptional(v.array(serviceStatus)),
       }),
       example: { agent: "web-1", verdict: "healthy", summary: "…", memberCount: 3, examinedCount: 3, findings: [] },
     },

@@ -29,6 +29,7 @@ import {
   showService,
   showServiceDetails,
 } from "./services.ts";
+import { listStatuses, retireService, showStatusInputs } from "./statuses.ts";
 
 const described: readonly Route[] = [
   listMembers,
@@ -36,9 +37,12 @@ const described: readonly Route[] = [
   listServices,
   showService,
   showServiceDetails,
+  listStatuses,
+  retireService,
   listOutages,
   listBalancers,
   listChangedLists,
+  showStatusInputs,
   listTargets,
   listChecks,
   listCoordinates,

@@ -74,7 +74,7 @@ export const listServices = defineRoute({
   path: "/v1/services",
   summary: "List the services",
   description:
-    "Returns each instance with its `id`, `weight` and `tags`. `serving` and `why` show whether it gets requests. `sites` has the [verdict on each URL](../guides/OPERATION.md#is-a-site-down), if there are any. Returns status 503 while the agent does not answer or has not joined.",
+    "Returns each instance with its `id`, `weight` and `tags`. `serving` and `why` show whether it gets requests. `sites` has the [verdict on each URL](TELEMETRY.md#urls), if there are any. Returns status 503 while the agent does not answer or has not joined.",
   answers,
   handle: (_, { watch }) => answerWith(instancesOf(watch)),
 });

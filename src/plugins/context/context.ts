@@ -1,7 +1,16 @@
 /** The context that a plugin gets at its start. */
 
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
-import type { PluginEvents, PluginMembers, PluginQueries, PluginServices, PluginTags } from "./cluster.ts";
+import type { SurveyAnswer } from "../../services/consumers/outages.ts";
+import type { RouteQuestion } from "../../services/consumers/routes.ts";
+import type {
+  PluginEvents,
+  PluginMember,
+  PluginMembers,
+  PluginQueries,
+  PluginServices,
+  PluginTags,
+} from "./cluster.ts";
 import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from "./machine.ts";
 
 /**
@@ -60,6 +69,10 @@ export interface PluginContext<O = unknown> {
      * `members` includes these lists.
      */
     readInstances(): Promise<void>;
+    /** Returns members as `serf services` sees them, but only those that this node's pools see differently. */
+    describeMembers(): Promise<readonly PluginMember[]>;
+    /** Asks the consumers on the named members for their routes. */
+    askForRoutes(question: RouteQuestion, names: readonly string[]): Promise<readonly SurveyAnswer[]>;
     /**
      * Reports the failed members that the plugin keeps in its pools, and their endpoints. Listings, `serf doctor` and
      * the metrics show them.

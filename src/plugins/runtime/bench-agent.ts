@@ -124,6 +124,8 @@ export class BenchAgent implements PluginLink {
         return problems;
       }
       case "read-instances":
+      case "describe-members":
+      case "routes":
       case "rivals":
         return [];
       case "use":

@@ -1,6 +1,8 @@
 /** The messages between a running plugin and its agent. They are plain data, because they pass between threads. */
 
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
+import type { SurveyAnswer } from "../../services/consumers/outages.ts";
+import type { RouteQuestion } from "../../services/consumers/routes.ts";
 import type {
   PluginMember,
   PluginMemberEvent,
@@ -31,6 +33,11 @@ export interface PluginRequests {
   };
   readonly "set-instances": { readonly input: readonly PluginServiceOptions[]; readonly output: readonly string[] };
   readonly "read-instances": { readonly input: undefined; readonly output: readonly PluginMember[] };
+  readonly "describe-members": { readonly input: undefined; readonly output: readonly PluginMember[] };
+  readonly routes: {
+    readonly input: { readonly question: RouteQuestion; readonly names: readonly string[] };
+    readonly output: readonly SurveyAnswer[];
+  };
   readonly "data-directory": { readonly input: undefined; readonly output: string };
   readonly leave: { readonly input: undefined; readonly output: undefined };
   readonly "rpc-access": { readonly input: undefined; readonly output: RpcAccess };

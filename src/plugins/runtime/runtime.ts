@@ -170,6 +170,8 @@ export class PluginRuntime {
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
         readInstances: async () =>
           this.deliver({ changed: await link.request("read-instances", undefined), removed: [], events: [] }),
+        describeMembers: () => link.request("describe-members", undefined),
+        askForRoutes: (question, names) => link.request("routes", { question, names }),
         reportKept: (names, endpoints) => link.notify({ kind: "kept", names, endpoints }),
         announce: (balancer) => link.notify({ kind: "balancer", balancer }),
         reportServing: (serving) => link.notify({ kind: "serving", serving }),

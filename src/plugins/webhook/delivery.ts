@@ -22,18 +22,29 @@ export interface DeliveryDeps {
   readonly warn: (message: string) => void;
 }
 
+/** A post whose sender keeps it, and pushes it again until it has got a final answer. */
+export interface KeptPost {
+  readonly id: string;
+  /** The number of earlier attempts. */
+  readonly attempts: number;
+  /** Called when the post leaves the queue. `isFinal`: the server has accepted it, or refused it for good. */
+  settled(isFinal: boolean, attempts: number): void;
+}
+
 interface Waiting {
   readonly id: string;
   readonly kind: string;
   readonly body: string;
   attempts: number;
+  /** One entry for each merged post. It is undefined if no sender keeps that post. */
+  readonly parts: (KeptPost | undefined)[];
 }
 
 /** The result of one attempt. */
 type Verdict =
   | { readonly kind: "taken" }
   | { readonly kind: "again"; readonly why: string; readonly afterMs: number }
-  | { readonly kind: "refused"; readonly why: string };
+  | { readonly kind: "refused" | "exhausted"; readonly why: string };
 
 /** The HTTP statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
 const passingStatuses: readonly number[] = [408, 425, 429];
@@ -45,6 +56,8 @@ export class Delivery {
   readonly counts = { sent: 0, dropped: 0 };
   /** The reason why the last attempt failed, or undefined. */
   problem: string | undefined;
+  /** The end of the last pause that the server has demanded with Retry-After, in milliseconds since 1970. */
+  retryAtMs = 0;
   private readonly target: TargetOptions;
   private readonly deps: DeliveryDeps;
   private readonly queue: Waiting[] = [];
@@ -69,14 +82,15 @@ export class Delivery {
   }
 
   /** Adds a post. `render` gets the post's id, and returns the request body, or the sentence for a chat. */
-  push(kind: string, render: (id: string) => string): void {
+  push(kind: string, render: (id: string) => string, kept?: KeptPost): void {
     if (this.closing) return;
-    if (this.queue.length >= this.target.queueMax) {
-      this.queue.shift();
-      this.drop(`more than ${this.target.queueMax} wait, the oldest is dropped`);
-    }
-    const id = randomUUID();
-    this.queue.push({ id, kind, body: render(id), attempts: 0 });
+    if (this.queue.length >= this.target.queueMax)
+      this.release(this.queue.shift()!, {
+        kind: "exhausted",
+        why: `more than ${this.target.queueMax} wait, the oldest is dropped`,
+      });
+    const { attempts = 0, id = randomUUID() } = kept ?? {};
+    this.queue.push({ id, kind, body: render(id), attempts, parts: [kept] });
     if (this.working === undefined && this.cancelWait === undefined) this.workAfter(0);
   }
 
@@ -116,19 +130,22 @@ export class Delivery {
     if (first === undefined || format === "json") return first;
     let text = first.body;
     const merges = chats[format].pauseMs > 0 && (this.closing || this.queue.length >= unmergedMax);
-    while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax)
-      text += `\n${this.queue.shift()!.body}`;
+    while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax) {
+      const next = this.queue.shift()!;
+      text += `\n${next.body}`;
+      first.parts.push(...next.parts);
+      first.attempts = Math.min(first.attempts, next.attempts);
+    }
     return { ...first, body: renderMessage(text, format) };
   }
 
   private settle(verdict: Verdict): void {
     this.problem = verdict.kind === "taken" ? undefined : verdict.why;
     if (verdict.kind !== "again" || this.closing) {
+      this.release(this.current!, verdict);
       this.current = undefined;
-      if (verdict.kind === "taken") this.counts.sent += 1;
-      else this.drop(verdict.why);
       // The plugin is stopping, so drop the other posts too. The server will hardly recover before the agent ends.
-      if (verdict.kind === "again") for (const _ of this.queue.splice(0)) this.drop(verdict.why);
+      if (verdict.kind === "again") for (const post of this.queue.splice(0)) this.release(post, verdict);
     }
     this.deps.changed();
   }
@@ -170,7 +187,7 @@ export class Delivery {
       .then((answer) => this.judge(answer, post))
       .catch((error: unknown): Verdict => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }));
     if (verdict.kind === "again" && post.attempts >= attemptsMax)
-      return { kind: "refused", why: `${verdict.why}, after ${post.attempts} attempts` };
+      return { kind: "exhausted", why: `${verdict.why}, after ${post.attempts} attempts` };
     return verdict;
   }
 
@@ -180,6 +197,7 @@ export class Delivery {
     const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
     this.pause = { ms, sinceMs: this.deps.wallClockMs() };
     if (isTaken) return { kind: "taken" };
+    if (retryAfterMs > 0) this.retryAtMs = this.pause.sinceMs + retryAfterMs;
     const why = reason === undefined ? `HTTP ${status}` : `HTTP ${status}: ${reason}`;
     if (status >= 300 && status < 400)
       return { kind: "refused", why: `HTTP ${status}, a redirect, which is not followed` };
@@ -190,6 +208,13 @@ export class Delivery {
   private backOffMs({ attempts }: Waiting): number {
     const fullMs = backoffMs(attempts - 1, this.target.retryMinMs, this.target.retryMaxMs);
     return fullMs * (1 - this.deps.random() / 2);
+  }
+
+  private release({ attempts, parts }: Waiting, verdict: Verdict): void {
+    const isFinal = verdict.kind === "taken" || verdict.kind === "refused";
+    if (verdict.kind === "taken") this.counts.sent += 1;
+    else if (isFinal || parts.includes(undefined)) this.drop(verdict.why);
+    for (const kept of parts) kept?.settled(isFinal, attempts);
   }
 
   private drop(why: string): void {

@@ -1,20 +1,16 @@
 /** Posts events of the cluster to URLs, and accepts events and queries over HTTP. */
 
-import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
 import { plural } from "../../base/text/plural.ts";
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
 import { readEndpoint } from "../text/endpoint.ts";
-import { Delivery, type DeliveryDeps } from "./delivery.ts";
-import { readChoices } from "./event-choice.ts";
+import type { Delivery } from "./delivery.ts";
+import { Heartbeat } from "./heartbeat.ts";
 import { type HttpListener, listenByHttp } from "./listener.ts";
-import { type Notice, renderJson, renderSentence } from "./notices.ts";
-import { checkWebhookOptions, type TargetOptions, type WebhookOptions, webhookOptions } from "./options.ts";
-import { watchOutages } from "./outage-watch.ts";
-import { postByHttp } from "./post.ts";
+import type { Notice } from "./notices.ts";
+import { checkWebhookOptions, type WebhookOptions, webhookOptions } from "./options.ts";
+import { OutageWatch } from "./outage-watch.ts";
 import { Receiver } from "./receiver.ts";
-
-/** The time limit for sending the remaining posts when the agent ends, such as the post that this node has left. */
-const closeMsMax = 3000;
+import { closeMsMax, WebhookTarget } from "./target.ts";
 
 export const plugin = definePlugin({
   name: "webhook",
@@ -29,14 +25,12 @@ export const plugin = definePlugin({
     const publish = (notice: Notice): void => {
       for (const target of targets) target.offer(notice);
     };
-    const outages = targets.some((target) => target.wantsOutages)
-      ? await watchOutages(context, (notices) => {
-          for (const notice of notices) publish(notice);
-          report();
-        })
-      : undefined;
+    const heartbeat = context.options.heartbeat === "" ? undefined : new Heartbeat(context, () => report());
+    const alerted = targets.filter((target) => target.wantsOutages);
+    const outages = alerted.length > 0 || heartbeat ? await OutageWatch.open(context, alerted) : undefined;
     const listener = await startReceiving(context, publish);
-    const report = (): void => reportState(context, targets, listener, outages?.down() ?? []);
+    const report = (): void => reportState(context, { targets, listener, outages, heartbeat });
+    outages?.start({ changed: report, reviewed: () => heartbeat?.sendIfDue() });
     context.events.onMembers("*", (members, kind) => publish({ kind, members }));
     context.events.onUser("*", (event) => publish({ kind: "user", name: event.name, event }));
     for (const { query, payload, everyMs } of context.options.ask) {
@@ -47,82 +41,25 @@ export const plugin = definePlugin({
     }
     report();
     return {
-      actions: { test: () => testTargets(targets) },
+      actions: { test: () => testUrls(targets, heartbeat) },
       stop: async (ending) => {
         const closing = targets.map((target) => target.delivery.close(closeMsMax));
-        await Promise.all([listener?.close(), outages?.stop(ending), ...closing]);
+        await Promise.all([listener?.close(), ...closing]);
+        await outages?.stop(ending);
       },
     };
   },
 });
 
-/** A URL with its filters. */
-class WebhookTarget {
-  readonly delivery: Delivery;
-  private readonly options: TargetOptions;
-  private readonly context: PluginContext<WebhookOptions>;
-  private readonly choices: ReturnType<typeof readChoices>;
-  private readonly tags: ReturnType<typeof compileMemberFilter>;
-
-  constructor(options: TargetOptions, context: PluginContext<WebhookOptions>, changed: () => void) {
-    this.options = options;
-    this.context = context;
-    this.choices = readChoices(options.events);
-    this.tags = compileMemberFilter({ tags: options.tags }, "whole");
-    this.delivery = new Delivery(options, { ...deliveryDeps(context), changed });
-  }
-
-  get wantsOutages(): boolean {
-    return "matches" in this.choices && this.choices.matches({ kind: "service-down" });
-  }
-
-  offer(notice: Notice): void {
-    const wanted = this.narrow(notice);
-    if (wanted !== undefined) this.push(wanted, this.delivery);
-  }
-
-  /** Posts a test message once, bypassing the queue. Resolves to the delivery, whose `problem` shows a failure. */
-  async test(): Promise<Delivery> {
-    const delivery = new Delivery(this.options, { ...deliveryDeps(this.context), changed: () => undefined });
-    this.push({ kind: "test", node: this.context.members.self().name }, delivery);
-    await delivery.close(this.options.timeoutMs + closeMsMax);
-    return delivery;
-  }
-
-  private push(notice: Notice, delivery: Delivery): void {
-    const at = new Date().toISOString();
-    const node = this.context.members.self().name;
-    delivery.push(notice.kind, (id) =>
-      this.options.format === "json" ? renderJson(notice, { id, at, node }) : renderSentence(notice),
-    );
-  }
-
-  /** Applies this URL's event and tag filters. Returns the notice with only the matching members, or undefined. */
-  private narrow(notice: Notice): Notice | undefined {
-    const { choices, tags } = this;
-    if ("problem" in choices || "problem" in tags || !choices.matches(notice)) return undefined;
-    if (!("members" in notice)) return tags.matches(this.context.members.self()) ? notice : undefined;
-    const members = notice.members.filter(tags.matches);
-    return members.length === 0 ? undefined : { ...notice, members };
-  }
-}
-
-async function testTargets(targets: readonly WebhookTarget[]): Promise<string> {
-  if (targets.length === 0) throw new Error("there is no URL to test. Set the option urls");
-  const deliveries = await Promise.all(targets.map((target) => target.test()));
-  const lines = deliveries.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
-  if (deliveries.some(({ problem }) => problem !== undefined)) throw new Error(lines.join("; "));
+async function testUrls(targets: readonly WebhookTarget[], heartbeat: Heartbeat | undefined): Promise<string> {
+  const results = await Promise.all([
+    ...targets.map((target) => target.test()),
+    ...(heartbeat ? [heartbeat.send()] : []),
+  ]);
+  if (results.length === 0) throw new Error("there is no URL to test. Set the option urls");
+  const lines = results.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
+  if (results.some(({ problem }) => problem !== undefined)) throw new Error(lines.join("; "));
   return lines.join("\n");
-}
-
-function deliveryDeps({ scheduler, logger }: PluginContext): Omit<DeliveryDeps, "changed"> {
-  return {
-    scheduler,
-    post: postByHttp,
-    random: Math.random,
-    wallClockMs: Date.now,
-    warn: (message) => logger.warn(message),
-  };
 }
 
 async function startReceiving(
@@ -143,12 +80,15 @@ async function startReceiving(
   return listenByHttp(endpoint, receiver, options, log);
 }
 
-function reportState(
-  { setStatus, setProblem }: PluginContext,
-  targets: readonly WebhookTarget[],
-  listener: HttpListener | undefined,
-  down: readonly string[],
-): void {
+interface Parts {
+  readonly targets: readonly WebhookTarget[];
+  readonly listener: HttpListener | undefined;
+  readonly outages: OutageWatch | undefined;
+  readonly heartbeat: Heartbeat | undefined;
+}
+
+function reportState({ setStatus, setProblem }: PluginContext, { targets, listener, outages, heartbeat }: Parts): void {
+  const { down = [], postponed = 0 } = outages ?? {};
   const deliveries = targets.map(({ delivery }) => delivery);
   const sum = (count: (delivery: Delivery) => number): number =>
     deliveries.reduce((total, delivery) => total + count(delivery), 0);
@@ -158,11 +98,14 @@ function reportState(
       ? []
       : [
           `${plural(deliveries.length, "URL")}: ${sum(({ counts }) => counts.sent)} sent, ` +
-            `${sum(({ waiting }) => waiting)} waiting, ${sum(({ counts }) => counts.dropped)} dropped`,
+            `${sum(({ waiting }) => waiting) + postponed} waiting, ${sum(({ counts }) => counts.dropped)} dropped`,
         ]),
+    ...(heartbeat === undefined ? [] : [plural(heartbeat.sent, "heartbeat")]),
     ...(down.length === 0 ? [] : [`down: ${down.join(", ")}`]),
   ];
   setStatus(parts.join("; "));
-  const problems = deliveries.flatMap(({ name, problem }) => (problem === undefined ? [] : [`${name}: ${problem}`]));
+  const problems = [...deliveries, ...(heartbeat ? [heartbeat] : [])].flatMap(({ name, problem }) =>
+    problem === undefined ? [] : [`${name}: ${problem}`],
+  );
   setProblem(problems.length === 0 ? undefined : problems.join("; "));
 }

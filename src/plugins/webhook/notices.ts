@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { plural } from "../../base/text/plural.ts";
 import type { PluginMember, PluginMemberEvent, PluginQueryResult, PluginUserEvent } from "../plugin.ts";
 import { oneLine } from "../text/plain-text.ts";
-import type { OutageNotice } from "./outages.ts";
+import type { OutageNotice } from "./alerts.ts";
 
 /** An event of the cluster. */
 export type Notice =

@@ -50,7 +50,7 @@ export const targetOptions = {
   attemptsMax: {
     type: integer(1, 100),
     default: 10,
-    doc: "Number of attempts before a post is dropped.",
+    doc: "Number of attempts before a post is dropped. An outage alert is not dropped: it is tried again after each `retry_max`.",
   },
   retryMinMs: {
     type: durationMs(10, 3_600_000),
@@ -87,6 +87,16 @@ export const webhookOptions = {
     default: [],
     doc: "Queries to send regularly. Their results are posted to the URLs.",
   },
+  repeatMs: {
+    type: durationMs(0, 30 * 86_400_000),
+    default: 0,
+    doc: "Post again after this time, while a service is down or a certificate is expiring. Skips services without an instance. 0: off.",
+  },
+  heartbeat: {
+    type: secret(text(2048)),
+    default: "",
+    doc: "URL to request with GET once a minute while the plugin watches the services, so that a monitor notices the death of this machine. It is never shown. Empty: off.",
+  },
   listen: {
     type: text(64),
     default: "",
@@ -116,8 +126,10 @@ export type TargetOptions = ResolvedOptions<typeof targetOptions>;
 const tokenLengthMin = 16;
 
 export function checkWebhookOptions(options: WebhookOptions): string | undefined {
-  const { urls, ask, listen, token, tlsCert, tlsKey } = options;
-  if (urls.length === 0 && listen === "") return "one of urls and listen is needed: there is nothing to do otherwise";
+  const { urls, ask, heartbeat, listen, token, tlsCert, tlsKey } = options;
+  if (urls.length === 0 && listen === "" && heartbeat === "")
+    return "one of urls and listen is needed: there is nothing to do otherwise";
+  if (heartbeat !== "" && parseHttpUrl(heartbeat) === undefined) return "heartbeat must begin with http:// or https://";
   for (const [index, target] of urls.entries()) {
     const problem = checkTarget(target);
     if (problem !== undefined) return `urls, entry ${index + 1}: ${problem}`;
@@ -134,9 +146,8 @@ export function checkWebhookOptions(options: WebhookOptions): string | undefined
 }
 
 function checkTarget({ url, events, tags, headers, retryMinMs, retryMaxMs }: TargetOptions): string | undefined {
-  const parsed = URL.canParse(url) ? new URL(url) : undefined;
-  if (parsed === undefined || !["http:", "https:"].includes(parsed.protocol))
-    return "url must be given, and begin with http:// or https://";
+  const parsed = parseHttpUrl(url);
+  if (parsed === undefined) return "url must be given, and begin with http:// or https://";
   if (parsed.username !== "" || parsed.password !== "")
     return "url must have no user and password; use headers for Authorization";
   if (retryMinMs > retryMaxMs) return "retry_min must not be longer than retry_max";
@@ -150,4 +161,9 @@ function checkTarget({ url, events, tags, headers, retryMinMs, retryMaxMs }: Tar
   } catch {
     return "headers has a name or value that HTTP does not allow";
   }
+}
+
+function parseHttpUrl(url: string): URL | undefined {
+  const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  return parsed?.protocol === "http:" || parsed?.protocol === "https:" ? parsed : undefined;
 }

@@ -1,21 +1,23 @@
 import { serveAgent } from "../../../src/dashboard/index.ts";
-import { judgeCluster } from "../../../src/dashboard/page/verdict.ts";
+import { clusterHeadline } from "../../../src/dashboard/page/verdict.ts";
 import type { Diagnosis } from "../../../src/doctor/finding.ts";
 import { ask, askJson } from "../fakes/dashboard.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { commandHere } from "./command-here.ts";
 
 /** Starts a dashboard for an agent, and returns functions that read each place where an outage must show. */
-export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: string) {
-  const { url, close, history } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", surveyMs: 200 });
+export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: string, surveyMs = 200) {
+  const { url, close, history } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", surveyMs });
   sandbox.onClose(close);
   const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: address });
   return {
+    url,
     serf,
     history,
     async headline() {
       const [{ members }, { pools }] = await Promise.all([askJson(`${url}/v1/members`), askJson(`${url}/v1/agent`)]);
-      const { state, text } = judgeCluster(members, 0, undefined, pools);
+      const { statuses } = await askJson(`${url}/v1/statuses`);
+      const { state, text } = clusterHeadline({ members, statuses, pools });
       return state === "alive" ? state : `${state}: ${text}`;
     },
     /** "instances 1, pool 0" */

@@ -1,12 +1,14 @@
 /** Requests to the server that the page came from. */
 
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
+import type { StatusInputs } from "../../../services/status/service-status.ts";
+import type { Previous } from "../../../services/status/status.ts";
 import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
 import type { DetailedInstance } from "../request-way.ts";
 import type { Run } from "../run.ts";
-import type { PoolTroubles } from "../standing.ts";
+import type { PoolTroubles } from "../verdict.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
@@ -29,6 +31,12 @@ export async function getAgent(signal: AbortSignal): Promise<AgentInfo> {
   const agent = await getJson<AgentInfo>("/v1/agent", signal);
   const { impairedPools: impaired, pools } = agent;
   return impaired ? { ...agent, pools: { empty: [], unknown: [], ...pools, impaired } } : agent;
+}
+
+export async function getStatusInputs(signal: AbortSignal): Promise<Pick<StatusInputs, "pools" | "previous">> {
+  type Answer = Pick<StatusInputs, "pools"> & { readonly previous: readonly [string, Previous][] };
+  const { pools, previous } = await getJson<Answer>("/v1/status-inputs", signal);
+  return { pools, previous: new Map(previous) };
 }
 
 /** Recognizes a HashiCorp Serf agent by its Go runtime. */
@@ -106,6 +114,10 @@ export async function tryRun(run: RunToStart): Promise<Run> {
 
 export async function stopRun(id: string): Promise<void> {
   await request(`/v1/runs/${encodeURIComponent(id)}`, { method: "DELETE" });
+}
+
+export async function retireService(name: string): Promise<void> {
+  await request(`/v1/statuses/${encodeURIComponent(name)}`, { method: "DELETE" });
 }
 
 export async function forgetMissing(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { escapeDisturbing } from "../disturbing.ts";
-import { judgeCluster, type Verdict } from "../verdict.ts";
+import { clusterHeadline, type Verdict } from "../verdict.ts";
 import { BalancersPage } from "./balancers-page.tsx";
 import { Banner } from "./banner.tsx";
 import type { Connection } from "./connection.ts";
@@ -39,14 +39,12 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const main = useRef<HTMLElement>(null);
   const isStart = useRef(true);
   const { members } = connection.view;
-  const { agent, doubt, state } = connection;
+  const { agent, doubt, state, statuses } = connection;
   const missing = agent?.missing?.length ?? 0;
   const pools = agent?.pools;
-  // The verdict is recomputed each minute, because no event reports that a certificate is about to expire.
-  const minuteMs = Math.ceil(Date.now() / 60_000) * 60_000;
   const verdict = useMemo(
-    () => judgeCluster(members, missing, doubt, pools, minuteMs),
-    [members, missing, doubt, pools, minuteMs],
+    () => clusterHeadline({ members, statuses, missing, doubt, pools }),
+    [members, statuses, missing, doubt, pools],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,

@@ -1,8 +1,10 @@
 import { whyNotJoined } from "../../../base/cluster/join-state.ts";
+import { serviceStatuses } from "../../../services/status/service-status.ts";
+import type { ServiceStatus } from "../../../services/status/status.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";
-import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
+import { type AgentInfo, getAgent, getJson, getRecords, getStatusInputs, type MemberList } from "./api.ts";
 
 /** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */
 const focusedPollMs = 500;
@@ -18,6 +20,8 @@ const answerMsMax = 30_000;
 export class Connection {
   readonly view = new ClusterView();
   agent: AgentInfo | undefined;
+  /** Computed here, so that they always match the members that the page shows. */
+  statuses: readonly ServiceStatus[] = [];
   /** "starting" until the members are known. */
   state: "starting" | "live" | "lost" = "starting";
   private readonly onChange: () => void;
@@ -61,7 +65,7 @@ export class Connection {
     if (events.length === 0 && this.state === "live" && performance.now() < this.agentDueMs) return;
     const hasGap = lastId === undefined || events.some(({ data }) => data.kind === "missed");
     const list = hasGap ? await getJson<MemberList>("/v1/members", signal) : undefined;
-    const agent = await getAgent(signal);
+    const [agent, inputs] = await Promise.all([getAgent(signal), getStatusInputs(signal)]);
     const known = this.agent?.listsId;
     if (agent.listsId !== known)
       view.applyLists(await getJson<ListChanges>(`/v1/instance-lists?after=${known ?? 0}`, signal));
@@ -69,6 +73,7 @@ export class Connection {
     this.agentDueMs = performance.now() + pollMs;
     for (const { data } of events) view.apply(data);
     if (list !== undefined) view.replace(list.members);
+    this.statuses = serviceStatuses(view.members, { ...inputs, nowMs: Date.now() });
     this.lastId = list?.lastEventId ?? events.at(-1)?.id ?? lastId;
     this.setState("live");
   }

@@ -75,7 +75,8 @@ function describeCheck({ member, name, output = "", result }: FailedCheck, names
 
 function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {
   if (isMemberEvent(event)) {
-    if (event.site) return <StateShape state={siteMarks[event.site.change].state} />;
+    const subject = event.site ?? event.outage;
+    if (subject) return <StateShape state={siteMarks[subject.change].state} />;
     const [first] = event.members;
     const isRemoved = event.kind === "member-reap" || first === undefined;
     return <StateShape state={isRemoved ? "left" : stateOf(first)} />;

@@ -35,7 +35,7 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
   const { members } = view;
   const history = useHistory(`limit=${4 * eventsMax}`);
   const counts = useMemo(() => countStates(members), [members]);
-  const services = useServices(members, agent?.pools);
+  const services = useServices(connection);
   const states = memberStates.filter((state) => counts[state] > 0);
   const isCurrent = connection.doubt === undefined;
   return (

@@ -1,13 +1,11 @@
 import type { JSX } from "preact";
+import type { Stage } from "../../../services/status/status.ts";
 import type { Stop } from "../request-way.ts";
-import type { Standing } from "../standing.ts";
 import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 import { StateShape } from "./state-mark.tsx";
 
-type Place = NonNullable<Standing["place"]>;
-
-const columns: readonly { place: Place; title: string; none: string; outage: string }[] = [
+const columns: readonly { place: Stage; title: string; none: string; outage: string }[] = [
   {
     place: "site",
     title: "Site",
@@ -19,9 +17,9 @@ const columns: readonly { place: Place; title: string; none: string; outage: str
 ];
 
 interface RequestWayProps {
-  readonly stops: Readonly<Record<Place, readonly Stop[]>>;
+  readonly stops: Readonly<Record<Stage, readonly Stop[]>>;
   /** The column in which the outage lies, if there is one. */
-  readonly place: Standing["place"];
+  readonly place: Stage | undefined;
 }
 
 /** Draws the path of a request: site, balancers, instances. The line to a stop that gets no requests is dashed. */

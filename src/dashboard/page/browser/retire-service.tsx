@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { forceLeaveCommand } from "../command-line.ts";
 import type { Service } from "../services.ts";
 import { Action } from "./action.tsx";
-import { type AgentInfo, forceLeave } from "./api.ts";
+import { type AgentInfo, forceLeave, retireService } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { MemberLinks } from "./member-link.tsx";
 
@@ -12,8 +12,12 @@ interface RetireServiceProps {
   readonly agent: AgentInfo | undefined;
 }
 
+export function RetireService(props: RetireServiceProps): JSX.Element {
+  return props.service.left.length > 0 ? <RetireLeft {...props} /> : <RetireVanished {...props} />;
+}
+
 /** Offers to retire a service whose members have all left, by removing these members from the member list. */
-export function RetireService({ agent, all, service: { left, name } }: RetireServiceProps): JSX.Element {
+function RetireLeft({ agent, all, service: { left, name } }: RetireServiceProps): JSX.Element {
   // `serf force-leave` cannot remove a member that only the dashboard remembers, so such a member gets no command.
   const commands = left
     .filter(({ unlistedSinceMs }) => unlistedSinceMs === undefined)
@@ -24,6 +28,7 @@ export function RetireService({ agent, all, service: { left, name } }: RetireSer
     .map((one) => one.name);
   const retire = async (): Promise<void> => {
     for (const member of left) await forceLeave(member.name, true);
+    for (const service of [name, ...others]) await retireService(service);
   };
   return (
     <div class="send">
@@ -37,6 +42,16 @@ export function RetireService({ agent, all, service: { left, name } }: RetireSer
         <Action label={`Retire ${[name, ...others].join(", ")}`} done="Sent." act={retire} />
       )}
       {commands.length > 0 && <CommandLine text={commands.join("\n")} />}
+    </div>
+  );
+}
+
+/** Offers to retire a service whose last instance has vanished. Only the dashboard remembers it. */
+function RetireVanished({ agent, service: { name } }: RetireServiceProps): JSX.Element {
+  return (
+    <div class="send">
+      <p>Its last instance has vanished. Start it again, or retire the service if it is gone for good.</p>
+      {agent?.readOnly === false && <Action label={`Retire ${name}`} done="Retired." act={() => retireService(name)} />}
     </div>
   );
 }

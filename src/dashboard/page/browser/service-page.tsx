@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { failingStage, type Status } from "../../../services/status/status.ts";
 import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { asSentence, clockTime, count, length } from "../format.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
 import type { RunEntry } from "../run.ts";
-import { siteRemarks } from "../services.ts";
-import { standingMarks } from "../standing.ts";
+import { siteRemarks, statusMarks } from "../services.ts";
 import type { Outage, Past } from "../strip.ts";
 import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
@@ -20,7 +20,7 @@ import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
 import { type DeployChoice, RunForm } from "./run-form.tsx";
-import { type JudgedService, useServices } from "./service-table.tsx";
+import { type ShownService, useServices } from "./service-table.tsx";
 import { NoService } from "./services-page.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 import { Strip, StripScale, usePast } from "./strip-view.tsx";
@@ -30,9 +30,8 @@ interface ServicePageProps {
   readonly connection: Connection;
 }
 
-const stateTexts: Readonly<Record<JudgedService["standing"]["state"], string>> = {
+const stateTexts: Readonly<Record<Status, string>> = {
   down: "is down",
-  starting: "is starting",
   maintenance: "is in maintenance",
   degraded: "is up, but needs attention",
   unknown: "may be up",
@@ -41,8 +40,8 @@ const stateTexts: Readonly<Record<JudgedService["standing"]["state"], string>> =
 
 /** The page of one service: the path of its requests, and below it the instances, the deploys and the outages. */
 export function ServicePage({ connection, name }: ServicePageProps): JSX.Element {
-  const { agent, view } = connection;
-  const all = useServices(view.members, agent?.pools);
+  const { agent } = connection;
+  const all = useServices(connection);
   const service = all.find((one) => one.name === name);
   const runs = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 2_000 }).value?.runs ?? [];
   const handlers = new Set(runs.flatMap((run) => (run.deploy?.service === name ? run.name : [])));
@@ -52,8 +51,10 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
     <div class="send service-page">
       {service === undefined && <NoService name={name} />}
       {service && <Head service={service} deploys={deploys} connection={connection} />}
-      {service?.left.length === 0 && <Present service={service} deploys={deploys} connection={connection} />}
-      {service && service.left.length > 0 && <RetireService service={service} all={all} agent={agent} />}
+      {service && service.instances.length > 0 && (
+        <Present service={service} deploys={deploys} connection={connection} />
+      )}
+      {service?.instances.length === 0 && <RetireService service={service} all={all} agent={agent} />}
       <div class="columns flush">
         <section aria-labelledby="deploys">
           <h2 id="deploys">Deploys</h2>
@@ -70,19 +71,19 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
 }
 
 interface PartProps extends Pick<ServicePageProps, "connection"> {
-  readonly service: JudgedService;
+  readonly service: ShownService;
   /** The service's deploys, and all runs of the same handlers that were not deploys, the newest first. */
   readonly deploys: readonly RunEntry[];
 }
 
 /** Shows the state of the service, and the buttons to deploy a version or go back to a former version. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
-  const { left, name, standing } = service;
+  const { cause, instances, name, status } = service;
   const [choice, setChoice] = useState<DeployChoice>();
   const [startedId, setStartedId] = useState("");
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
-  const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && left.length === 0;
+  const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
   const former = [...new Set(Object.values(last?.deploy?.former ?? {}))].slice(0, 3);
   const toggle = (version: string) =>
     setChoice(choice?.version === version ? undefined : { service: name, handler: last?.name ?? "deploy", version });
@@ -94,11 +95,7 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
   return (
     <>
       <div class="service-head">
-        <Headline
-          state={standingMarks[standing.state]}
-          text={`${name} ${stateTexts[standing.state]}`}
-          more={asSentence(standing.cause)}
-        />
+        <Headline state={statusMarks[status]} text={`${name} ${stateTexts[status]}`} more={asSentence(cause)} />
         {mayDeploy && running === undefined && (
           <p class="check">
             {former.map((version) => (
@@ -162,7 +159,9 @@ function describeRun({ deploy, name, progress, reason, state, summary }: RunEntr
  * Shows the request path and the instances of a service that still has members. Each poll of the details asks all
  * members, so a larger cluster is polled less often.
  */
-function Present({ connection: { view }, deploys, service: { instances, name, standing } }: PartProps): JSX.Element {
+function Present({ connection: { view }, deploys, service }: PartProps): JSX.Element {
+  const { instances, name } = service;
+  const stage = failingStage(service);
   const { problem, value: details } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
     againMs: () => Math.max(2_000, 100 * view.members.length),
   });
@@ -170,17 +169,17 @@ function Present({ connection: { view }, deploys, service: { instances, name, st
   const versions = useMemo(() => countVersions(view.members).get(name), [view.members, name]);
   const running = findRunning(deploys);
   const stops = {
-    site: siteStops(instances, Date.now(), standing.place !== undefined),
+    site: siteStops(instances, Date.now(), stage !== undefined),
     balancers: balancerStops(name, pools, details?.services ?? []),
     instances: instanceStops(instances, details?.services ?? [], running),
   };
   // If the outage lies in the balancers or the instances, advice on the URL would mislead.
-  const hasAdvice = standing.place === undefined || standing.place === "site";
+  const hasAdvice = stage === undefined || stage === "site";
   const advice = siteRemarks(instances, Date.now()).flatMap((one) => (one.kind === "works" ? [] : withAdvice(one)));
   const notes = [...(hasAdvice ? advice : []), ...(problem ? [problem] : []), ...(details?.problems ?? [])];
   return (
     <>
-      <RequestWay stops={stops} place={standing.place} />
+      <RequestWay stops={stops} place={stage} />
       {notes.slice(0, 10).map((text) => (
         <p key={text} class="muted text">
           {text}

@@ -1,34 +1,33 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
+import { failingStage, type ServiceStatus, statuses } from "../../../services/status/status.ts";
 import { asSentence, capitalize } from "../format.ts";
-import type { Member } from "../member.ts";
-import { groupServices, type Service, siteMarks, siteRemarks, versionsOf } from "../services.ts";
-import { judgeStanding, type PoolTroubles, type Standing, standingMarks } from "../standing.ts";
+import { groupServices, type Service, siteMarks, siteRemarks, statusMarks, versionsOf } from "../services.ts";
 import type { Past } from "../strip.ts";
+import type { Connection } from "./connection.ts";
 import { ServiceLink } from "./member-link.tsx";
 import { useRows } from "./rows.tsx";
 import { StateMark, StateShape } from "./state-mark.tsx";
 import { Strip, StripScale, usePast } from "./strip-view.tsx";
 
-const states = Object.keys(standingMarks);
+export type ShownService = Service & ServiceStatus;
 
-export interface JudgedService extends Service {
-  readonly standing: Standing;
-}
+const vanished = { instances: [], available: 0, serving: 0, left: [] };
 
 /** Returns the services, those in trouble first, and then by name. */
-export function useServices(members: readonly Member[], pools: PoolTroubles | undefined): readonly JudgedService[] {
-  const services = useMemo(() => groupServices(members), [members]);
-  return useMemo(() => {
-    const rank = ({ standing }: JudgedService) => states.indexOf(standing.state);
-    return services
-      .map((one) => ({ ...one, standing: judgeStanding(one, pools, Date.now()) }))
-      .sort((one, other) => rank(one) - rank(other) || (one.name < other.name ? -1 : 1));
-  }, [services, pools]);
+export function useServices({ statuses: found, view: { members } }: Connection): readonly ShownService[] {
+  const present = useMemo(() => new Map(groupServices(members).map((one) => [one.name, one])), [members]);
+  return useMemo(
+    () =>
+      found
+        .map((one) => ({ ...(present.get(one.service) ?? vanished), ...one, name: one.service }))
+        .sort((one, other) => statuses.indexOf(one.status) - statuses.indexOf(other.status)),
+    [present, found],
+  );
 }
 
 interface ServiceTableProps {
-  readonly services: readonly JudgedService[];
+  readonly services: readonly ShownService[];
   readonly atFirst: number;
 }
 
@@ -51,8 +50,8 @@ export function ServiceTable({ atFirst, services }: ServiceTableProps): JSX.Elem
   );
 }
 
-function ServiceRow({ past, service }: { readonly service: JudgedService; readonly past: Past | undefined }) {
-  const { instances, name, serving, standing } = service;
+function ServiceRow({ past, service }: { readonly service: ShownService; readonly past: Past | undefined }) {
+  const { cause, instances, name, serving, status } = service;
   const [remark] = siteRemarks(instances, Date.now());
   return (
     <li>
@@ -60,20 +59,20 @@ function ServiceRow({ past, service }: { readonly service: JudgedService; readon
         <ServiceLink name={name} />
         {remark && (
           <span class="muted cut" title={`${siteMarks[remark.kind].label}: ${remark.url}`}>
-            <StateShape state={standing.place && remark.kind === "works" ? "left" : siteMarks[remark.kind].state} />{" "}
+            <StateShape
+              state={failingStage(service) && remark.kind === "works" ? "left" : siteMarks[remark.kind].state}
+            />{" "}
             {remark.url}
           </span>
         )}
       </span>
-      <StateMark state={standingMarks[standing.state]} label={capitalize(standing.state)} />
+      <StateMark state={statusMarks[status]} label={capitalize(status)} />
       <span class="version cut">{versionsOf(instances).join(", ")}</span>
       <span class="muted number">
         {serving.toLocaleString("en")} of {instances.length.toLocaleString("en")} ready
       </span>
       {past ? <Strip past={past} service={past.services.find((one) => one.name === name)} /> : <span class="strip" />}
-      {standing.cause !== "" && (
-        <span class={`cause text ${standingMarks[standing.state]}`}>{asSentence(standing.cause)}</span>
-      )}
+      {cause !== "" && <span class={`cause text ${statusMarks[status]}`}>{asSentence(cause)}</span>}
     </li>
   );
 }

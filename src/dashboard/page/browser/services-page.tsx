@@ -10,7 +10,7 @@ const searchedMin = 10;
 
 /** All services, those in trouble first. */
 export function ServicesPage({ connection }: { readonly connection: Connection }): JSX.Element {
-  const all = useServices(connection.view.members, connection.agent?.pools);
+  const all = useServices(connection);
   const [text, setText] = useState("");
   const wanted = text.trim().toLowerCase();
   const services = all.filter(

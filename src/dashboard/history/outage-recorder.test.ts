@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { AnnouncedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
-import { servicesOf } from "../../services/instances.ts";
 import { History } from "./history.ts";
-import { SiteRecorder } from "./site-recorder.ts";
+import { OutageLog } from "./outage-log.ts";
+import { OutageRecorder } from "./outage-recorder.ts";
 
 const dayMs = 86_400_000;
 const result = (state: UrlResult["state"], more = {}) => ({ urlResult: { state, answer: "HTTP", ...more } });
@@ -15,6 +15,7 @@ const members: Record<string, Partial<AnnouncedInstance>[]> = {
   resting: [{ ...result("fails"), maintenance: "" }],
   unknown: [{}],
   absent: [],
+  crashed: [{ verdict: "down" }],
   expiring: [endingIn(3)],
   expiringLater: [endingIn(10)],
 };
@@ -25,15 +26,17 @@ test.each([
   ["down down unknown absent resting restart down down", "down"],
   ["down down restart unknown partly restart works", "down works"],
   ["partly down partly down partly", ""],
+  ["works crashed crashed restart crashed crashed works", "down works"],
   ["down down redirects", "down redirects"],
   ["expiring unknown expiring restart expiring", "expiring"],
   ["expiring expiringLater expiring", "expiring expiring"],
 ])("the history of a URL with the states %j is %j", (steps, wanted) => {
   const history = new History();
-  let recorder = new SiteRecorder(history);
-  for (const step of steps.split(" ")) {
-    if (step === "restart") recorder = new SiteRecorder(history);
-    const instances = (members[step] ?? []).flatMap((one, at) => {
+  const { tracker } = new OutageLog();
+  let recorder = new OutageRecorder(history, 1);
+  for (const [nowMs, step] of steps.split(" ").entries()) {
+    if (step === "restart") recorder = new OutageRecorder(history, 1);
+    const providers = (members[step] ?? [{}]).map((one, at) => {
       const shop = {
         service: "shop",
         id: "shop",
@@ -42,10 +45,15 @@ test.each([
         url: "https://shop.example/",
         ...one,
       } as const;
-      return servicesOf({ name: `web-${at}`, address: "10.0.0.1", status: "alive", tags: {}, instances: [shop] });
+      return { name: `web-${at}`, address: "10.0.0.1", status: "alive", tags: {}, instances: [shop] };
     });
-    recorder.look(instances, 0);
+    const services = tracker.observe(providers);
+    tracker.review(services, { pools: [], nowMs });
+    recorder.look(services, tracker, nowMs);
   }
-  const changes = history.find({}).map(({ json }) => JSON.parse(json).event.site.change);
+  const changes = history
+    .find({})
+    .map(({ json }) => JSON.parse(json).event)
+    .map(({ outage, site }) => (site ?? outage).change);
   expect(changes.toReversed().join(" ")).toBe(wanted);
 });

@@ -1,11 +1,13 @@
 import * as v from "valibot";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { AnnouncedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
 import { maintenanceTag } from "../../base/cluster/services.ts";
 import { markInstance } from "../../services/drain-marks.ts";
-import { listServices, type ServiceProvider } from "../../services/instances.ts";
+import type { ServiceProvider } from "../../services/instances.ts";
+import { Alerts, memorySchema } from "./alerts.ts";
 import { renderSentence } from "./notices.ts";
-import { memorySchema, Outages } from "./outages.ts";
+import { Outbox } from "./outbox.ts";
+import type { WebhookTarget } from "./target.ts";
 
 const day = 86_400;
 const url = "https://shop.example/";
@@ -26,19 +28,33 @@ const empty = member("web-1");
 
 /** Simulates the plugin's regular review of outages, but only every ten seconds. */
 class Observer {
-  outages = new Outages();
+  outages = new Alerts();
+  repeatMs = 0;
+  isReceiverAway = false;
+  private readonly posts: string[] = [];
+  private readonly send: WebhookTarget["send"] = (notice, _, kept) => {
+    if (!this.isReceiverAway) this.posts.push(renderSentence(notice));
+    kept.settled(!this.isReceiverAway, 1);
+  };
+  private readonly outbox = new Outbox({
+    delivery: {},
+    options: { retryMaxMs: 0 },
+    wants: () => true,
+    send: this.send,
+  } as never);
   private nowMs = 0;
   private startedMs = -60_000;
 
   /** Lets `seconds` pass with these members, and returns the messages that are posted meanwhile. */
   watch(seconds: number, ...members: ServiceProvider[]): string[] {
-    const posts: string[] = [];
+    vi.spyOn(Date, "now").mockImplementation(() => this.nowMs);
     for (const endMs = this.nowMs + seconds * 1000; this.nowMs < endMs; this.skip(10)) {
-      const isStarting = this.nowMs - this.startedMs < 60_000;
-      const notices = this.outages.review({ instances: listServices(members), nowMs: this.nowMs, isStarting });
-      posts.push(...notices.map(renderSentence));
+      const { nowMs, outages, outbox } = this;
+      const review = { pools: [], nowMs, isOnHold: nowMs - this.startedMs < 60_000 };
+      outbox.update(outages.review(outages.tracker.observe(members), review), this.repeatMs, nowMs);
+      outbox.send(nowMs, () => undefined);
     }
-    return posts;
+    return this.posts.splice(0);
   }
 
   skip(seconds: number): void {
@@ -46,7 +62,7 @@ class Observer {
   }
 
   restart(): void {
-    this.outages = new Outages(v.parse(memorySchema, JSON.parse(JSON.stringify(this.outages.memory))));
+    this.outages = new Alerts(v.parse(memorySchema, JSON.parse(JSON.stringify(this.outages.memory))));
     this.startedMs = this.nowMs;
   }
 }
@@ -64,6 +80,7 @@ describe("outages", () => {
     ["no instance works (none runs on web-1)", [web({ id: "missing", verdict: "down" })]],
     ["no instance works (agent failed on web-1)", [{ ...sees(works), status: "failed" }]],
     ["it has no instance", [empty]],
+    ["no instance works (weight 0 on web-1)", [web({ weight: 0 })]],
     [
       "no instance works (agent failed on web-1, maintenance on web-2)",
       [{ ...web(), status: "failed" }, member("web-2", shop({ maintenance: "" }))],
@@ -89,7 +106,6 @@ describe("outages", () => {
     ["an unknown result", [sees(undefined)]],
     ["maintenance", [web({ url, urlResult: fails, verdict: "down", maintenance: "" })]],
     ["a drain", [member("web-1", markInstance(shop({ url, urlResult: fails })))]],
-    ["weight 0", [web({ weight: 0 })]],
     ["a member that failed in maintenance", [{ ...web(), status: "failed", tags: { [maintenanceTag]: "disk" } }]],
   ])("nothing is posted for %s", (_, members) => {
     const observer = havingSeen(sees(works));
@@ -155,6 +171,25 @@ describe("outages", () => {
     expect(observer.watch(30, sees(fails))).toEqual([expect.stringContaining("shop is down")]);
   });
 
+  test("a receiver that was away gets the last outage and its end", () => {
+    const observer = havingSeen(web());
+    observer.isReceiverAway = true;
+    for (const state of [web({ verdict: "down" }), web(), empty, web()]) observer.watch(60, state);
+    observer.isReceiverAway = false;
+    expect(observer.watch(60, web())).toEqual(["shop is down: it has no instance", "shop is up again after 1 minute"]);
+  });
+
+  test.each<[string, ServiceProvider, number]>([
+    ["is down", sees(fails), 3],
+    ["has vanished", empty, 0],
+    ["has left", { ...web(), status: "left" }, 0],
+    ["is in maintenance", web({ maintenance: "" }), 0],
+  ])("the number of repeats is right for a service that %s", (_, state, count) => {
+    const observer = havingSeen(sees(fails));
+    observer.repeatMs = 600_000;
+    expect(observer.watch(1_800, state)).toHaveLength(count);
+  });
+
   test("an outage ends if the operator removes the URL", () => {
     expect(havingSeen(sees(fails)).watch(130, web())).toEqual(["shop is up again after 1 minute"]);
   });
@@ -181,6 +216,26 @@ describe("certificates", () => {
     expect([undefined, until(90), until(170)].flatMap((result) => observer.watch(60, sees(result)))).toEqual([]);
     observer.skip(80 * day);
     expect(observer.watch(60, sees(until(170)))).toEqual([post("1970-06-20")]);
+  });
+
+  test("a warning is repeated until the certificate is renewed", () => {
+    const observer = new Observer();
+    observer.repeatMs = 600_000;
+    observer.skip(80 * day);
+    expect(observer.watch(700, sees(until(90)))).toEqual([post("1970-04-01"), post("1970-04-01")]);
+    expect(observer.watch(700, sees(until(170)))).toEqual([]);
+  });
+
+  test.each([
+    [90, 1],
+    [170, 0],
+  ])("a receiver that was away gets a warning only if it still holds: day %d", (days, count) => {
+    const observer = new Observer();
+    observer.skip(80 * day);
+    observer.isReceiverAway = true;
+    observer.watch(60, sees(until(90)));
+    observer.isReceiverAway = false;
+    expect(observer.watch(60, sees(until(days)))).toHaveLength(count);
   });
 
   test("a certificate is not posted during maintenance, or when it has expired", () => {

@@ -1,0 +1,58 @@
+import * as v from "valibot";
+import { instancesOf } from "../../services/instances.ts";
+import { Problem } from "../problem.ts";
+import { defineRoute, json } from "../route.ts";
+import { serviceStatus } from "../schemas.ts";
+
+export const listStatuses = defineRoute({
+  method: "GET",
+  path: "/v1/statuses",
+  summary: "List the status of each service",
+  description: "[Alerts](../guides/ALERTS.md#the-status-of-a-service) explains the statuses.",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({ statuses: v.array(serviceStatus) }),
+      example: { statuses: [{ service: "api", status: "down", code: "vanished", cause: "it has no instance" }] },
+    },
+  ],
+  handle: (_, { services }) => json({ statuses: services.statuses() }),
+});
+
+export const retireService = defineRoute({
+  method: "DELETE",
+  path: "/v1/statuses/{name}",
+  summary: "Retire a service that has vanished",
+  description:
+    "Ends its outage, and keeps its past outages. Returns status 409 if it has an instance. An unknown name is not an error.",
+  changes: true,
+  answers: [],
+  handle({ name }, { outages, watch }) {
+    const service = name.toLowerCase();
+    const owner = [...watch.members].find((one) => instancesOf(watch.lists.complete(one), service).length > 0);
+    if (owner) throw new Problem(409, `${owner.name} still has an instance of ${service}. Remove that first.`);
+    outages.retire(service, Date.now());
+    return {};
+  },
+});
+
+export const showStatusInputs = defineRoute({
+  method: "GET",
+  path: "/v1/status-inputs",
+  summary: "Show the inputs of the statuses, for the page",
+  description: "Its format can change in any release. In programs, use `/v1/statuses`.",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({
+        pools: v.exactOptional(v.array(v.looseObject({ service: v.string() }))),
+        previous: v.array(v.array(v.string())),
+      }),
+      example: { pools: [], previous: [["api", "up"]] },
+    },
+  ],
+  handle(_, { services }) {
+    const { pools, previous = [] } = services.inputs;
+    return json({ pools, previous: [...previous] });
+  },
+});

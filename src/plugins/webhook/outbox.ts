@@ -1,0 +1,99 @@
+/** Keeps which alerts one receiver has, and sends what it lacks until it gives a final answer. Times are since 1970. */
+
+import { randomUUID } from "node:crypto";
+import * as v from "valibot";
+import { type Alert, type AlertState, noticeSchema, type OutageNotice } from "./alerts.ts";
+import type { WebhookTarget } from "./target.ts";
+
+/** Members can announce any number of services. Beyond this, the oldest posts are dropped. */
+const postsMax = 4_096;
+
+const postSchema = v.object({ id: v.string(), subject: v.string(), atMs: v.number(), notice: noticeSchema });
+
+export const outboxSchema = v.object({
+  /** When each open alert was last raised for this receiver, by subject. It has accepted those that it does not lack. */
+  raised: v.array(v.tuple([v.string(), v.number()])),
+  lacks: v.array(postSchema),
+  retryAtMs: v.number(),
+});
+
+export type SavedOutbox = v.InferOutput<typeof outboxSchema>;
+type Post = v.InferOutput<typeof postSchema>;
+
+export class Outbox {
+  private readonly target: WebhookTarget;
+  private readonly raised: Map<string, number>;
+  private lacks: Post[];
+  /** `dueMs` is Infinity while the post is in the delivery's queue. */
+  private readonly tries = new WeakMap<Post, { readonly attempts: number; readonly dueMs: number }>();
+
+  constructor(target: WebhookTarget, saved?: SavedOutbox) {
+    this.target = target;
+    this.raised = new Map(saved?.raised);
+    this.lacks = saved?.lacks ?? [];
+    target.delivery.retryAtMs = saved?.retryAtMs ?? 0;
+  }
+
+  get saved(): SavedOutbox {
+    return { raised: [...this.raised], lacks: this.lacks, retryAtMs: this.target.delivery.retryAtMs };
+  }
+
+  /** The number of posts that wait outside the delivery's queue. */
+  get postponed(): number {
+    return this.lacks.filter((post) => this.tries.get(post)?.dueMs !== Infinity).length;
+  }
+
+  /** Compares the alerts with what the receiver has. With a `repeatMs` of 0, nothing is repeated. */
+  update({ open, recovered }: AlertState, repeatMs: number, nowMs: number): void {
+    for (const notice of recovered)
+      if (this.raised.has(notice.service) && this.target.wants(notice)) this.add(notice.service, notice, nowMs);
+    const subjects = new Set(open.map(({ subject }) => subject));
+    for (const subject of this.raised.keys()) if (!subjects.has(subject)) this.raised.delete(subject);
+    for (const alert of open) this.raise(alert, repeatMs || Infinity, nowMs);
+  }
+
+  /** Queues the first post of each subject, so that the end of an outage never overtakes its beginning. */
+  send(nowMs: number, answered: () => void): void {
+    if (nowMs < this.target.delivery.retryAtMs) return;
+    const subjects = new Set<string>();
+    for (const post of this.lacks) {
+      if (!subjects.has(post.subject) && nowMs >= (this.tries.get(post)?.dueMs ?? 0)) this.queue(post, answered);
+      subjects.add(post.subject);
+    }
+  }
+
+  private raise({ isObsolete, notice, repeats, subject }: Alert, repeatMs: number, nowMs: number): void {
+    const isLacking = () => this.lacks.some((post) => post.subject === subject);
+    if (isObsolete && isLacking()) this.withdraw(subject);
+    if (notice === undefined || !this.target.wants(notice)) return;
+    const raisedMs = this.raised.get(subject);
+    if (raisedMs !== undefined && (!repeats || nowMs - raisedMs < repeatMs || isLacking())) return;
+    // Only the last outage of a service is kept.
+    this.withdraw(subject);
+    this.raised.set(subject, nowMs);
+    this.add(subject, notice, nowMs);
+  }
+
+  private add(subject: string, notice: OutageNotice, atMs: number): void {
+    if (this.lacks.push({ id: randomUUID(), subject, atMs, notice }) > postsMax) this.lacks.shift();
+  }
+
+  private withdraw(subject: string): void {
+    this.raised.delete(subject);
+    this.lacks = this.lacks.filter((post) => post.subject !== subject);
+  }
+
+  private queue(post: Post, answered: () => void): void {
+    const earlier = this.tries.get(post)?.attempts ?? 0;
+    this.tries.set(post, { attempts: earlier, dueMs: Infinity });
+    const settled = (isFinal: boolean, attempts: number): void => {
+      this.tries.set(post, { attempts, dueMs: Date.now() + this.target.options.retryMaxMs });
+      if (!isFinal) return;
+      this.lacks = this.lacks.filter((other) => other !== post);
+      // A repeat is timed from the arrival, so that it does not directly follow a late post.
+      if (this.raised.has(post.subject)) this.raised.set(post.subject, Date.now());
+      answered();
+    };
+    this.target.send(post.notice, post.atMs, { id: post.id, attempts: earlier, settled });
+  }
+}

@@ -1,0 +1,178 @@
+/** Turns the statuses of services into outages. Pure. Times are milliseconds since 1970. */
+
+import type { ServiceProvider } from "../instances.ts";
+import { type ObservedService, observeServices } from "./observed-service.ts";
+import { type StatusInputs, serviceStatus } from "./service-status.ts";
+import { isServing, type Previous, type ServiceStatus } from "./status.ts";
+
+/** Members can announce any number of services, so only this many are remembered without an instance. */
+const goneServicesMax = 1_000;
+
+export interface TrackerRules {
+  /** An outage or a recovery counts after it has lasted this long. So a crash loop is one outage. */
+  readonly confirmMs: number;
+  /** For this long after the start, a saved service without instances is unknown. */
+  readonly expectMs: number;
+  /** A service that has had no instance for this long is forgotten. */
+  readonly goneMsMax: number;
+  /** Whether maintenance is an outage of its own. If not, a confirmed outage lasts until the service works again. */
+  readonly tracksPlanned: boolean;
+}
+
+export interface OpenOutage {
+  readonly sinceMs: number;
+  readonly isPlanned: boolean;
+  isConfirmed: boolean;
+  upSinceMs?: number | undefined;
+}
+
+export interface TrackedService {
+  readonly name: string;
+  previous: Previous;
+  goneSinceMs?: number | undefined;
+  outage?: OpenOutage | undefined;
+}
+
+/** What a reader saves of a service, in its own format. */
+export interface SavedService extends Omit<TrackedService, "previous"> {
+  readonly isWithdrawn: boolean;
+}
+
+export type OutageChange = { readonly service: string; readonly outage: OpenOutage } & (
+  | { readonly kind: "began"; readonly cause: string }
+  | { readonly kind: "ended"; readonly untilMs: number; readonly hasRecovered: boolean }
+);
+
+export interface Review extends Omit<StatusInputs, "previous"> {
+  /** If true, no new outage is confirmed yet. */
+  readonly isOnHold?: boolean;
+}
+
+export class OutageTracker {
+  /** The statuses at the last review, by service. */
+  statuses: ReadonlyMap<string, ServiceStatus> = new Map();
+  private readonly rules: TrackerRules;
+  private readonly tracked = new Map<string, TrackedService>();
+  private startMs: number | undefined;
+
+  /** An unconfirmed outage or recovery is timed anew, because it may not have lasted while nothing watched. */
+  constructor(rules: TrackerRules, saved: Iterable<SavedService> = []) {
+    this.rules = rules;
+    for (const one of saved) {
+      const outage = one.outage?.isConfirmed ? { ...one.outage, upSinceMs: undefined } : undefined;
+      const { goneSinceMs, name } = one;
+      this.tracked.set(name, { name, goneSinceMs, outage, previous: previousAtStart({ ...one, outage }) });
+    }
+  }
+
+  get services(): ReadonlyMap<string, Readonly<TrackedService>> {
+    return this.tracked;
+  }
+
+  /** The memory that `serviceStatus` needs. */
+  get previous(): ReadonlyMap<string, Previous> {
+    return new Map([...this.tracked].map(([name, { previous }]) => [name, previous]));
+  }
+
+  /** Returns the services for `review`, including those that have vanished. */
+  observe(members: readonly ServiceProvider[]): ObservedService[] {
+    return observeServices(members, this.tracked.keys());
+  }
+
+  /** Computes the statuses, and returns the outages that have begun or ended. */
+  review(services: readonly ObservedService[], review: Review): OutageChange[] {
+    this.endExpectation(review.nowMs);
+    const inputs = { ...review, previous: this.previous };
+    const found = services.flatMap((one) => serviceStatus(one, inputs) ?? []);
+    this.statuses = new Map(found.map((one) => [one.service, one]));
+    const changes = services.flatMap(({ instances, name }) => {
+      const known = this.tracked.get(name) ?? { name, previous: "unknown" };
+      const status = this.statuses.get(name);
+      this.tracked.set(name, known);
+      known.previous = remember(status) ?? known.previous;
+      const isGone = instances.length === 0 && status?.status !== "unknown";
+      known.goneSinceMs = isGone ? (known.goneSinceMs ?? review.nowMs) : undefined;
+      return this.follow(known, status, review);
+    });
+    return [...changes, ...this.forgetGone(services, review.nowMs)];
+  }
+
+  /** Retires a service from the next review on. That has no effect if it has an instance. */
+  retire(name: string): void {
+    const known = this.tracked.get(name);
+    if (known !== undefined) known.previous = "retired";
+  }
+
+  private endExpectation(nowMs: number): void {
+    this.startMs ??= nowMs;
+    if (nowMs - this.startMs < this.rules.expectMs) return;
+    for (const known of this.tracked.values()) if (known.previous === "expected") known.previous = "unknown";
+  }
+
+  private follow(known: TrackedService, status: ServiceStatus | undefined, review: Review): OutageChange[] {
+    const { tracksPlanned } = this.rules;
+    if (status?.status === "down" || (status?.status === "maintenance" && tracksPlanned))
+      return this.followFailure(known, status, review);
+    const { outage } = known;
+    if (outage === undefined) return [];
+    const isPaused = status === undefined || status.status === "maintenance";
+    if (isPaused && (tracksPlanned || !outage.isConfirmed)) return end(known, review.nowMs, false);
+    // Only a known recovery ends a confirmed outage. An unconfirmed one lapses if no failure follows.
+    const mayEnd = !outage.isConfirmed || (status !== undefined && isServing(status));
+    outage.upSinceMs = mayEnd ? (outage.upSinceMs ?? review.nowMs) : undefined;
+    if (outage.upSinceMs === undefined || review.nowMs - outage.upSinceMs < this.rules.confirmMs) return [];
+    return end(known, outage.upSinceMs, true);
+  }
+
+  private followFailure(known: TrackedService, { cause, status }: ServiceStatus, review: Review): OutageChange[] {
+    const { isOnHold, nowMs } = review;
+    const isPlanned = status === "maintenance";
+    const ended = known.outage?.isPlanned === isPlanned ? [] : end(known, nowMs, false);
+    known.outage ??= { sinceMs: nowMs, isPlanned, isConfirmed: false };
+    const { name: service, outage } = known;
+    outage.upSinceMs = undefined;
+    if (outage.isConfirmed || isOnHold || nowMs - outage.sinceMs < this.rules.confirmMs) return ended;
+    outage.isConfirmed = true;
+    return [...ended, { kind: "began", service, outage, cause }];
+  }
+
+  private forgetGone(services: readonly ObservedService[], nowMs: number): OutageChange[] {
+    const gone = services
+      .flatMap(({ departed, instances, name }) =>
+        instances.length + departed.length > 0 ? [] : this.tracked.get(name)!,
+      )
+      .sort((one, other) => (other.goneSinceMs ?? nowMs) - (one.goneSinceMs ?? nowMs));
+    const due = gone.filter(
+      ({ goneSinceMs = nowMs }, at) => at >= goneServicesMax || nowMs - goneSinceMs >= this.rules.goneMsMax,
+    );
+    for (const { name } of due) this.tracked.delete(name);
+    return due.flatMap((known) => end(known, nowMs, false));
+  }
+}
+
+function end(known: TrackedService, untilMs: number, hasRecovered: boolean): OutageChange[] {
+  const { name: service, outage } = known;
+  known.outage = undefined;
+  return outage?.isConfirmed ? [{ kind: "ended", service, outage, untilMs, hasRecovered }] : [];
+}
+
+/** Returns undefined if the status adds nothing to what is known. */
+function remember(found: ServiceStatus | undefined): Previous | undefined {
+  if (found === undefined) return "retired";
+  const { code, status } = found;
+  if (status === "unknown") return undefined;
+  if (status === "maintenance") return code === "maintenance" ? "maintenance" : "drained";
+  if (status === "down") return code === "left" ? "left" : "down";
+  return "up";
+}
+
+function previousAtStart(saved: SavedService): Previous {
+  const isGone = saved.goneSinceMs !== undefined;
+  if (saved.isWithdrawn) return isGone ? "retired" : "maintenance";
+  return isGone || saved.outage !== undefined ? "down" : "expected";
+}
+
+/** Whether an operator has taken the service out, so that its absence is not an outage. */
+export function isWithdrawn(previous: Previous): boolean {
+  return previous === "maintenance" || previous === "retired";
+}

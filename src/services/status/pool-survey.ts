@@ -1,0 +1,121 @@
+/** Turns the answers of the load balancers into the health of each service's pools. Pure. */
+
+import {
+  announcedServices,
+  type Balancers,
+  explainEmptyPool,
+  judgeBalancers,
+  type SurveyAnswer,
+} from "../consumers/outages.ts";
+import {
+  describeNote,
+  getsRequests,
+  isEmpty,
+  isFailing,
+  type Pool,
+  showPool,
+  type UnknownConsumer,
+  whyNotTaken,
+} from "../consumers/pools.ts";
+import { type ServiceProvider, servicesOf } from "../instances.ts";
+import type { ObservedService } from "./observed-service.ts";
+
+/** No event reports that a pool has lost its last server, so the balancers are asked this often. */
+export const surveyEveryMs = 10_000;
+
+export interface PoolState {
+  /** "impaired": the pool takes requests, but not with all the servers that it should have. */
+  readonly state: "up" | "impaired" | "down" | "unknown";
+  /** A sentence without its full stop. Empty if the pool is up. */
+  readonly reason: string;
+}
+
+export interface PoolHealth extends PoolState {
+  /** Empty for a balancer that does not answer, and may have any service. */
+  readonly service: string;
+  /** Whether the service had a serving instance at the survey. If that has changed, this entry is outdated. */
+  readonly wasServed: boolean;
+  /** The pool sends requests to an instance whose agent has failed. */
+  readonly hasSilentServer: boolean;
+}
+
+/** The result of the latest survey. */
+export class PoolSurvey {
+  found: Balancers = { pools: [], standby: [], unknown: [], unresponsive: [] };
+  /** Undefined before the first survey. */
+  health: readonly PoolHealth[] | undefined;
+  /** The services that had a serving instance. */
+  served: ReadonlySet<string> = new Set();
+  /** The services of each member's balancers. The tag of a balancer may name none, so its last answer is kept. */
+  private services: ReadonlyMap<string, readonly string[] | undefined> = new Map();
+
+  /** `members` are those from before the question. For `expected`, see `judgeBalancers`. */
+  record(
+    answers: readonly SurveyAnswer[],
+    members: readonly ServiceProvider[],
+    expected: readonly string[] = [],
+  ): this {
+    const instances = members.flatMap(servicesOf);
+    this.served = new Set(instances.flatMap(({ service, serving }) => (serving ? service : [])));
+    this.found = judgeBalancers(answers, members, instances, expected);
+    this.services = new Map(answers.map((answer) => [answer.member, this.findServices(answer, members)]));
+    const entries = [
+      ...this.found.pools.filter(({ service }) => service !== "").map(healthOfPool),
+      ...this.found.unknown.flatMap((note) => this.healthOfUnlisted(note)),
+    ];
+    this.health = entries.map((entry) => ({ ...entry, wasServed: this.served.has(entry.service) }));
+    return this;
+  }
+
+  servicesAt(member: string): readonly string[] {
+    return this.services.get(member) ?? [];
+  }
+
+  /** Whether a service with a pool has lost its last serving instance since the survey, or has one again. */
+  isOutdated(services: readonly ObservedService[]): boolean {
+    const served = new Set(services.flatMap((one) => (one.instances.some(({ serving }) => serving) ? one.name : [])));
+    return this.health?.some(({ service, wasServed }) => wasServed !== served.has(service)) ?? false;
+  }
+
+  private findServices(answer: SurveyAnswer, members: readonly ServiceProvider[]): string[] | undefined {
+    const { member: name, savedTags: tags } = answer;
+    const listed = "readers" in answer ? answer.readers.flatMap(({ pools = [] }) => pools) : [];
+    const last = this.found.unknown.some(({ member }) => member === name) ? this.services.get(name) : undefined;
+    const named = [...announcedServices(name, tags ? [{ name, tags }] : members), ...listed.map((one) => one.service)];
+    if (named.length === 0 && last === undefined) return undefined;
+    return [...new Set([...named, ...(last ?? [])])].filter((service) => service !== "");
+  }
+
+  /** Returns an entry for each service of a balancer that has not listed its pools. */
+  private healthOfUnlisted(note: UnknownConsumer): Omit<PoolHealth, "wasServed">[] {
+    const { reason, state } = stateOfUnlisted(note, this.found);
+    // A plugin that is set up without a way to ask its balancer never knows more than a template does.
+    if (note.kind === "blind" && state === "unknown") return [];
+    const services = this.services.get(note.member);
+    const outlivesPlugin = note.kind === "stranded" && note.code === "plugin-failed";
+    const isKnown = services !== undefined && !outlivesPlugin;
+    return (services ?? [""]).map((service) => {
+      return { service, state: isKnown ? state : "unknown", reason, hasSilentServer: false };
+    });
+  }
+}
+
+export function stateOfPool(pool: Pool): PoolState {
+  if (isEmpty(pool)) return { state: "down", reason: explainEmptyPool(pool) };
+  // A failing server whose instance is down does not impair the pool, because the fault lies with the instance.
+  const failing = pool.servers.filter((one) => isFailing(one) && one.instances.some(({ serving }) => serving));
+  const note = whyNotTaken(pool, failing);
+  return note ? { state: "impaired", reason: `${showPool(pool)} ${note.reason}` } : { state: "up", reason: "" };
+}
+
+/** Returns the state of a balancer that has not listed its pools. */
+export function stateOfUnlisted(note: UnknownConsumer, { unresponsive }: Balancers): PoolState {
+  if (note.kind === "off") return { state: "down", reason: `the member ${describeNote(note)}` };
+  return { state: unresponsive.includes(note) ? "down" : "unknown", reason: describeNote(note) };
+}
+
+function healthOfPool(pool: Pool): Omit<PoolHealth, "wasServed"> {
+  const used = pool.servers.filter(getsRequests).flatMap(({ instances }) => instances);
+  const hasSilentServer = used.some(({ health }) => health === "failed");
+  return { ...stateOfPool(pool), service: pool.service, hasSilentServer };
+}

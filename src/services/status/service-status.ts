@@ -1,0 +1,180 @@
+/**
+ * The one answer to "is this service down?". Pure. It follows a request backwards: instances, pools, URLs. A failure at
+ * one stage makes the later stages fail too, so the first failure is the cause.
+ */
+
+import type { InstanceStanding } from "../../base/cluster/service-instance.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
+import { plural } from "../../base/text/plural.ts";
+import type { ServiceProvider } from "../instances.ts";
+import { isPlaceholder } from "../own/deployed.ts";
+import { remarksOn } from "../view/site-remarks.ts";
+import { describeSightings, judgeSites, type Site } from "../view/sites.ts";
+import { type ObservedInstance, type ObservedService, observeServices } from "./observed-service.ts";
+import type { PoolHealth, PoolState } from "./pool-survey.ts";
+import { type CauseCode, noInstance, type Previous, type ServiceStatus, type Status } from "./status.ts";
+
+const namedMembersMax = 3;
+
+const standings: Partial<Record<InstanceStanding, string>> = {
+  down: "check fails",
+  failed: "agent failed",
+  leaving: "agent leaves",
+  restarting: "agent restarts",
+  silent: "agent is silent",
+};
+
+export interface StatusInputs {
+  /** Undefined if the balancers have not been asked. */
+  readonly pools?: readonly PoolHealth[] | undefined;
+  /** What an `OutageTracker` remembers. Without it, a service that has vanished is not listed. */
+  readonly previous?: ReadonlyMap<string, Previous> | undefined;
+  /** Why the members may not reflect the cluster, as while the agent is away or has not joined. */
+  readonly doubt?: string | undefined;
+  /** Milliseconds since 1970. */
+  readonly nowMs: number;
+}
+
+type Finding = Omit<ServiceStatus, "service">;
+type Pools = StatusInputs["pools"];
+
+/** Returns the status of each service that is not retired, sorted by name. */
+export function serviceStatuses(members: readonly ServiceProvider[], inputs: StatusInputs): ServiceStatus[] {
+  return observeServices(members, inputs.previous?.keys()).flatMap((one) => serviceStatus(one, inputs) ?? []);
+}
+
+/** Returns undefined for a retired service. */
+export function serviceStatus(service: ObservedService, inputs: StatusInputs): ServiceStatus | undefined {
+  const { departed, instances, name } = service;
+  const previous = inputs.previous?.get(name);
+  const pools = inputs.pools?.filter((pool) => pool.service === name || pool.service === "");
+  const found =
+    instances.length === 0
+      ? examineAbsence(departed, previous)
+      : (examineInstances(instances, pools, previous) ?? examinePath(instances, pools, previous, inputs.nowMs));
+  if (found === undefined) return undefined;
+  // Stopping the agent is often a part of maintenance, and must not raise the alerts that maintenance holds back.
+  const doubt = found.status === "maintenance" ? undefined : inputs.doubt;
+  return { service: name, ...(doubt === undefined ? found : finding("unknown", "unreported", doubt)) };
+}
+
+function examineAbsence(departed: readonly ObservedInstance[], previous: Previous | undefined): Finding | undefined {
+  if (previous === "maintenance" || previous === "retired") return undefined;
+  if (departed.length > 0) {
+    const hasLeftInMaintenance = previous === undefined && departed.every(({ pause }) => pause === "maintenance");
+    return hasLeftInMaintenance ? undefined : finding("down", "left", noInstance);
+  }
+  // Pruning the members that have left retires their service.
+  if (previous === "left") return undefined;
+  if (previous === "expected") return finding("unknown", "unreported", "no member has reported it since the start");
+  return finding("down", "vanished", noInstance);
+}
+
+/** Returns undefined if an instance serves. */
+function examineInstances(
+  instances: readonly ObservedInstance[],
+  pools: Pools,
+  previous: Previous | undefined,
+): Finding | undefined {
+  const active = instances.filter(({ pause }) => pause === undefined);
+  if (active.length === 0)
+    return instances.some(({ pause }) => pause === "drained")
+      ? finding("maintenance", "drained", "all instances are drained")
+      : finding("maintenance", "maintenance", "all instances are in maintenance");
+  if (active.some(({ serving }) => serving)) return undefined;
+  const cause = `no instance works (${describeInstances(instances)})`;
+  if (active.every(({ health }) => health === "starting")) return examineStart(previous, cause);
+  if (active.some(({ health }) => health === "failed")) {
+    // Only a balancer knows whether the instances of a failed agent still take requests.
+    const working = pools?.filter(takesRequests) ?? [];
+    if (working.some(({ hasSilentServer }) => hasSilentServer)) return undefined;
+    if (working.some(({ wasServed }) => wasServed)) return finding("unknown", "unreported", unsurveyed);
+  }
+  if (active.some(({ available }) => available)) return finding("down", "weight-zero", cause);
+  return finding("down", active.some(hasFailed) ? "instances-fail" : "leaving", cause);
+}
+
+function examineStart(previous: Previous | undefined, cause: string): Finding {
+  if (previous === "up" || previous === "down") return finding("down", "starting", cause);
+  const wasPlanned = previous === "maintenance" || previous === "drained";
+  return finding(wasPlanned ? "maintenance" : "unknown", "starting", "its instances are starting");
+}
+
+/** Examines the pools and URLs of a service that has a serving instance. */
+function examinePath(
+  instances: readonly ObservedInstance[],
+  surveyed: Pools,
+  previous: Previous | undefined,
+  nowMs: number,
+): Finding {
+  const sites = judgeSites(instances, nowMs).filter(({ isResting }) => !isResting);
+  const pools = currentPools(surveyed);
+  const isUrlWorking = sites.some(({ state }) => state === "works" || state === "partly");
+  const isReached = isUrlWorking || pools.length === 0 || pools.some(takesRequests);
+  const unknownPool = isReached ? undefined : pools.find(({ state }) => state === "unknown");
+  if (!isReached && unknownPool === undefined) return finding("down", "pool-fails", pools[0]!.reason);
+  const down = sites.find(({ state }) => state === "down");
+  if (down) return finding("down", "url-fails", `${down.url} fails (${describeSightings(down, "fails")})`);
+  const missing = lacksReport(instances, sites) ? "its members have not reported yet" : unknownPool?.reason;
+  const flaw = findFlaw(instances, pools, sites);
+  // "degraded" would end an outage, although the missing input may be the one that has caused it.
+  if (missing !== undefined && (flaw === undefined || previous === "down"))
+    return finding("unknown", "unreported", missing);
+  return flaw ?? finding("up", "none", "");
+}
+
+const unsurveyed = "its load balancers have not reported yet";
+
+/** A pool that was empty for lack of instances says nothing about the present, because they are back. */
+function currentPools(pools: Pools): readonly PoolState[] {
+  const unknown = { state: "unknown", reason: unsurveyed } as const;
+  return pools?.map((pool) => (pool.state === "down" && !pool.wasServed ? unknown : pool)) ?? [unknown];
+}
+
+/** Whether the result of a URL is missing. An outdated list may lack a URL, and a failed agent requests none. */
+function lacksReport(instances: readonly ObservedInstance[], sites: readonly Site[]): boolean {
+  const serving = instances.filter((one) => one.serving);
+  const requested = new Set(sites.map(({ url }) => url));
+  return (
+    sites.some(({ state }) => state === "unknown") ||
+    serving.some(({ url }) => url !== undefined && !requested.has(url)) ||
+    (serving.length > 0 && serving.every(({ outdated }) => outdated))
+  );
+}
+
+function findFlaw(
+  instances: readonly ObservedInstance[],
+  pools: readonly PoolState[],
+  sites: readonly Site[],
+): Finding | undefined {
+  const failing = instances.filter((one) => hasFailed(one) && one.pause === undefined);
+  if (failing.length > 0) {
+    const share = `${failing.length} of ${plural(instances.length, "instance")}`;
+    const verb = failing.length === 1 ? "fails" : "fail";
+    return finding("degraded", "instances-fail", `${share} ${verb} (${describeInstances(failing)})`);
+  }
+  const pool = pools.find(({ state }) => state === "down") ?? pools.find(({ state }) => state === "impaired");
+  if (pool) return finding("degraded", "pool-fails", pool.reason);
+  const expiring = sites.flatMap(remarksOn).find(({ kind }) => kind === "expiring");
+  return expiring && finding("degraded", "certificate-expiring", expiring.text);
+}
+
+function finding(status: Status, code: CauseCode, cause: string): Finding {
+  return { status, code, cause };
+}
+
+function hasFailed({ health }: ObservedInstance): boolean {
+  return health === "down" || health === "failed";
+}
+
+function takesRequests({ state }: PoolState): boolean {
+  return state === "up" || state === "impaired";
+}
+
+/** Returns a text such as "check fails on web-1, agent failed on web-2" */
+function describeInstances(instances: readonly ObservedInstance[]): string {
+  const standingOf = (one: ObservedInstance) =>
+    one.why === "down" && isPlaceholder(one) ? "none runs" : (standings[one.why] ?? one.why);
+  const sorted = instances.toSorted((one, other) => (one.node < other.node ? -1 : Number(one.node > other.node)));
+  return listAbridged([...new Set(sorted.map((one) => `${standingOf(one)} on ${one.node}`))], namedMembersMax);
+}

@@ -4,12 +4,12 @@ import { execSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { operationSteps, readSteps } from "../support/pages/production-guide.ts";
+import { alertSteps, operationSteps, readSteps } from "../support/pages/production-guide.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Machines, quote } from "./machines.ts";
 
-const steps = readSteps(readFileSync("docs/guides/FIRST-SERVER.md", "utf8"));
+const steps = [...readSteps(readFileSync("docs/guides/FIRST-SERVER.md", "utf8")), alertSteps[0]!];
 const stepsOf = (section: RegExp) => steps.filter((step) => section.test(step.section));
 /** This command runs in the real clone. */
 const build = "npm run package:deb";
@@ -240,7 +240,7 @@ test("one command sets up alerts, which can be sent with hardened.conf", async (
   const receiver = `require("http").createServer((request, response) =>
     request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
   await run("web-1", `systemd-run node -e ${quote(receiver)}`);
-  await follow(stepsOf(/^Be told/));
+  await follow(stepsOf(/^Send outage/));
   await until("web-1", "serf plugin webhook test");
   expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
 });

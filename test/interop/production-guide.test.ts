@@ -195,7 +195,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   });
 
   test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
-    await follow(stepsOf(/^Get alerts/));
+    await follow(stepsOf(/^Use Prometheus/));
     await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
     expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
     expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);

@@ -13,8 +13,13 @@ const page = readFileSync(new URL("../../../docs/guides/PRODUCTION.md", import.m
 
 const operation = readFileSync(new URL("../../../docs/guides/OPERATION.md", import.meta.url), "utf8");
 
-/** The sections of Daily operation that change a machine. They name the machines of the production guide. */
-export const operationSteps = readSteps(operation.slice(operation.indexOf("## Get alerts")));
+export const alertSteps = readSteps(readFileSync(new URL("../../../docs/guides/ALERTS.md", import.meta.url), "utf8"));
+
+/** The sections of Alerts and Daily operation that name the machines of the production guide. */
+export const operationSteps = [
+  ...alertSteps.filter(({ section }) => section === "Use Prometheus"),
+  ...readSteps(operation.slice(operation.indexOf("## Change the key"))),
+];
 export const guideSteps = [...readSteps(page), ...operationSteps];
 
 export function readSteps(guide: string): readonly GuideStep[] {

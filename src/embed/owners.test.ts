@@ -25,6 +25,11 @@ test("members own about equal shares of the keys, and only the keys of a failed 
   expect(moved).toEqual(before.filter((owner) => owner === "node-7"));
 });
 
+test.each(["leaving", "left", "failed"])("a member with the status %s owns no key", (status) => {
+  const alive = { name: "b", status: "alive" };
+  expect(ownersOf("key", [{ name: "a", status }, alive], 2)).toEqual([alive]);
+});
+
 test("a key has no owner without members, and wrong arguments are refused", () => {
   expect(ownersOf("a", [], 2)).toEqual([]);
   expect(() => ownersOf("a", names, 1.5)).toThrow("count must be an integer");

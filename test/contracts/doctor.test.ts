@@ -64,6 +64,19 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     });
   });
 
+  test.each([
+    ["demands a key", {}, true],
+    ["accepts unencrypted messages", { verifyIncoming: false }, false],
+    ["has no key", { encryptKey: "" }, false],
+  ])("only a member that demands a key sends the messages of its plugins: it %s", async (_, options, isSent) => {
+    const { b, rpc } = await startPair(options, options);
+    const failed = { instance: "chat", plugin: "webhook", state: "failed", problem: "a secret" };
+    Object.assign(b, { plugins: { perform: async () => ({ plugins: [failed] }) } });
+    const { findings } = await expectFinding(rpc, "plugin-failed", ["b"], "chat (failed)");
+    Object.assign(b, { plugins: undefined });
+    expect(JSON.stringify(findings).includes("a secret")).toBe(isSent);
+  });
+
   test("serf doctor colours its headings on a terminal, and prints no control codes from tags", async () => {
     const { rpcAddress } = await start("a", { tags: { "serf.maint": "\x1b[2J" } });
     const screen = { write: vi.fn(), onKey: vi.fn() };

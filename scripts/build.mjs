@@ -107,7 +107,7 @@ const lateModules = {
   re2js: 'export const RE2JS = { compile: (expression) => require("./serf-re2js.cjs").RE2JS.compile(expression) };',
 };
 /** The command only needs this module for a remote agent, because the executable has its own sockets. */
-const lateModulesOfCommand = { "node:net": forwardCalls("node:net", ["connect"]) };
+const lateModulesOfCommand = { "node:net": forwardCalls("node:net", ["connect", "isIP"]) };
 
 /** Puts the built page of the dashboard in the place of the module that builds it. */
 const builtPage = {

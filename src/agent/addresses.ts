@@ -1,8 +1,8 @@
-import { promises as dns } from "node:dns";
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { isAnyAddress } from "../host/network/advertised-address.ts";
 import { chooseInterfaceAddress } from "../host/network/interface-address.ts";
+import { lookUpIpv4First } from "../host/network/lookup.ts";
 import { chooseFirstAddress } from "../host/network/machine-addresses.ts";
 import type { AddressSource } from "../host/network/movable-node.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
@@ -79,8 +79,7 @@ async function resolveAddress(text: string, what: string): Promise<Endpoint> {
 
 async function lookUp(host: string, what: string): Promise<string> {
   try {
-    const { address } = await dns.lookup(host, { verbatim: false });
-    return address;
+    return (await lookUpIpv4First(host))[0]!.address;
   } catch (error) {
     throw new SerfError("INVALID_ADDRESS", `${what}: lookup ${host}: no such host`, { cause: error });
   }

@@ -5,6 +5,7 @@ import { isIP } from "node:net";
 import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
 import { plural } from "../base/text/plural.ts";
 import type { HttpRequest } from "../host/network/http-request.ts";
+import { lookup } from "../host/network/lookup.ts";
 import type { CheckOptions } from "./options.ts";
 import {
   type Finding,
@@ -78,6 +79,7 @@ async function probeCertificate(
   const socket = connectSecure({
     host,
     port,
+    lookup,
     rejectUnauthorized: false,
     // TLS does not allow an address as a server name.
     ...(isIP(servername) === 0 && { servername }),

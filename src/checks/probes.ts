@@ -12,6 +12,7 @@ import { messageOf } from "../base/errors.ts";
 import { OutputTail } from "../base/limits/output-tail.ts";
 import type { ProcessResult, RunOptions } from "../base/program-options.ts";
 import { dropBody, type HttpRequest, readHttp } from "../host/network/http-request.ts";
+import { lookup } from "../host/network/lookup.ts";
 import { setTimeLimit } from "../host/time-limit.ts";
 import type { CheckedAddress } from "./targets.ts";
 
@@ -137,7 +138,7 @@ export async function probeCommand(
 }
 
 export async function probeTcp({ host, port }: CheckedAddress, timeoutMs: number): Promise<Finding> {
-  await opened(connect({ host, port }), "connect", timeoutMs, () => undefined);
+  await opened(connect({ host, port, lookup }), "connect", timeoutMs, () => undefined);
   return passed("connected");
 }
 

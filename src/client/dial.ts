@@ -1,4 +1,4 @@
-import { connect, type Socket } from "node:net";
+import { connect, type LookupFunction, type Socket } from "node:net";
 import { formatEndpoint } from "../base/address.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import { dialFailureText, dialTimeoutText } from "../base/go/dial-failure.ts";
@@ -24,10 +24,17 @@ export function dial(address: string, timeoutMs: number): Promise<Socket> {
   });
 }
 
+/** Imported on demand, so that a command starts without the modules for DNS. */
+const lookup: LookupFunction = (name, options, done) =>
+  void import("../host/network/lookup.ts").then(
+    (module) => module.lookup(name, options, done),
+    (error) => done(error, []),
+  );
+
 function open(target: RpcAddress): Socket {
   if (target.kind === "unix") return connect({ path: target.path });
   const { host, port } = target;
-  return connect({ host: host === "" ? "localhost" : host, port, noDelay: true, keepAlive: true });
+  return connect({ host: host === "" ? "localhost" : host, port, lookup, noDelay: true, keepAlive: true });
 }
 
 function parse(address: string): RpcAddress {

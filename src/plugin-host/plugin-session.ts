@@ -1,4 +1,5 @@
 import { messageOf, SerfError, unreachable } from "../base/errors.ts";
+import { lookUpName } from "../host/network/lookup.ts";
 import type { Programs } from "../host/processes/programs.ts";
 import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts";
 import type { PluginNotice, PluginOccurrence, RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
@@ -251,6 +252,8 @@ export class PluginSession {
       case "read-instances":
         await services.followInstances();
         return this.deps.members().filter(({ inPools }) => inPools !== undefined);
+      case "look-up":
+        return lookUpName(request.input.name, request.input.hints);
       case "rivals":
         return this.deps.rivals();
       case "use":

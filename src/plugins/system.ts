@@ -3,6 +3,7 @@
 export { replaceFile } from "../host/files/replace-file.ts";
 export { forEachLimited } from "../host/for-each-limited.ts";
 export { requestHttp } from "../host/network/http-request.ts";
+export { delegateLookups, lookUpName } from "../host/network/lookup.ts";
 export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";
 export { LineReader } from "../host/processes/line-reader.ts";

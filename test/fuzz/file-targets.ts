@@ -16,6 +16,7 @@ import { decodeText } from "../../src/base/text/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { readOutput } from "../../src/dashboard/page/output.ts";
+import { parseAhosts } from "../../src/host/network/getent.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
@@ -126,6 +127,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: ['proxy_read_timeout "1m 30s"; location /a { if ($b) { return 200 "\\"}"; } }'].map(utf8Encode),
     decode: (input) => outerDirectivesIn(utf8Decode(input)).map(({ words }) => timeMsOf(words[1] ?? "")),
     isRefusal: (result) => (result as readonly number[]).length === 0,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  getent: {
+    ...shortText,
+    seeds: ["fe80::1%2       STREAM shop.example\n192.0.2.1       DGRAM  \n"].map(utf8Encode),
+    decode: (input) => parseAhosts(utf8Decode(input)),
+    isRefusal: (result) => (result as readonly object[]).length === 0,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   sites: {

@@ -168,6 +168,13 @@ describe("source code conventions", () => {
     expect(renaming.map(({ path }) => path)).toEqual(["src/host/files/replace-file.ts"]);
   });
 
+  test("only src/host/network/lookup.ts calls Node's dns.lookup", () => {
+    const calling = production.filter(({ code }) =>
+      /\b(dns|promises)\.lookup\b|\blookup\b.* from "node:dns/.test(code),
+    );
+    expect(calling.map(({ path }) => path)).toEqual(["src/host/network/lookup.ts"]);
+  });
+
   test("no source or test file exceeds its line limit", () => {
     const wrong: string[] = [];
     for (const source of [...sources, ...listSources("test")]) {

@@ -1,5 +1,6 @@
-import { promises as dns, type LookupAddress } from "node:dns";
+import type { LookupAddress } from "node:dns";
 import { isIP } from "node:net";
+import { lookUpIpv4First } from "../../host/network/lookup.ts";
 
 /** Options that only tests set. */
 export interface CollectorHostOptions {
@@ -20,7 +21,7 @@ export class CollectorHost {
   private lookingUp: Promise<void> | undefined;
   private lookedUpAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(name: string, { lookup = lookUp, lookupPeriodMs = 10_000 }: CollectorHostOptions = {}) {
+  constructor(name: string, { lookup = lookUpIpv4First, lookupPeriodMs = 10_000 }: CollectorHostOptions = {}) {
     this.name = name;
     this.lookup = lookup;
     this.lookupPeriodMs = lookupPeriodMs;
@@ -54,8 +55,4 @@ export class CollectorHost {
       this.lookingUp = undefined;
     }
   }
-}
-
-function lookUp(name: string): Promise<readonly LookupAddress[]> {
-  return dns.lookup(name, { all: true, verbatim: false });
 }

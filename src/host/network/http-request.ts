@@ -10,6 +10,7 @@ import { type ConnectionOptions, connect as connectSecure } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { messageOf } from "../../base/errors.ts";
 import { setTimeLimit } from "../time-limit.ts";
+import { lookup } from "./lookup.ts";
 import { chooseProxy } from "./proxy-choice.ts";
 
 export interface HttpRequest {
@@ -42,6 +43,9 @@ export interface HttpAnswer {
   /** At most `bodyBytesMax` bytes. */
   readonly body: Buffer;
 }
+
+/** The limit of Chrome for the headers of an answer. Node's default of 16 KiB would fail sites that work in browsers. */
+export const headerBytesMax = 256 * 1024;
 
 /** How long to read an unwanted body before closing the connection, so that the server can finish sending. */
 const leftoverMsMax = 1000;
@@ -80,14 +84,22 @@ export async function readHttp<T>(
 }
 
 async function send(wanted: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
-  const { method = "GET", body, tls, lookup, isDirect = false } = wanted;
+  const { method = "GET", body, tls, isDirect = false } = wanted;
   const headers = Object.fromEntries(
     Object.entries(wanted.headers ?? {}).map(([name, value]) => [name, value.trim()] as const),
   );
   const url = new URL(wanted.url);
   const proxy = isDirect ? undefined : chooseProxy(url, process.env);
-  const options = { ...urlToHttpOptions(url), agent: false, method, headers, signal } as const;
-  if (proxy === undefined) return exchange({ ...options, ...tls, lookup }, body);
+  const options = {
+    ...urlToHttpOptions(url),
+    agent: false,
+    method,
+    headers,
+    signal,
+    lookup,
+    maxHeaderSize: headerBytesMax,
+  } as const;
+  if (proxy === undefined) return exchange({ ...options, ...tls, lookup: wanted.lookup ?? lookup }, body);
   if (url.protocol === "https:") {
     const { agent: _, ...rest } = options;
     const socket = await openTunnel(proxy, url, signal);
@@ -121,6 +133,7 @@ function openTunnel(proxy: URL, { hostname, port }: URL, signal: AbortSignal): P
     path,
     headers,
     signal,
+    lookup,
   } as const;
   return new Promise((resolve, reject) => {
     const request = proxy.protocol === "https:" ? sendSecure(connecting) : sendPlain(connecting);

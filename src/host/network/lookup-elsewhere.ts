@@ -1,7 +1,8 @@
 /** Resolves a name for a request that must not reach this machine's loopback, or a link-local metadata service. */
 
-import { lookup, resolve4, resolve6 } from "node:dns/promises";
+import { resolve4, resolve6 } from "node:dns/promises";
 import { BlockList, isIP, type LookupFunction } from "node:net";
+import { lookUpName, toLookupFunction } from "./lookup.ts";
 
 export const ownMachineCode = "OWN_MACHINE";
 
@@ -12,7 +13,7 @@ interface Resolver {
 }
 
 const resolverOfSystem: Resolver = {
-  inSystem: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
+  inSystem: async (name) => (await lookUpName(name)).map(({ address }) => address),
   inDns: async (name) => (await Promise.all([resolve4, resolve6].map((ask) => ask(name).catch(() => [])))).flat(),
 };
 
@@ -46,9 +47,5 @@ export function lookupElsewhere({ inDns, inSystem }: Resolver = resolverOfSystem
     if (found.length === 0) throw Object.assign(new Error(`${name} is on this machine`), { code: ownMachineCode });
     return found.map((address) => ({ address, family: isIP(address) }));
   };
-  return (name, { all }, done) =>
-    void find(name).then(
-      (found) => (all ? done(null, found) : done(null, found[0]!.address, found[0]!.family)),
-      (error) => done(error, []),
-    );
+  return toLookupFunction(find);
 }

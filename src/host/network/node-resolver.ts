@@ -2,6 +2,7 @@ import { promises as dns, type SrvRecord } from "node:dns";
 import { isIP } from "node:net";
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { Resolver } from "../../base/host.ts";
+import { lookUpIpv4First } from "./lookup.ts";
 
 export interface NodeResolverOptions {
   /** The time limit of a lookup. Default: 10 s. */
@@ -91,9 +92,7 @@ export class NodeResolver implements Resolver {
       const addresses = await this.askNameServers(hostName);
       if (addresses.length > 0) return addresses;
     }
-    const found = await dns.lookup(hostName, { all: true });
-    const ipv4First = found.sort((a, b) => a.family - b.family);
-    return ipv4First.map(({ address }) => address);
+    return (await lookUpIpv4First(hostName)).map(({ address }) => address);
   }
 
   /** Uses at most half of the time limit, so that a name in /etc/hosts is found even if no name server is reachable. */

@@ -8,7 +8,7 @@ import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options/options.ts";
 import { noSources, withPlugin } from "../../services/own/sources.ts";
 import type { PluginMember, PluginQueryOptions, PluginServiceOptions, ProcessResult } from "../plugin.ts";
-import { Programs } from "../system.ts";
+import { lookUpName, Programs } from "../system.ts";
 import type { BenchMember, PluginBenchOptions } from "./bench-options.ts";
 import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "./link.ts";
 import type { PluginRuntime } from "./runtime.ts";
@@ -116,6 +116,8 @@ export class BenchAgent implements PluginLink {
         return this.startProgram(request.input);
       case "signal-process":
         return this.programs.signal(request.input.id, request.input.signal);
+      case "look-up":
+        return lookUpName(request.input.name, request.input.hints);
       case "connect":
         return this.connect(request.input);
       case "set-instances": {

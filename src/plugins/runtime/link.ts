@@ -51,6 +51,10 @@ export interface PluginRequests {
     readonly input: { readonly address: string; readonly port: number; readonly timeoutMs: number };
     readonly output: "accepted" | "refused" | "silent";
   };
+  readonly "look-up": {
+    readonly input: { readonly name: string; readonly hints: number };
+    readonly output: readonly { readonly address: string; readonly family: number }[];
+  };
   readonly rivals: {
     readonly input: undefined;
     readonly output: readonly { readonly name: string; readonly options: object }[];

@@ -3,7 +3,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/errors.ts";
 import { realTimers } from "../runtime/scheduler.ts";
-import { LineReader } from "../system.ts";
+import { delegateLookups, LineReader } from "../system.ts";
 import type { FromThread, ThreadSetup, ToThread } from "./messages.ts";
 import { PluginThread } from "./plugin-thread.ts";
 
@@ -15,6 +15,7 @@ const thread = new PluginThread(
   realTimers,
 );
 redirectOutput((line) => thread.log(line));
+delegateLookups((name, hints) => thread.link.request("look-up", { name, hints }));
 // An uncaught error at any time is a failure of the plugin. Report it while the thread can still send messages.
 process.on("uncaughtException", (error) => thread.fail(error));
 process.on("unhandledRejection", (error) => thread.fail(error));

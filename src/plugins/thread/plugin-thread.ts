@@ -10,10 +10,10 @@ import { type FromThread, plainError, type ThreadSetup, type ToThread } from "./
 
 /** Handles the agent's messages in the plugin's thread. */
 export class PluginThread {
+  readonly link: AgentLink;
   private readonly setup: ThreadSetup;
   private readonly post: (message: FromThread) => void;
   private readonly timers: TimerSource;
-  private readonly link: AgentLink;
   private loaded: { readonly plugin: Plugin; readonly options: ResolvedOptions<OptionDeclarations> } | undefined;
   private runtime: PluginRuntime | undefined;
 

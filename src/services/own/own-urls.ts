@@ -3,8 +3,8 @@
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
 import type { Host } from "../../base/host.ts";
+import { awaitTurn } from "../../host/turns.ts";
 import type { Declaration } from "./declaration.ts";
-import { awaitTurn } from "./turns.ts";
 import { failureMsMin, requestMsMax, retryMs, UrlWatch } from "./url-watch.ts";
 
 /** No URL failure counts for this long after the start, because the balancer and the instances may still be booting. */

@@ -2,8 +2,8 @@ import type { RunOptions } from "../../base/program-options.ts";
 import type { Finding } from "../../checks/probes.ts";
 import { Programs } from "../../host/processes/programs.ts";
 import { system } from "../../host/system.ts";
+import { awaitTurn } from "../../host/turns.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
-import { awaitTurn } from "./turns.ts";
 
 /** Checks an instance at its announced address, so that a server that listens only on loopback counts as down. */
 export async function probeInstance(

@@ -1,0 +1,53 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { type LookupSources, queueLookups } from "./lookup.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const found = [{ address: "192.0.2.1", family: 4 }];
+
+/** Names that begin with "silent" fail after ten seconds. */
+async function answer(name: string) {
+  if (!name.startsWith("silent")) return found;
+  await new Promise((resolve) => setTimeout(resolve, 10_000));
+  throw new Error("no answer");
+}
+
+function setUp({ inProcess = answer, inThread = answer }: Partial<LookupSources> = {}) {
+  const sources = { inProcess: vi.fn(inProcess), inThread: vi.fn(inThread) };
+  const find = queueLookups(sources);
+  return {
+    askedOf: (source: keyof LookupSources) => sources[source].mock.calls.map(([name]) => name),
+    /** Resolves to the names that are found within that time. */
+    foundWithin: async (ms: number, ...names: string[]) => {
+      const answered: string[] = [];
+      void Promise.allSettled(names.map((name) => find(name, 0).then(() => answered.push(name))));
+      await vi.advanceTimersByTimeAsync(ms);
+      return answered;
+    },
+  };
+}
+
+test("names that are answered in time start no process", async () => {
+  const { askedOf, foundWithin } = setUp();
+  expect([await foundWithin(1_000, "a", "b", "c"), askedOf("inProcess")]).toEqual([["a", "b", "c"], []]);
+});
+
+test("silent names take only one thread, and other names pass them until that thread is free again", async () => {
+  const { askedOf, foundWithin } = setUp();
+  expect(await foundWithin(100, "silent-1", "silent-2", "silent-3", "a")).toEqual(["a"]);
+  expect(await foundWithin(0, "b")).toEqual(["b"]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect([await foundWithin(0, "c"), askedOf("inThread")]).toEqual([["c"], ["silent-1", "c"]]);
+});
+
+test("a name is found while other code occupies all threads", async () => {
+  expect(await setUp({ inThread: () => answer("silent") }).foundWithin(100, "a")).toEqual(["a"]);
+});
+
+test("without a process, each name goes to a thread once", async () => {
+  const { askedOf, foundWithin } = setUp({ inProcess: async () => undefined });
+  expect(await foundWithin(100, "silent", "a")).toEqual(["a"]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(askedOf("inThread")).toEqual(["silent", "a"]);
+});

@@ -3,10 +3,12 @@
  * that the server sent.
  */
 
+import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { UrlResult } from "../base/cluster/service-instance.ts";
+import { headerBytesMax } from "../host/network/http-request.ts";
 import { isOwnMachine, lookupElsewhere, ownMachineCode } from "../host/network/lookup-elsewhere.ts";
 import { probeHttp } from "./probes.ts";
 
@@ -17,6 +19,7 @@ export interface VisitOptions {
   readonly isGuarded: boolean;
 }
 
+const followedStatuses = [301, 302, 303, 307, 308];
 const localAddress = "a label may not lead to a loopback or link-local address";
 const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
   [new RegExp(`^${ownMachineCode}$`), localAddress],
@@ -29,8 +32,11 @@ const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
   [/^CERT_HAS_EXPIRED$/, "the certificate has expired"],
   [/^CERT_NOT_YET_VALID$/, "the certificate is not valid yet"],
   [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "the certificate is for another name"],
+  // The server has sent only its own certificate. The client cannot know whether a public authority is behind it.
+  [/^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/, "an intermediate certificate is missing, or the CA is unknown"],
   [/SELF_SIGNED|^UNABLE_TO_|^CERT_|^INVALID_CA$/, "the certificate is not trusted (see NODE_EXTRA_CA_CERTS)"],
   [/^(EPROTO$|ERR_SSL_)/, "the TLS handshake has failed"],
+  [/^HPE_HEADER_OVERFLOW$/, `the headers are larger than ${headerBytesMax / 1024} KiB`],
   [/^HPE_/, "the answer is not HTTP"],
 ];
 
@@ -42,18 +48,32 @@ export async function visitUrl(url: string, { isGuarded, signal, timeoutMs }: Vi
   const lookup = isGuarded && { lookup: lookupElsewhere() };
   const request = { url, signal, timeoutMs, tls: { rejectUnauthorized: true }, ...lookup };
   let status = 0;
+  let isLoop = false;
   let seen: Pick<UrlResult, "certificate"> = {};
   try {
-    const { level } = await probeHttp(request, "200-399", "", ({ socket, statusCode }) => {
+    const { level } = await probeHttp(request, "200-399", "", ({ headers, socket, statusCode }) => {
       status = statusCode!;
+      isLoop = isRedirectLoop(url, status, headers);
       if (socket instanceof TLSSocket) seen = certificateOf(socket);
     });
+    if (isLoop) return { state: "fails", answer: `HTTP ${status}, a redirect to itself`, ...seen };
     const state = level === "failed" ? "fails" : status >= 300 ? "redirects" : "works";
     return { state, answer: `HTTP ${status}`, ...seen };
   } catch (error) {
     const answer = status === 0 ? kindOf(error as Error, timeoutMs) : `HTTP ${status}, but the body breaks off`;
     return { state: "fails", answer, ...seen };
   }
+}
+
+/** Whether a browser would repeat the same request for ever. With a new cookie, it can get another answer. */
+function isRedirectLoop(
+  url: string,
+  status: number,
+  { location, "set-cookie": cookies }: IncomingHttpHeaders,
+): boolean {
+  if (!followedStatuses.includes(status) || cookies || !location || !URL.canParse(location, url)) return false;
+  const withoutFragment = ({ href }: URL) => href.split("#")[0];
+  return withoutFragment(new URL(location, url)) === withoutFragment(new URL(url));
 }
 
 function certificateOf(socket: TLSSocket): Pick<UrlResult, "certificate"> {

@@ -26,16 +26,19 @@ export function decodeVisits({ Urls }: RunRecord): UrlVisit[] | undefined {
 }
 
 /**
- * Returns why the deploy cannot continue, or undefined. `visits` has the URLs that worked before the deploy. `isFinal`
+ * Returns why the deploy cannot continue, or undefined. `visits` has the URLs that worked before the deploy. `isFailing`
  * is true if a URL fails now, and false if a result is missing, because that result may still arrive.
  */
 export function judgeFormerUrls(
   visits: readonly UrlVisit[],
   advice: string,
-): { reason: string; isFinal: boolean } | undefined {
+): { reason: string; isFailing: boolean } | undefined {
   const failed = visits.find(({ result }) => result?.state === "fails");
   if (failed)
-    return { reason: `${failed.url} worked before, and now fails: ${failed.result!.answer}. ${advice}`, isFinal: true };
+    return {
+      reason: `${failed.url} worked before, and now fails: ${failed.result!.answer}. ${advice}`,
+      isFailing: true,
+    };
   const open = visits.find(({ result }) => result === undefined);
-  return open && { reason: `there is no result for ${open.url}`, isFinal: false };
+  return open && { reason: `there is no result for ${open.url}`, isFailing: false };
 }

@@ -27,9 +27,30 @@ async function startSite(answer: RequestListener = (_, response) => response.end
   return site;
 }
 
+function answerWith(status: number, headers: Record<string, string> = {}): RequestListener {
+  return (_, response) => response.writeHead(status, headers).end();
+}
+
 test.each([
   ["works: HTTP 204", (_, response) => response.writeHead(204).end()],
   ["redirects: HTTP 308", (_, response) => response.writeHead(308, { Location: "/secret" }).end()],
+  ["fails: HTTP 301, a redirect to itself", answerWith(301, { Location: "/#secret" })],
+  [
+    "fails: HTTP 307, a redirect to itself",
+    ({ headers }, response) => response.writeHead(307, { Location: `HTTP://${headers.host}` }).end(),
+  ],
+  [
+    "redirects: HTTP 301",
+    ({ headers }, response) => response.writeHead(301, { Location: `https://${headers.host}/` }).end(),
+  ],
+  ["redirects: HTTP 302", answerWith(302, { Location: "/", "Set-Cookie": "seen=1" })],
+  ["redirects: HTTP 303", answerWith(303, { Location: "/?language=en" })],
+  ["redirects: HTTP 307", answerWith(307, { Location: "http://[" })],
+  ["works: HTTP 201", answerWith(201, { Location: "/" })],
+  ["works: HTTP 200", answerWith(200, { Link: "a".repeat(20_000) })],
+  ["fails: the headers are larger than 256 KiB", answerWith(200, { Link: "a".repeat(300_000) })],
+  ["fails: HTTP 400", answerWith(400)],
+  ["fails: HTTP 404", answerWith(404)],
   ["fails: HTTP 500", (_, response) => response.writeHead(500, "secret").end("secret")],
   ["fails: the connection was closed", ({ socket }) => socket.destroy()],
   ["fails: the answer is not HTTP", ({ socket }) => socket.end("secret\r\n\r\n")],
@@ -143,7 +164,8 @@ test("a deploy has a program request its URL anew, and fails if that has stopped
   const node = await createSerf({ agent: `127.0.0.1:${agents[0]!.bound.port}`, services });
   onTestFinished(() => node.shutdown());
   await expect.poll(() => client.services("shop")).toMatchObject([{ health: "up" }]);
-  const deploy = (version: string) => client.deploy("shop", version, { handler: "job", drainMs: 0 });
+  const deploy = (version: string) =>
+    client.deploy("shop", version, { handler: "job", drainMs: 0, healthTimeoutMs: 10_000 });
   expect(await deploy("1")).toMatchObject({ ok: true, urls: [{ state: "works", answers: { "web-1": "HTTP 200" } }] });
   const reason = expect.stringContaining(`its checks pass, but ${site.url} worked before, and now fails: HTTP 500`);
   expect((await deploy("bad")).results).toMatchObject([{ status: "failed", reason }]);

@@ -98,7 +98,9 @@ async function startSite({ expect, onTestFinished }: Context, size: number, star
   };
 }
 
-const wayBack = /To go back:\n {2}serf deploy \S+ shop 1\n/;
+/** Ends the wait for a broken URL after the first series of requests. */
+const shortWait = "-health-timeout=10s";
+const wayBack = /To go back:\n {2}serf deploy (-\S+ )+shop 1\n/;
 
 describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", () => {
   test("a cutover goes back if the URL fails when the old instance is drained", async (context) => {
@@ -122,7 +124,7 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
   test("a proxy that still knows only the old instance fails the deploy, and the way back works", async (context) => {
     const { deploy, proxy, url } = await startSite(context, 1, true);
     proxy.only = "1";
-    const { code, stderr, stdout } = await deploy("2");
+    const { code, stderr, stdout } = await deploy("2", shortWait);
     context.expect([code, stderr.includes("Checked")]).toEqual([1, false]);
     context
       .expect(stdout)
@@ -133,14 +135,24 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     context.expect((await deploy("1")).code).toBe(0);
   });
 
+  test("a deploy in place waits for a proxy that takes the new version only after its first requests", async (context) => {
+    const { client, proxy } = await startSite(context, 1, false);
+    proxy.only = "1";
+    const onNotice = (notice: object) => {
+      if (JSON.stringify(notice).includes("now fails: HTTP 502")) proxy.only = "2";
+    };
+    const report = await client.deploy("shop", "2", { drainMs: 0, onNotice });
+    context.expect(report).toMatchObject({ ok: true, urls: [{ state: "works" }] });
+  });
+
   test("the deploy stops at the member that breaks the URL, also when it is repeated after a restart", async (context) => {
     const { expect } = context;
     const { client, deploy, order, restart } = await startSite(context, 2, false);
-    expect((await deploy("bad")).code).toBe(1);
+    expect((await deploy("bad", shortWait)).code).toBe(1);
     const [broken] = order().split(" ");
     await restart(Number(broken!.slice(-1)) - 1);
     await expect.poll(() => client.services("shop")).toMatchObject([{ health: "up" }, { health: "up" }]);
-    expect([(await deploy("bad")).code, order()]).toEqual([1, `${broken} bad, ${broken} bad`]);
+    expect([(await deploy("bad", shortWait)).code, order()]).toEqual([1, `${broken} bad, ${broken} bad`]);
     expect([(await deploy("2")).code, order().split(" 2").length - 1]).toEqual([0, 2]);
   });
 
@@ -188,25 +200,31 @@ test("a certificate must be trusted and for its name, and one that expires soon 
       sandbox,
       createSecureServer({ key, cert }, (_, response) => response.end()),
     );
-    return `-service=${JSON.stringify({ name, port, url: `https://127.0.0.1:${port}/`, check: { tcp: String(port) } })}`;
+    const url = `https://127.0.0.1:${port}/${name}`;
+    return `-service=${JSON.stringify({ name: "shop", id: name, port, url, check: { tcp: String(port) } })}`;
   };
   const [ours, issued] = ["-addext subjectAltName=IP:127.0.0.1", "-days 90 -CA ca.pem -CAkey ca.key"];
   await serve("ca", "-days 100");
   const services = [await serve("shop", `${issued} ${ours}`), await serve("named", issued), await serve("own", ours)];
+  await serve("middle", issued);
+  services.push(await serve("bare", `-CA middle.pem -CAkey middle.key ${ours}`));
   const env = { NODE_EXTRA_CA_CERTS: `${folder}/ca.pem`, NODE_TLS_REJECT_UNAUTHORIZED: "0" };
   const args = [...services, "-event-handler=run:deploy=true"];
   const agent = await sandbox.startAgent({ kind: "ours", name: "web-1", args, env });
   const client = await connectSerf({ address: agent.rpcAddress });
   sandbox.onClose(async () => client.close());
-  await expect.poll(async () => (await client.services()).map(({ health }) => health)).toEqual(["up", "up", "up"]);
-  const answerOf = async (service: string) =>
-    (await client.deploy(service, "1", { drainMs: 0 })).urls![0]!.answers["web-1"];
-  expect([await answerOf("shop"), await answerOf("named"), await answerOf("own")]).toEqual([
+  await expect
+    .poll(async () => (await client.services()).map(({ health }) => health))
+    .toEqual(["up", "up", "up", "up"]);
+  const { urls = [] } = await client.deploy("shop", "1", { drainMs: 0 });
+  const answerOf = (name: string) => urls.find(({ url }) => url.endsWith(name))?.answers["web-1"];
+  expect(["shop", "named", "own", "bare"].map(answerOf)).toEqual([
     "HTTP 200",
     "the certificate is for another name",
     "the certificate is not trusted (see NODE_EXTRA_CA_CERTS)",
+    "an intermediate certificate is missing, or the CA is unknown",
   ]);
-  const instances = await client.services("shop");
+  const instances = (await client.services("shop")).filter(({ id }) => id === "shop");
   const isExpiringAfter = (days: number) =>
     judgeSites(instances, Date.now() + days * dayMs)[0]!.certificate!.isExpiring;
   expect([isExpiringAfter(75), isExpiringAfter(77)]).toEqual([false, true]);

@@ -101,7 +101,7 @@ describe.skipIf(isTooOld)(`a rollback to release ${version}`, () => {
       await machine.run("register", JSON.stringify(instance));
     await machine.ask("wait", "-service=shop");
     const failure = `${url} worked before, and now fails: HTTP 500`;
-    const output = await machine.attempt(today, "deploy", "-drain=100ms", "shop", "bad");
+    const output = await machine.attempt(today, "deploy", "-drain=100ms", "-health-timeout=10s", "shop", "bad");
     expect(output).toMatch(/^exit 1\n/);
     expect(output).toContain(failure);
     const listed = async () => (await machine.run("services")).replace(/ +/g, " ");

@@ -161,7 +161,7 @@ export class Cutover {
       }),
       problem,
       isRecalled: this.isRecalled,
-      hasFailed: hasFailed || ofUrls?.isFinal === true,
+      hasFailed: hasFailed || ofUrls?.isFailing === true,
       sourceProblem,
     };
   }

@@ -321,3 +321,30 @@ test.each([
   const { gate, nowMs } = setUp(tags, ["a"], { drains: true, drainMs: 10_000, limitMs: 60_000, lookAtPools });
   expect([await gate.choose(["b"], 1, never), nowMs()]).toEqual([["b"], waitedMs]);
 });
+
+/** The member "a" is deployed. Its URL fails until `worksAtMs`. */
+function setUpUrl(worksAtMs: number) {
+  const whyUnproved = async () => (made.nowMs() < worksAtMs ? { reason: "HTTP 503", isFailing: true } : undefined);
+  const site = { whyUnproved, conclude: async () => undefined };
+  const made: ReturnType<typeof setUp> = setUp({ a: {}, b: {} }, ["a"], { limitMs: 60_000, site });
+  return made;
+}
+
+test("the next batch waits for a URL that returns within the time limit, and its member stays ok", async () => {
+  const { fallen, gate, nowMs } = setUpUrl(30_000);
+  expect([await gate.choose(["b"], 1, () => false), nowMs()]).toEqual([["b"], 30_000]);
+  expect([await gate.conclude(() => false), fallen]).toEqual([undefined, []]);
+});
+
+test("a failing URL gets the time limit only once, including the pause after its batch", async () => {
+  const { fallen, gate, nowMs } = setUpUrl(Infinity);
+  await gate.pause(40_000, () => false);
+  await gate.conclude(() => false);
+  expect([fallen, nowMs()]).toEqual([["a"], 60_500]);
+});
+
+test("a run that stops while it waits for a failing URL fails that member immediately", async () => {
+  const { fallen, gate, nowMs } = setUpUrl(Infinity);
+  await gate.conclude(() => nowMs() >= 5_000);
+  expect([fallen, nowMs()]).toEqual([["a"], 5_000]);
+});

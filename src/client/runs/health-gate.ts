@@ -80,6 +80,8 @@ export class HealthGate {
   private whyUnserved: WhyUnserved | undefined;
   /** When each deployed member was first seen healthy. A later "down" is a new failure, not delayed gossip. */
   private readonly seenHealthy = new Map<string, number>();
+  /** By member name: the last failure of a URL that worked before the deploy, and has not worked since. */
+  private readonly urlFailures = new Map<string, Obstacle>();
 
   constructor(deps: GateDeps) {
     const { lookAtPools, needsProof } = deps;
@@ -183,6 +185,8 @@ export class HealthGate {
       if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
       return undefined;
     });
+    // A run that has stopped does not wait for a failing URL, but must not leave its member ok.
+    for (const [node, failure] of this.urlFailures) if (deployed().includes(node)) this.failUnproved(node, failure);
     return problem ?? (isStopped() ? undefined : site?.conclude(this.instances, deployed()));
   }
 
@@ -353,17 +357,29 @@ export class HealthGate {
 
   /**
    * For a member whose own checks pass: checks that the balancers use it, and that its URLs work. Resolves to a reason
-   * to wait, if there is one. Fails the member if the time is up or the problem is final.
+   * to wait, if there is one. Fails the member if the time is up. A failing URL gets that time too, because a proxy
+   * that serf-ts does not know may take the new instances only at its next check.
    */
   private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
+    const { limitMs, nowMs, site } = this.deps;
     const { name } = member;
-    if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, this.deps.nowMs());
+    if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, nowMs());
     const instances = countedIn(member, this.deps);
-    const obstacle: (Obstacle & { readonly isFinal?: boolean }) | undefined =
-      (await this.proof?.whyUnproved(name, instances)) ?? (await this.deps.site?.whyUnproved(name, instances));
-    if (obstacle === undefined) return undefined;
-    if (!isLate && !obstacle.isFinal) return `${name} has been deployed, but: ${obstacle.reason}`;
-    this.deps.fall(name, `its checks pass, but ${describeObstacle(obstacle)}`);
+    const obstacle: (Obstacle & { readonly isFailing?: boolean }) | undefined =
+      (await this.proof?.whyUnproved(name, instances)) ?? (await site?.whyUnproved(name, instances));
+    if (obstacle === undefined) {
+      this.urlFailures.delete(name);
+      return undefined;
+    }
+    if (obstacle.isFailing) this.urlFailures.set(name, obstacle);
+    // A URL's time also passes between the waits, such as in the pause after a batch.
+    const isUrlLate = obstacle.isFailing && nowMs() - this.seenHealthy.get(name)! >= limitMs;
+    if (!isLate && !isUrlLate) return `${name} has been deployed, but: ${obstacle.reason}`;
+    this.failUnproved(name, obstacle);
     return undefined;
+  }
+
+  private failUnproved(node: string, obstacle: Obstacle): void {
+    this.deps.fall(node, `its checks pass, but ${describeObstacle(obstacle)}`);
   }
 }

@@ -25,6 +25,7 @@ export class SiteProof {
   /** The result of the final check of each URL. Empty until the end of the deploy. */
   checked: readonly CheckedUrl[] = [];
   private readonly deps: SiteProofDeps;
+  private readonly asked = new Set<string>();
   private readonly proved = new Set<string>();
 
   constructor(deps: SiteProofDeps) {
@@ -38,10 +39,13 @@ export class SiteProof {
   async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof judgeFormerUrls>> {
     const urls = urlsOf(instances);
     if (this.proved.has(node) || urls.length === 0) return undefined;
-    const visits = await this.announcing(urls, this.deps.visit(node, "revisit"));
+    const visiting = this.deps.visit(node, "revisit");
+    // After the first answer, the caller reports the wait with its cause.
+    const visits = await (this.asked.has(node) ? visiting : this.announcing(urls, visiting));
+    this.asked.add(node);
     const obstacle = visits
       ? judgeFormerUrls(visits, advice)
-      : { reason: "it does not report its URLs", isFinal: false };
+      : { reason: "it does not report its URLs", isFailing: false };
     if (obstacle === undefined) this.proved.add(node);
     return obstacle;
   }

@@ -73,6 +73,8 @@ describe.skipIf(whyNoMounts() !== undefined)("while DNS is silent about some nam
       kind: "ours",
       name: "web",
       args: [`-plugin-dir=${plugins}`, ...services.map((one) => `-service=${JSON.stringify(one)}`)],
+      // This leaves one thread for lookups, so that only `getent` can find the other names.
+      env: { UV_THREADPOOL_SIZE: "2" },
       host: { exec, address: loopback },
       place: { bindPort: await sandbox.port(), rpcPort: await sandbox.port() },
     });

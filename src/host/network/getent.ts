@@ -4,7 +4,6 @@ import { execFile } from "node:child_process";
 import dns, { type LookupAddress } from "node:dns";
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { promisify } from "node:util";
 import { system } from "../system.ts";
 import { awaitTurn } from "../turns.ts";
 
@@ -18,13 +17,19 @@ export async function askGetent(name: string): Promise<readonly LookupAddress[] 
   if (key === "" || key.startsWith("-")) return undefined;
   await awaitTurn();
   try {
-    const found = parseAhosts((await promisify(execFile)("getent", ["ahosts", key])).stdout);
+    const found = parseAhosts(await runAhosts(key));
     return found.length > 0 ? inNodesOrder(found) : undefined;
   } catch (error) {
     if ((error as { code?: unknown }).code !== notFoundExitCode) return undefined;
     const code = await findErrorCode(key);
     throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code, syscall: "getaddrinfo", hostname: name });
   }
+}
+
+function runAhosts(name: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    execFile("getent", ["ahosts", name], (error, output) => (error ? reject(error) : resolve(output)));
+  });
 }
 
 /** Reads lines such as "192.0.2.1 STREAM shop.example". Omits the zone of an IPv6 address, as Node does. */

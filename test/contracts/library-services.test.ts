@@ -162,19 +162,44 @@ test("when a member is marked as failed, its silent requests and responses end, 
   expect(await download).toMatch(/^\.+end$/);
 });
 
-test("a response that nobody reads frees its connection when it is collected, and is not under way any more", async () => {
-  const sockets: Socket[] = [];
-  const port = await listen(
-    (request, response) => sockets.push(request.socket) && response.write(Buffer.alloc(200_000)),
-  );
-  const users = (await usersAt(port)) as ServiceClient;
-  const exists = async () => (await users.fetch("/")).ok;
-  for (let count = 0; count < 5; count++) await exists();
+test("a body that is kept without its response stays whole after a garbage collection", async () => {
+  const users = await usersAt(await listen((_, response) => response.end(Buffer.alloc(300_000))));
+  const download = async () => (await users.fetch("/")).body!;
+  const [body, forwarded] = [await download(), new Response(await download())];
   v8.setFlagsFromString("--expose-gc");
-  const collect = vm.runInNewContext("gc");
-  await expect.poll(() => collect() ?? sockets.map(({ destroyed }) => destroyed)).toEqual(Array(5).fill(true));
-  expect(users.routesTo([`127.0.0.1:${port}`])).toMatchObject([{ requests: 0 }]);
+  for (let round = 0; round < 3; round++) await sleep(10).then(vm.runInNewContext("gc"));
+  expect([(await text(body)).length, (await forwarded.text()).length]).toEqual([300_000, 300_000]);
 });
+
+test("a response whose body was only looked at can be cloned, read in each way, and cancelled", async () => {
+  const users = await usersAt(await listen((_, response) => response.end("Ada")));
+  const [cloned, read, cancelled] = await Promise.all([users.fetch("/"), users.fetch("/"), users.fetch("/")]);
+  for (const one of [cloned, read, cancelled]) expect(one.body).toBe(one.body);
+  expect([await cloned.clone().text(), await cloned.text(), cloned.body!.locked]).toEqual(["Ada", "Ada", true]);
+  const reader = read.body!.getReader({ mode: "byob" });
+  expect((await reader.read(new Uint8Array(8))).value).toHaveLength(3);
+  expect((await reader.read(new Uint8Array(8))).done).toBe(true);
+  reader.releaseLock();
+  await cancelled.body!.cancel();
+  expect([read.bodyUsed, read.body!.locked, cancelled.bodyUsed]).toEqual([true, false, true]);
+});
+
+test.each(["ok", "body"] as const)(
+  "a response that is dropped after a look at its %s frees its connection",
+  async (key) => {
+    const sockets: Socket[] = [];
+    const port = await listen(
+      (request, response) => sockets.push(request.socket) && response.write(Buffer.alloc(200_000)),
+    );
+    const users = (await usersAt(port)) as ServiceClient;
+    const exists = async () => Boolean((await users.fetch("/"))[key]);
+    for (let count = 0; count < 5; count++) await exists();
+    v8.setFlagsFromString("--expose-gc");
+    const collect = vm.runInNewContext("gc");
+    await expect.poll(() => collect() ?? sockets.map(({ destroyed }) => destroyed)).toEqual(Array(5).fill(true));
+    expect(users.routesTo([`127.0.0.1:${port}`])).toMatchObject([{ requests: 0 }]);
+  },
+);
 
 test("a request that waits for an instance keeps the headers and the body of its call", async () => {
   const users = await usersAt(

@@ -6,6 +6,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Host } from "../../base/host.ts";
+import { tieBodyToResponse } from "./kept-body.ts";
 import { type BodyStream, chunksOf, usableStreamOf } from "./request-body.ts";
 
 /** An exchange ends when it fails or its whole response has arrived. `began` and `ended` can be called repeatedly. */
@@ -96,6 +97,7 @@ export class HttpExchange {
         fetch(url, options as RequestInit).then(resolve, reject);
       });
       if (this.state === "unknown") this.deps.ended(this);
+      else tieBodyToResponse(response);
       return response;
     } catch (error) {
       // Keeps this exchange from reading the body later, because the next attempt may need it.

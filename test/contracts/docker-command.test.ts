@@ -41,6 +41,7 @@ test.skipIf(process.platform === "win32")(
     const list = (ERROR: string) =>
       new Docker(realEngine, folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).list();
     expect(await list("Error: No such container: b")).toMatchObject([{ name: "a" }]);
+    expect(await list("WARNING: no config\nError: No such container: b\nA wrapper's note")).toHaveLength(1);
     await expect(list("Cannot connect to the Docker daemon")).rejects.toThrow("Cannot connect");
   },
 );

@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { type Container, readContainers } from "./container.ts";
 import type { Engine, Environment } from "./engine.ts";
 
+const listSchema = v.pipe(v.string(), v.parseJson(), v.array(v.unknown()));
 const imagesSchema = v.array(
   v.object({
     Id: v.string(),
@@ -43,7 +44,7 @@ export class Docker {
   /** Runs `docker`, and resolves to its output. Rejects with the command's error message if it fails. */
   async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
     const { code, stdout, stderr } = await this.engine(args, { ...this.place, signal });
-    if (code !== 0) throw failure(args, stderr);
+    if (code !== 0) throw new DockerFailure(args, stderr);
     return { stdout, stderr };
   }
 
@@ -78,11 +79,11 @@ export class Docker {
   private async inspect(kind: "container" | "image", names: readonly string[]): Promise<string> {
     const args = [kind, "inspect", ...names];
     const { code, stdout, stderr } = await this.engine(args, this.place);
-    const isOnlyAbsent = stderr
-      .trim()
-      .split("\n")
-      .every((line) => line.toLowerCase().includes(`no such ${kind}`));
-    if (code !== 0 && !isOnlyAbsent) throw failure(args, stderr);
+    // Standard error can also have warnings. So the call has failed only if a name is neither printed nor called absent.
+    const absent = stderr.split("\n").filter((line) => line.toLowerCase().includes(`no such ${kind}`));
+    const printed = v.safeParse(listSchema, stdout);
+    const isComplete = printed.success && printed.output.length + absent.length >= names.length;
+    if (code !== 0 && !isComplete) throw new DockerFailure(args, stderr);
     return stdout;
   }
 
@@ -91,11 +92,21 @@ export class Docker {
   }
 }
 
-function failure(args: readonly string[], stderr: string): Error {
+export class DockerFailure extends Error {
+  /** Search this for the cause. A warning can have the same words as an error, such as "permission denied". */
+  readonly withoutWarnings: string;
+
+  constructor(args: readonly string[], stderr: string) {
+    super(describeFailure(args, stderr));
+    this.withoutWarnings = describeFailure(args, stderr.replace(/^(warning\b|WARN\[|time=\S+ level=warning).*/gim, ""));
+  }
+}
+
+function describeFailure(args: readonly string[], stderr: string): string {
   // Compose prints its progress first, and can spread its error over several lines.
   const error = stderr
     .replace(/^ +(Image|Container|Network|Volume) .*/gm, "")
     .trim()
     .replace(/\s+/g, " ");
-  return new Error(`"docker ${args.join(" ")}" has failed: ${error}`);
+  return `"docker ${args.join(" ")}" has failed: ${error}`;
 }

@@ -5,7 +5,7 @@ import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { builtImagesOf } from "./config.ts";
 import { repositoryOf } from "./container.ts";
-import type { Image } from "./docker.ts";
+import { DockerFailure, type Image } from "./docker.ts";
 import type { Project } from "./project.ts";
 
 /**
@@ -91,7 +91,10 @@ export class Images {
     const pull = build
       ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])
       : compose.read("pull", "--quiet", part);
-    return pull.then(() => undefined, messageOf);
+    return pull.then(
+      () => undefined,
+      (error) => (error instanceof DockerFailure ? error.withoutWarnings : messageOf(error)),
+    );
   }
 
   /**

@@ -1,5 +1,8 @@
 /** Makes all calls of `docker compose`, so that they all use the same project and the same output format. */
 
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type Config, nameBuiltImages, readConfig } from "./config.ts";
 import type { Container } from "./container.ts";
 import type { Docker } from "./docker.ts";
@@ -31,6 +34,19 @@ export class Compose {
   with(choice: Choice): Compose {
     const variables = { ...this.choice.variables, ...choice.variables };
     return new Compose(this.docker, { ...this.choice, ...choice, variables });
+  }
+
+  /** Runs `work` with a Compose that reads `files`, and then `override` from a temporary file. */
+  async withOverride(files: readonly string[], override: object, work: (compose: Compose) => Promise<unknown>) {
+    const folder = await mkdtemp(join(tmpdir(), "serf-ts-"));
+    try {
+      const file = join(folder, "override.json");
+      const text = JSON.stringify(override).replaceAll("$", () => "$$");
+      await writeFile(file, text);
+      await work(this.with({ files: [...files, file] }));
+    } finally {
+      await rm(folder, { recursive: true });
+    }
   }
 
   /** Runs `docker compose`, and shows its output to the caller of the deploy. Rejects if the command fails. */

@@ -316,9 +316,66 @@ describe.concurrent("the way back", () => {
       api: versioned,
       db: { image: "postgres" },
     });
+    Object.assign(engine.find("shop-api-1").State, crashing);
     await deploy("0", { cutover: "failed", status: down });
     expect(engine.state).toContain("shop-api-1 example/shop:0 running");
     expect(engine.steps.filter((step) => step.includes("db"))).toEqual([]);
+  });
+
+  const api = { ...versioned, ...unnamedVolume, ...needs("migrate", "service_completed_successfully") };
+  const withApi = { shop: { ...shop, ...needs("api") }, api, migrate: versioned };
+  const migrates = { "migrate 1": ended(0), "migrate 0": ended(0) };
+  const failsToMigrate = { ...migrates, "migrate 0": ended(1) };
+
+  test.each([
+    ["the migration fails", failsToMigrate, {}, false],
+    ["the migration fails in place", failsToMigrate, {}, true],
+    ["it crashed before, and the migration fails", failsToMigrate, crashing, false],
+    ["it crashes in both versions", { ...migrates, "api 0": crashing }, crashing, false],
+    ["the cutover fails", migrates, {}, false],
+  ])("a dependency runs again in its previous version, with its data, if %s", async (_, fates, state, inPlace) => {
+    const { deploy, engine } = startProject(withApi, fates);
+    const { Mounts, State } = engine.find("shop-api-1");
+    Object.assign(State, state);
+    expect(await deploy("0", { cutover: "failed", inPlace, status: down })).toContain("failed");
+    expect(engine.state).toEqual([
+      "shop-api-1 example/shop:1 running",
+      "shop-migrate-1 example/shop:0 exited",
+      "shop-shop-1 example/shop:1 running",
+    ]);
+    expect(engine.find("shop-api-1").Mounts).toEqual(Mounts);
+    expect(engine.steps.filter((step) => step === "start shop-migrate-1")).toHaveLength(1);
+  });
+
+  test.each([{ cutover: "unknown" }, { cutover: "failed", inPlace: true }])(
+    "a dependency keeps the new version if the new application stays: %j",
+    async (how) => {
+      const { deploy, engine } = startProject(withApi, migrates);
+      await deploy("0", { ...how, status: down });
+      expect(engine.state).toContain("shop-api-1 example/shop:0 running");
+    },
+  );
+
+  test("a dependency gets its previous image back, even if the tag has moved before the deploy", async () => {
+    const { deploy, engine } = startProject(withApi, failsToMigrate);
+    const { Image } = engine.find("shop-api-1");
+    engine.images.set(Image, { Id: Image }).set("example/shop:1", { Id: "sha256:moved" });
+    await deploy("0", { status: down });
+    expect(engine.find("shop-api-1")).toMatchObject({ Image, State: { Status: "running" } });
+  });
+
+  test("the old application's nginx is reloaded for a restored dependency", async () => {
+    const { deploy, engine, said } = startProject(withApi, failsToMigrate);
+    engine.answers.push([/nginx -T/, { stdout: "proxy_pass http://api:8000;" }], [/nginx -s reload/, {}]);
+    await deploy("0", { status: down });
+    expect(said.slice(-2)).toEqual(["Started api again with example/shop:1", "Reloaded nginx in shop-shop-1"]);
+  });
+
+  test("a dependency that cannot be restored is named, and the deploy keeps its own error", async () => {
+    const { deploy, engine, said } = startProject(withApi, failsToMigrate);
+    engine.answers.push([/--scale=api/, { code: 1 }]);
+    expect(await deploy("0", { cutover: "failed", status: down })).toContain("--scale=shop");
+    expect(said.at(-1)).toMatch(/^Warning: api was not restored/);
   });
 });
 
@@ -358,6 +415,16 @@ describe.concurrent("guards", () => {
     expect(await deploy("2")).toBe("ok");
     expect(said).toContainEqual(expect.stringMatching(/^Warning: php is not built.*image: shop-php:\$\{VERSION\}\.$/));
     expect(engine.steps.filter((step) => step.includes("php"))).toEqual([]);
+  });
+
+  test.each([
+    "WARNING: Error loading config file: open config.json: permission denied",
+    'time="12:00" level=warning msg="permission denied"',
+  ])("a warning is not taken for a refused login: %s", async (warning) => {
+    const { deploy, engine } = startProject({ shop });
+    engine.images.get("example/shop:1")!.RepoDigests = ["example/shop@sha256:digest"];
+    engine.answers.push([/ pull /, { code: 1, stderr: `${warning}\ndial tcp: connection refused` }]);
+    expect(await deploy("1", { status: { isForced: true } })).toBe("ok");
   });
 
   // The image store of containerd gives each image its ID as a digest.

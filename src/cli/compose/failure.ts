@@ -4,8 +4,9 @@ import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { type Container, describeExit } from "./container.ts";
 import type { Images } from "./images.ts";
-import { reportOtherProjects } from "./neighbours.ts";
+import { reloadOwn, reportOtherProjects } from "./neighbours.ts";
 import type { Project } from "./project.ts";
+import { findDisplaced, restore } from "./restore.ts";
 import { isNew, listNew, listParts, remove, renewDependents, showLog, stop } from "./steps.ts";
 import { inheritedBy, isMounted } from "./volumes.ts";
 
@@ -13,7 +14,7 @@ type Failure = Exclude<CutoverResult, { kind: "done" }>;
 
 /** Shows the containers' logs and cleans up. Then always rejects, with the reason why the deploy has failed. */
 export async function failDeploy(project: Project, images: Images, { kind, reason }: Failure): Promise<never> {
-  const { plan, script, startsFirst } = project;
+  const { config, docker, plan, script, startsFirst } = project;
   const warn = (error: unknown) => script.say(`Warning: ${messageOf(error)}.`);
   const added = await listNew(project);
   const others = await listParts(project, [...plan.migrations, ...plan.followers]);
@@ -26,15 +27,19 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   }
   for (const container of added) await showLog(project, container);
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
-  const ofFailedVersion = [...added, ...early.filter((one) => mustGo(project, one))];
+  const displaced = findDisplaced(project, await docker.list(config.name));
+  // The replacement of a displaced container stays until `restore`, because it passes the unnamed volumes on.
+  const ofFailedVersion = [...added, ...early.filter((one) => !displaced.includes(one.part) && mustGo(project, one))];
   if (startsFirst) await discard(project, ofFailedVersion).catch(warn);
+  await images.restoreTags();
+  for (const part of displaced) await restore(project, part);
   // Reload or restart the dependents of replaced containers now, because the next deploy cannot know which containers
   // were replaced. With start_first, ignore the containers that were stopped before the deploy. Nothing has taken their
   // place, so a working proxy needs no restart for them.
   const containers = startsFirst ? project.containers.filter(({ isStopped }) => !isStopped) : project.containers;
   const before = { ...project, containers };
   await renewDependents(before, plan.untouched).catch(warn);
-  await images.restoreTags();
+  if (displaced.length > 0) await reloadOwn(before).catch(warn);
   await reportOtherProjects(before);
   throw new Error(reason);
 }

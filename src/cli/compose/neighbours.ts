@@ -14,7 +14,7 @@ const namedMax = 5;
 /** In these Docker networks, containers cannot look each other up by name. */
 const networksWithoutNames = ["bridge", "host", "none"];
 
-/** Reloads an nginx of the deployed service that sends requests to a container replaced after the cutover. */
+/** Reloads an nginx of the deployed service that sends requests to a replaced container. */
 export async function reloadOwn(project: Project): Promise<void> {
   const { config, docker, plan, script } = project;
   const moved = findLostAddresses(project, await docker.list(config.name));

@@ -120,14 +120,18 @@ function hasCodeOf(own: Part, other: Part, isNeeded: boolean): boolean {
 }
 
 /** Whether the present version of a dependency may keep the new containers from starting, or from passing their checks. */
-function mayBeBroken({ services }: Config, name: string, { containers, isDown }: Running): boolean {
+function mayBeBroken(config: Config, name: string, { containers, isDown }: Running): boolean {
+  return isDown || containers.some((one) => one.part === name && !one.isStopped && isFailing(config, one));
+}
+
+/** Whether the container of a dependency keeps restarting, or is not as healthy as its dependents need it. */
+export function isFailing({ services }: Config, { health, part, status }: Container): boolean {
   // The dependency's health counts only if a `depends_on` demands service_healthy. Otherwise the dependency may just
   // share the web server's image, and never pass the HEALTHCHECK of that image.
   const mustBeHealthy = Object.values(services).some(
-    ({ depends_on }) => depends_on[name]?.condition === "service_healthy",
+    ({ depends_on }) => depends_on[part]?.condition === "service_healthy",
   );
-  const fails = ({ health, status }: Container) => status === "restarting" || (mustBeHealthy && health !== "healthy");
-  return isDown || containers.some((one) => one.part === name && !one.isStopped && fails(one));
+  return status === "restarting" || (mustBeHealthy && health !== "healthy");
 }
 
 /**

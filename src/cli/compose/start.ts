@@ -1,8 +1,5 @@
 /** Starts the new containers of the service, after their missing dependencies and the migrations. */
 
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { only } from "./config.ts";
 import { type Container, describeExit, type Mount } from "./container.ts";
 import { findCompanions } from "./plan.ts";
@@ -110,30 +107,21 @@ async function createHeirs(project: Project, part: string): Promise<void> {
   const { compose, config, containers, docker, plan } = project;
   const former = containers.filter((one) => one.part === part);
   if (former.every((one) => unnamedMounts(config, one).length === 0)) return;
-  const create = (count: number, files: readonly string[] = []) =>
-    compose.with({ files }).read(...creating([[part, former.length + count]]), ...only(config, [part]));
+  const create = (count: number, by = compose) =>
+    by.read(...creating([[part, former.length + count]]), ...only(config, [part]));
   // Create a sample container that never starts. It shows the new image's volumes, and which files Compose reads.
   await create(1);
   const all = await docker.list(config.name);
   const sample = all.find((one) => one.part === part && isNew(project, one))!;
   await docker.read(["rm", "--volumes", sample.id]);
-  const folder = await mkdtemp(join(tmpdir(), "serf-ts-"));
-  try {
-    const file = join(folder, "volumes.json");
-    const inheritances = findInheritances(config, all, sample).slice(0, plan.own.get(part));
-    for (const [index, mounts] of inheritances.entries()) {
-      await writeFile(file, overrideFor(part, mounts));
-      await create(index + 1, [...sample.files, file]);
-    }
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const inheritances = findInheritances(config, all, sample).slice(0, plan.own.get(part));
+  for (const [index, mounts] of inheritances.entries())
+    await compose.withOverride(sample.files, overrideFor(part, mounts), (overridden) => create(index + 1, overridden));
 }
 
-function overrideFor(part: string, mounts: readonly Mount[]): string {
+function overrideFor(part: string, mounts: readonly Mount[]): object {
   const volumes = mounts.filter(({ type }) => type === "volume").map(({ source }) => [source, { external: true }]);
-  const override = { services: { [part]: { volumes: mounts } }, volumes: Object.fromEntries(volumes) };
-  return JSON.stringify(override).replaceAll("$", () => "$$");
+  return { services: { [part]: { volumes: mounts } }, volumes: Object.fromEntries(volumes) };
 }
 
 /**

@@ -120,8 +120,8 @@ export class FakeEngine {
 
   private compose(args: readonly string[], environment: Environment): string | undefined {
     const [command, ...names] = args.filter((arg) => !arg.startsWith("-"));
-    const { COMPOSE_COMPATIBILITY, COMPOSE_FILE, COMPOSE_PROGRESS, VERSION } = environment;
-    const parts = JSON.parse(JSON.stringify(this.parts).replaceAll("VERSION", VERSION!));
+    const { COMPOSE_COMPATIBILITY, COMPOSE_FILE, COMPOSE_PROGRESS, VERSION = "of-env-file" } = environment;
+    const parts = JSON.parse(JSON.stringify(this.parts).replaceAll("VERSION", VERSION));
     const separator = COMPOSE_COMPATIBILITY ? "_" : "-";
     const imageOf = (part: string) => parts[part].image ?? `shop${separator}${part}`;
     if (args.includes("--images")) return Object.keys(parts).map(imageOf).join("\n");

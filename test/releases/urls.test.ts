@@ -66,7 +66,7 @@ describe.skipIf(isTooOld || lacksPeers)(`a deploy with a URL, behind a balancer 
     const { code, stdout, stderr } = await machines[local].attemptApart(builds[command], "deploy", ...words);
     await load.stop();
     // The command reads the URLs from its local agent, and an agent of 0.7.0 lists none.
-    const isChecked = command === "current" && local === "current";
+    const isChecked = isAtLeast(version, "0.8.0") || (command === "current" && local === "current");
     const unchecked = `1 ok: current (${url} was not checked after the script. That needs 0.8.0`;
     expect([code, stdout], stderr).toEqual([
       0,

@@ -94,7 +94,7 @@ describe("versions of a service", () => {
 
   test("the doctor quotes a version for the shell", () => {
     expect(findingOf(having("$(id)'\x1b"), having("1"))?.evidence[0]).toBe(
-      String.raw`a: shop '$(id)'\'''"$(printf '\33')"''`,
+      String.raw`a: shop '$(id)'\'''$(printf '\33')''`,
     );
   });
 

@@ -2,6 +2,7 @@
 
 import { formatDuration } from "../../base/go/duration.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
@@ -55,6 +56,6 @@ export function exactly(name: string): string {
 }
 
 function shellWord(word: string): string {
-  if (/^[\w%+,./:=@-]+$/.test(word)) return word;
-  return process.platform === "win32" ? `"${word.replaceAll('"', '""')}"` : `'${word.replaceAll("'", "'\\''")}'`;
+  const quoted = shellQuote(word);
+  return process.platform === "win32" && quoted !== word ? `"${word.replaceAll('"', '""')}"` : quoted;
 }

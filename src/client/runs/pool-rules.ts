@@ -132,7 +132,7 @@ export function adviseOn({ member, consumer }: ConsumerNote): string {
   const accept = "To skip these checks, which can take the site down, use -drain 0";
   if (member === "") return `Check the agent. ${accept}`;
   if (consumer !== "" && consumer !== programConsumer)
-    return `Run "serf plugin logs ${consumer}" on ${member}, and repair the cause. ${accept}`;
+    return `Run "serf plugin logs ${shellQuote(consumer)}" on ${member}, and repair the cause. ${accept}`;
   return `Check the agent on ${member}. If that machine is retired, run "serf force-leave -prune ${shellQuote(member)}". ${accept}`;
 }
 

@@ -62,7 +62,14 @@ export function adviseEvent({ event }: EventFilter): string {
   if (event === "run") return "Use run:NAME, such as run:deploy.";
   const [kind = "", ...name] = event.split(":");
   const nearest = nearestWord(kind, [...filterKinds.slice(1), "run"]);
-  const advice =
-    nearest === undefined ? `Use ${orList(filterKinds)}.` : `Did you mean "${[nearest, ...name].join(":")}"?`;
+  const advice = nearest === undefined ? `Use ${orList(filterKinds)}.` : suggestFilter(nearest, name.join(":"));
   return `Unknown event "${event}". ${advice}`;
+}
+
+function suggestFilter(kind: string, name: string): string {
+  if (name === "") return `Did you mean "${kind === "run" ? "run:NAME" : kind}"?`;
+  const takesName = readFilter(`${kind}:${name}`).event === kind;
+  return takesName
+    ? `Did you mean "${kind}:${name}"?`
+    : `Did you mean "${kind}"? Only user, query and run take a name.`;
 }

@@ -86,6 +86,11 @@ describe("event script", () => {
       problem: "Invalid event script: Event 'usr:x' invoking 'run.sh'",
       hint: 'Unknown event "usr:x". Did you mean "user:x"?',
     });
+    for (const filter of ["member-failed:web", "member-faild:web"])
+      expect(parseEventHandler(`${filter}=run.sh`)).toMatchObject({
+        hint: `Unknown event "${filter}". Did you mean "member-failed"? Only user, query and run take a name.`,
+      });
+    expect(parseEventHandler("runn=run.sh")).toMatchObject({ hint: 'Unknown event "runn". Did you mean "run:NAME"?' });
     expect(parseEventHandler("member-joined=run.sh")).toMatchObject({
       hint: 'Unknown event "member-joined". Did you mean "member-join"?',
     });

@@ -1,7 +1,7 @@
 /** Finds the nodes that should be live members, but are failed, forgotten, or in a cluster of their own. */
 
 import { formatEndpoint } from "../base/address.ts";
-import type { Examination, NamedAddress } from "../rpc/examination.ts";
+import type { Examination, Surroundings } from "../rpc/examination.ts";
 import { closedText, refusedText } from "./address-symptoms.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
@@ -48,7 +48,7 @@ function describeFailed({ path, occupant }: Partial<Examination> = {}): string {
  * Returns the members that the asked agent does not list at all, but that other members report as failed or unmet.
  * Each returned member is paired with the names of its reporters.
  */
-function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string[]][] {
+function unlisted(facts: Facts, list: "failed" | "unmet"): [Surroundings["unmet"][number], string[]][] {
   const listed = new Set([...facts.members, ...(facts.others ?? [])].map(({ name }) => name));
   const named = reportsOf(facts).flatMap(({ name: witness, surroundings }) =>
     (surroundings?.[list] ?? []).filter(({ name }) => !listed.has(name)).map((member) => ({ member, witness })),
@@ -86,13 +86,13 @@ function unmet(facts: Facts): Symptom[] {
   const knownFailed = new Set(unlisted(facts, "failed").map(([{ name }]) => name));
   return unlisted(facts, "unmet")
     .filter(([{ name }]) => !knownFailed.has(name))
-    .map(([{ name, address }, witnesses]) => {
+    .map(([{ name, address, failure }, witnesses]) => {
       const isCommon = 2 * witnesses.length > voters;
       const causes = `It is down${isCommon ? "" : ", has left meanwhile"}, or runs in another part of a split cluster`;
       return {
         id: isCommon ? "member-missing" : "member-remembered",
         members: [name],
-        evidence: `${name} (${address}): not met by ${listNames(witnesses)} since the restart. ${causes}`,
+        evidence: `${name} (${address}): not met by ${listNames(witnesses)} since the restart. ${causes}${failure ? `. Last attempt: ${failure}` : ""}`,
       };
     });
 }

@@ -58,8 +58,8 @@ export const surroundings = v.object({
   /** Whether one of the agent's seeds is a live member. */
   hasMemberSeed: v.boolean(),
   failed: listOf(namedAddress, namesMax),
-  /** The members that the agent knew before its restart, and has not heard of again. */
-  unmet: listOf(namedAddress, namesMax),
+  /** The members that the agent knew before its restart, and has not heard of again. `failure` is that of its last rejoin. */
+  unmet: listOf(v.object({ ...namedAddress.entries, failure: v.exactOptional(v.string()) }), namesMax),
   /** True if the agent was in a cluster before its restart, but has not joined again and is not trying to join. */
   isLeftAlone: v.boolean(),
   /** Why the agent's machine has no network, if the agent can detect that. */

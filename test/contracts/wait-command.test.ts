@@ -7,6 +7,7 @@ import { createAgent } from "../../src/agent/create-agent.ts";
 import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
 import { commandHere } from "../support/agents/command-here.ts";
+import { expectFinding } from "../support/agents/doctor.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const sandbox = useSandbox();
@@ -75,6 +76,22 @@ test("serf wait -joined succeeds on an only seed that starts before its members,
     expect(code).not.toBe(0);
     expect(`${stdout}${stderr}`.match(/serf wait [^"]*/g)).toEqual(["serf wait -members=2"]);
   }
+});
+
+test("a seed that its cluster refuses fails a wait for its members, and its doctor names the cause", async () => {
+  const [bind, other] = [`127.0.0.1:${await sandbox.port()}`, `127.0.0.1:${await sandbox.port()}`];
+  await start("b", { bind: other });
+  const snapshotPath = join(await sandbox.folder(), "snapshot");
+  writeFileSync(snapshotPath, `alive: b ${other}\n`);
+  const a = await start("a", {
+    bind,
+    snapshotPath,
+    retryJoin: [bind],
+    encryptKey: Buffer.alloc(32).toString("base64"),
+  });
+  await a.joined;
+  expect(await wait(a, "-timeout=0", "-joined", "-members=2", "-no-programs")).toMatchObject({ code: 1 });
+  await expectFinding(a.rpcAddress, "member-missing", ["b"], "the cluster is not encrypted");
 });
 
 test.each([

@@ -18,7 +18,10 @@ export async function describeSurroundings(
     outsideSeeds,
     hasMemberSeed,
     failed: firstByName(failed),
-    unmet: firstByName(joining.unmet),
+    unmet: firstByName(joining.unmet).map((member) => {
+      const failure = joining.whyUnmet(member);
+      return { ...member, ...(failure && { failure }) };
+    }),
     isLeftAlone: !joining.hasJoined && !joining.isLooking && wasInCluster(parts.config().dataDir),
     ...(await examineAddress(parts)),
   };

@@ -112,6 +112,11 @@ export class Joining {
     return this.rejoiner?.unmet ?? [];
   }
 
+  /** @internal Why the last attempt to reach this member of `unmet` has failed. */
+  whyUnmet(member: PreviousMember): string | undefined {
+    return this.rejoiner?.failures.get(member);
+  }
+
   /** @internal True if this node was probed by name while it was alone, which shows that the node has restarted. */
   get wasPingedByName(): boolean {
     return this.prober !== undefined;

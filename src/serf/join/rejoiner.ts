@@ -46,6 +46,8 @@ export class Rejoiner {
   private readonly expected: Set<PreviousMember>;
   /** The members whose answer was logged. A member can answer twice, if a retry overlaps a slow attempt. */
   private readonly answered = new Set<PreviousMember>();
+  /** Why the last attempt to reach a former member has failed. */
+  readonly failures = new Map<PreviousMember, string>();
   /** The former members that are still to be found. Those that were alive come first, then the latest failures. */
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
@@ -165,6 +167,7 @@ export class Rejoiner {
     };
     const addresses = targets.map(({ name, address }) => (name === "" ? address : `${name}/${address}`));
     this.deps.join(addresses, search, ({ failures }) => {
+      for (const { address, reason } of failures) this.failures.set(targets[addresses.indexOf(address)]!, reason);
       for (const { address, reason } of this.deps.former.patienceMs === undefined ? [] : failures)
         if (reason.endsWith("connection refused")) this.expected.delete(targets[addresses.indexOf(address)]!);
       done(reached);

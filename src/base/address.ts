@@ -118,9 +118,10 @@ function parseGroups(text: string, atEnd: boolean): number[] | undefined {
   return groups;
 }
 
-function isMappedIpv4(bytes: Uint8Array): boolean {
-  for (let i = 0; i < 10; i++) if (bytes[i] !== 0) return false;
-  return bytes[10] === 0xff && bytes[11] === 0xff;
+/** Whether the 16 bytes at `start` are an IPv4-mapped IPv6 address. Its last 4 bytes are the IPv4 address. */
+export function isMappedIpv4(bytes: Uint8Array, start = 0): boolean {
+  for (let i = 0; i < 10; i++) if (bytes[start + i] !== 0) return false;
+  return bytes[start + 10] === 0xff && bytes[start + 11] === 0xff;
 }
 
 function formatIpv4(bytes: Uint8Array, offset: number): string {

@@ -3,7 +3,7 @@
 import { concatBytes, viewBytes } from "../base/bytes.ts";
 import { unreachable } from "../base/errors.ts";
 import { isRejected, type Rejected, rejected } from "../base/rejected.ts";
-import { ip, ipAsSent, keepingAddressForm } from "./ip-schema.ts";
+import { ip, keepingAddressForm } from "./ip-schema.ts";
 import {
   type Ack,
   type Alive,
@@ -55,11 +55,11 @@ export const suspectSchema: Schema<Suspect> = message("suspect", {
   from: field("From", text),
 });
 
-export const aliveSchema: Schema<Alive> = keepingAddressForm(
+export const aliveSchema: Schema<Alive> = keepingAddressForm((address) =>
   message("alive", {
     incarnation: field("Incarnation", u32),
     node: field("Node", text),
-    address: field("Addr", ipAsSent),
+    address: field("Addr", address),
     port: field("Port", u16),
     meta: field("Meta", bytes),
     versions: field("Vsn", versionVector),

@@ -1,4 +1,4 @@
-import { bytesToIp, ipToBytes } from "../base/address.ts";
+import { bytesToIp, ipToBytes, isMappedIpv4 } from "../base/address.ts";
 import { readUint32, viewBytes } from "../base/bytes.ts";
 import type { AddressForm } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
@@ -11,14 +11,17 @@ import { Schema } from "./schema.ts";
  */
 class IpSchema extends Schema<string> {
   readonly zero = "";
+  /** Whether the last address that was read is an IPv4 address in 16 bytes. */
+  wasLong = false;
   private readonly latestTexts = new Array<string>(cacheSlots).fill("");
   private readonly latestKeys = new Uint32Array(cacheSlots);
 
   read(reader: MsgpackReader): string {
     const length = reader.takeRaw();
-    if (length === 0) return "";
     const start = reader.position - length;
-    if (length === 4) return this.readIpv4(reader.bytes, start);
+    this.wasLong = length === 16 && isMappedIpv4(reader.bytes, start);
+    if (length === 0) return "";
+    if (length === 4 || this.wasLong) return this.readIpv4(reader.bytes, reader.position - 4);
     const address = bytesToIp(viewBytes(reader.bytes, start, reader.position));
     if (address !== undefined) return address;
     reader.fail("malformed", `an address of ${length} bytes`);
@@ -50,56 +53,52 @@ const cacheSlots = 1024;
 
 export const ip: Schema<string> = new IpSchema();
 
-const longPrefix = "::ffff:";
-
-/**
- * Like `ip`, but an IPv4 address that has 16 bytes on the wire is represented as "::ffff:a.b.c.d". Use it only inside
- * `keepingAddressForm`, which removes that prefix.
- */
-class IpAsSentSchema extends IpSchema {
-  override read(reader: MsgpackReader): string {
-    const start = reader.position;
-    const address = super.read(reader);
-    return reader.position - start > 16 && address !== "" && !address.includes(":") ? longPrefix + address : address;
-  }
+/** Like `ip`, but writes an IPv4 address with 16 bytes. */
+class LongIpSchema extends IpSchema {
+  private readonly mapped = new Uint8Array(16).fill(0xff, 10, 12);
 
   override write(writer: MsgpackWriter, value: string): void {
-    const short = value.startsWith(longPrefix) ? ipToBytes(value.slice(longPrefix.length)) : undefined;
-    if (short?.length === 4) writer.raw(Uint8Array.of(...new Uint8Array(10), 0xff, 0xff, ...short));
-    else super.write(writer, value);
+    const bytes = ipToBytes(value);
+    if (bytes?.length === 4) {
+      this.mapped.set(bytes, 12);
+      writer.raw(this.mapped);
+    } else super.write(writer, value);
   }
 }
 
-export const ipAsSent: Schema<string> = new IpAsSentSchema();
+const longIp = new LongIpSchema();
 
 type WithAddress = { readonly address: string };
+type StructWith<T> = (address: Schema<string>) => Schema<T>;
 
+/** Copies no record, because a push/pull has one for each member. */
 class AddressFormSchema<T extends WithAddress> extends Schema<T & AddressForm> {
   readonly zero: T;
-  private readonly inner: Schema<T>;
+  private readonly short: Schema<T>;
+  private readonly long: Schema<T>;
 
-  constructor(inner: Schema<T>) {
+  constructor(structWith: StructWith<T>) {
     super();
-    this.inner = inner;
-    this.zero = inner.zero;
+    this.short = structWith(ip);
+    this.long = structWith(longIp);
+    this.zero = this.short.zero;
   }
 
   read(reader: MsgpackReader): T & AddressForm {
-    const value = this.inner.read(reader);
-    if (!value.address.startsWith(longPrefix) || !value.address.includes(".")) return value;
-    return { ...value, address: value.address.slice(longPrefix.length), isAddressLong: true };
+    const value: T & { isAddressLong?: true } = this.long.read(reader);
+    if (value.address !== "" && longIp.wasLong) value.isAddressLong = true;
+    return value;
   }
 
   write(writer: MsgpackWriter, value: T & AddressForm): void {
-    const isLong = value.isAddressLong === true && !value.address.includes(":");
-    this.inner.write(writer, isLong ? { ...value, address: longPrefix + value.address } : value);
+    (value.isAddressLong ? this.long : this.short).write(writer, value);
   }
 }
 
 /**
- * Wraps the schema of a struct whose `address` field uses `ipAsSent`. An IPv4 address is then always decoded as
- * "a.b.c.d". `isAddressLong` records that it arrived as 16 bytes, so that it is encoded as 16 bytes again.
+ * The schema of a struct with the field `address`, whose schema `structWith` receives. An IPv4 address is always decoded
+ * as "a.b.c.d". `isAddressLong` records that it arrived as 16 bytes, so that it is encoded as 16 bytes again.
  */
-export function keepingAddressForm<T extends WithAddress>(inner: Schema<T>): Schema<T & AddressForm> {
-  return new AddressFormSchema(inner);
+export function keepingAddressForm<T extends WithAddress>(structWith: StructWith<T>): Schema<T & AddressForm> {
+  return new AddressFormSchema(structWith);
 }

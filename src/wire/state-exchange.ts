@@ -1,7 +1,7 @@
 /** A push/pull on a stream: a header with counts, one record for each node, and the user state as plain bytes. */
 
 import { type Rejected, rejected } from "../base/rejected.ts";
-import { ipAsSent, keepingAddressForm } from "./ip-schema.ts";
+import { keepingAddressForm } from "./ip-schema.ts";
 import { exchangedNodesMax, userStateBytesMax } from "./limits.ts";
 import { messageTypes, type NodeState, type NodeStateRecord, nodeStates, type StateExchange } from "./messages.ts";
 import { MsgpackReader } from "./msgpack-reader.ts";
@@ -70,10 +70,10 @@ class ZeroIfMalformed<T> extends Schema<T> {
   }
 }
 
-export const nodeRecordSchema = keepingAddressForm(
+export const nodeRecordSchema = keepingAddressForm((address) =>
   struct({
     name: field("Name", new ZeroIfMalformed(text)),
-    address: field("Addr", new ZeroIfMalformed(ipAsSent)),
+    address: field("Addr", new ZeroIfMalformed(address)),
     port: field("Port", u16),
     meta: field("Meta", bytes),
     incarnation: field("Incarnation", u32),

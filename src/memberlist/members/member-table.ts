@@ -93,7 +93,7 @@ export class MemberTable {
   /** Returns a snapshot of the member in this row. */
   view(row: number): Member {
     const { name, address, port, meta, versions, isAddressLong } = this.descriptorOf(row);
-    const member = {
+    const member: Member & { isAddressLong?: true } = {
       name,
       address,
       port,
@@ -102,7 +102,8 @@ export class MemberTable {
       state: this.stateOf(row),
       incarnation: this.incarnations[row]!,
     };
-    return isAddressLong ? { ...member, isAddressLong } : member;
+    if (isAddressLong) member.isAddressLong = true;
+    return member;
   }
 
   /** Adds a member that is not listed, and returns its row. The table must not be full. */

@@ -1,6 +1,6 @@
-/** "1 member", "1,204 members" */
+/** "1 member", "1,204 members". The server calls it too, where `toLocaleString` would cost megabytes. */
 export function count(number: number, noun: string): string {
-  return `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
+  return `${String(number).replace(/\B(?=(\d{3})+$)/g, ",")} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 /** "0.42 ms", "12.3 ms", "1,204 ms" */
@@ -9,24 +9,33 @@ export function milliseconds(ms: number): string {
   return `${ms.toLocaleString("en", { minimumFractionDigits: digits, maximumFractionDigits: digits })} ms`;
 }
 
-const timeOfDay = new Intl.DateTimeFormat("sv", { timeStyle: "medium" });
-const dayAndTime = new Intl.DateTimeFormat("en-GB", {
+/** Creates the formatter at its first use. It costs megabytes, and the server imports this module too. */
+function dateFormat(locale: string, options: Intl.DateTimeFormatOptions): (timeMs: number) => string {
+  let formatter: Intl.DateTimeFormat | undefined;
+  return (timeMs) => {
+    formatter ??= new Intl.DateTimeFormat(locale, options);
+    return formatter.format(timeMs);
+  };
+}
+
+const timeOfDay = dateFormat("sv", { timeStyle: "medium" });
+const dayAndTime = dateFormat("en-GB", {
   day: "numeric",
   month: "short",
   hour: "2-digit",
   minute: "2-digit",
 });
-const dateAndTime = new Intl.DateTimeFormat("sv", { dateStyle: "short", timeStyle: "medium" });
+const dateAndTime = dateFormat("sv", { dateStyle: "short", timeStyle: "medium" });
 
 /** "14:03:59", or "17 Dec, 14:03" if it is not today. */
 export function clockTime(timeMs: number, nowMs = Date.now()): string {
   const isToday = new Date(timeMs).toDateString() === new Date(nowMs).toDateString();
-  return (isToday ? timeOfDay : dayAndTime).format(timeMs);
+  return (isToday ? timeOfDay : dayAndTime)(timeMs);
 }
 
 /** "2026-12-17 14:03:59" */
 export function fullTime(timeMs: number): string {
-  return dateAndTime.format(timeMs);
+  return dateAndTime(timeMs);
 }
 
 const units = [

@@ -13,7 +13,8 @@ export type Named = Readonly<Record<string, unknown>>;
 type Helper = (args: readonly unknown[], named: Named) => unknown;
 
 /** Sorts web-2 before web-10. */
-const natural = new Intl.Collator("en", { numeric: true });
+/** Created at its first use, because it costs megabytes. */
+let natural: Intl.Collator | undefined;
 
 /** The output of `json`, which must not be changed further. */
 export class Verbatim {
@@ -187,5 +188,6 @@ function valueAt(entry: unknown, path: string): unknown {
 }
 
 function compare(a: string, b: string): number {
+  natural ??= new Intl.Collator("en", { numeric: true });
   return natural.compare(a, b) || (a < b ? -1 : Number(a > b));
 }

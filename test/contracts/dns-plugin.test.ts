@@ -42,6 +42,16 @@ describe("DNS over UDP", () => {
     expect(await bench.action("zone")).toContain("web3.node.serf.\t5\tIN\tA\t10.0.0.4");
   });
 
+  test("DNS answers follow a changed tag without a delay", async () => {
+    const { bench, port } = await startDns();
+    for (const role of ["cache", "db"]) bench.setMember({ name: "web1", tags: { role } });
+    expect(await askUdp(port, questionOf("db.role.serf"))).toMatchObject({ data: ["10.0.0.1"] });
+    expect(await askUdp(port, questionOf("web.role.serf"))).toMatchObject({ data: ["10.0.0.2"] });
+    expect(await askUdp(port, questionOf("cache.role.serf"))).toMatchObject({ rcode: "NXDOMAIN" });
+    bench.setMember({ name: "web1", tags: { role: "DB" } });
+    expect(await bench.action("zone")).toContain("DB.role.serf.");
+  });
+
   test("the DNS plugin answers SERVFAIL instead of NXDOMAIN while its agent has not joined", async () => {
     const { bench, port } = await startDns();
     for (const [isJoining, rcode] of [

@@ -153,3 +153,14 @@ test.each([
 ])("the hosts plugin rejects the options %j", (fileOptions, message) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(message);
 });
+
+test("the hosts block follows the tags that select and name members", async () => {
+  const file = hostsFile();
+  const bench = await started({ file, tag: "zone!=eu", alias_tags: ["role"] });
+  bench.setMember({ name: "web-1", tags: { role: "db" } });
+  await bench.advance(200);
+  expect(readFileSync(file, "latin1")).toContain("web-1 db");
+  bench.setMember({ name: "web-1", tags: { role: "db", zone: "eu" } });
+  await bench.advance(200);
+  expect(readFileSync(file, "latin1")).not.toContain("web-1");
+});

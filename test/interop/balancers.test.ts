@@ -219,6 +219,21 @@ describeBalancer("haproxy", ({ program }) => {
     expect(await slow).toMatch(/status 50\d|hang up/);
   });
 
+  test("the haproxy plugin follows the tags of its pool, and any tag with an operator's template", async () => {
+    const own = join(await sandbox.folder(), "own.hbs");
+    await writeFile(own, `${defaultTemplate}\n# {{#each members}}{{default tags.build ""}}{{/each}}\n`);
+    for (const [template, tags, text] of [
+      ["", { port: "8123" }, ":8123"],
+      [own, { build: "b77" }, "# b77"],
+    ] as const) {
+      const config = join(await sandbox.folder(), "haproxy.cfg");
+      const options = { program, config, template, check: false, bind: [`127.0.0.1:${await sandbox.port()}`] };
+      const bench = await startBench(haproxy, options, [{ name: "a", address: "127.0.0.1", tags: { role: "web" } }]);
+      bench.setMember({ name: "a", tags: { role: "web", ...tags } });
+      await waitFor(async () => (await readFile(config, "utf8")).includes(text), { what: text });
+    }
+  });
+
   test("the haproxy plugin repeats a refused reload only when the port is free", async () => {
     const folder = await sandbox.folder();
     const [config, master] = [join(folder, "pools.cfg"), join(folder, "master.sock")];

@@ -49,6 +49,11 @@ export const balancerTag = "serf.balancer";
 export const crashingTagPrefix = "serf.crashing.";
 const serviceTagPrefix = "svc.";
 
+/** Whether serf-ts itself gives the tag a meaning, whatever the options are. */
+export function isBuiltInTag(key: string): boolean {
+  return key === healthTag || key === "weight" || key.startsWith("serf.") || key.startsWith(serviceTagPrefix);
+}
+
 /**
  * A service name must fit one DNS label, even after the underscore that SRV records (RFC 2782) put before it. It must
  * also be one word in any configuration file.

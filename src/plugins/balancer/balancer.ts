@@ -9,7 +9,7 @@ import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
 import { readConfigFile } from "./config-file.ts";
-import { ownerOf, poolsOf, serverName } from "./pools.ts";
+import { ownerOf, poolsOf, readsTag, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures, RunningServer } from "./program.ts";
 import {
   announcementOf,
@@ -92,6 +92,7 @@ export class Balancer<O extends CommonOptions> {
       isQueued = true;
       askUpdate();
     };
+    this.known.followsTag = (key) => readsTag(options, key) || readsTag(this.appliedOptions, key);
     this.known.onChange(follow);
     renderer.silent.onChange(follow);
     scheduler.every(watchMs, () => this.inTurn(() => this.watch()));

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import { type CheckedFile, writeFileChecked } from "../files/checked-file.ts";
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import type { BalancerKind, Verdict } from "./program.ts";
 
 type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "rightsFor">;

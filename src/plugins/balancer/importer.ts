@@ -10,7 +10,8 @@
 import * as v from "valibot";
 import type { OptionDeclarations } from "../../base/options/options.ts";
 import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
-import { digestOf, type KnownMembers } from "../members/known-members.ts";
+import type { KnownMembers } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, type PoolsOptions, poolsOf } from "./pools.ts";
 import { type SavedState, saveBalancerState, savedOptions, stateFileName } from "./saved-state.ts";

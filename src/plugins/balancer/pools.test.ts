@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../../base/options/options.ts";
 import type { PluginMember } from "../plugin.ts";
-import { modelOf, type PoolChoice, poolOptions, serverName, serversOf } from "./pools.ts";
+import { modelOf, type PoolChoice, poolOptions, readsTag, serverName, serversOf } from "./pools.ts";
 
 const member = (name: string, tags: Record<string, string> = {}, more: Partial<PluginMember> = {}): PluginMember => ({
   name,
@@ -117,4 +117,11 @@ test("the last resort fills only the pools that have no other server", () => {
   const pools = [pool({ name: "all" }), pool({ name: "own", tag: "role=lb" })];
   const { servers } = modelOf([member("web")], pools, () => "", { lastResort: member("lb", { role: "lb" }) });
   expect([...servers.keys()]).toEqual(["all/web", "own/lb"]);
+});
+
+test("a balancer reads the tags that its pools name, and all tags with an operator's template", () => {
+  const pools = [pool({ tag: "role=a!=b, zone!=eu,ready" }), pool({ portTag: "http", weightTag: "share" })];
+  const keys = ["role", "zone", "ready", "port", "http", "share", "build"];
+  const unread = (template: string) => keys.filter((key) => !readsTag({ ...pool(), pools, template }, key));
+  expect([unread(""), unread("/own.hbs")]).toEqual([["build"], []]);
 });

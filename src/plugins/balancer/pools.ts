@@ -6,7 +6,7 @@ import { isNodeHealthy } from "../../base/cluster/services.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
-import { memberTest, serviceOption } from "../members/member-choice.ts";
+import { memberTest, serviceOption, tagKeysIn } from "../members/member-choice.ts";
 import { oncePerMachine } from "../members/once-per-machine.ts";
 import type { PluginMember } from "../plugin.ts";
 import { isSite, siteOptions } from "./site-options.ts";
@@ -108,6 +108,12 @@ export function poolsOf<P extends PoolChoice>(
 ): readonly P[] {
   if (options.pools.length > 0) return options.pools;
   return [{ ...options, name: options.name === "" ? instance : options.name }];
+}
+
+/** Whether the options make a balancer's file depend on a tag of members. An operator's template can read any tag. */
+export function readsTag(options: PoolsOptions & { readonly template: string }, key: string): boolean {
+  const reads = ({ tag, portTag, weightTag }: PoolChoice) => [...tagKeysIn(tag), portTag, weightTag].includes(key);
+  return options.template !== "" || poolsOf(options, "").some(reads);
 }
 
 /** Returns the first mistake in the pools' options, or undefined. With `needsBind`, each pool must have `bind`. */

@@ -1,7 +1,7 @@
 /** Takes the steps that `nextStep` chooses, and remembers which inputs have worked. It has no I/O of its own. */
 
 import { messageOf } from "../../base/errors.ts";
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts";
 import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
 

@@ -6,7 +6,7 @@
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
 import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import type { State } from "./reconciler.ts";
 
 /** serf-ts 0.4.0 uses this name too. So a downgrade overwrites the file, and the next upgrade finds no stale state. */

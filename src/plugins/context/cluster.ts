@@ -55,6 +55,8 @@ export interface PluginMembers {
    * removes the listener.
    */
   onChange(listener: () => void): () => void;
+  /** @internal For the listeners of `onChange`: the changed members. Undefined if any were added or removed. */
+  readonly replaced?: readonly (readonly [before: PluginMember, after: PluginMember])[] | undefined;
 }
 
 /** The kinds of member events. */

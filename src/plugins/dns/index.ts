@@ -9,7 +9,7 @@ import { type Network, parseNetwork } from "../../base/networks.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { startWaitOption } from "../files/file-options.ts";
-import { KnownMembers } from "../members/known-members.ts";
+import { KnownMembers, saveTimes } from "../members/known-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../plugin.ts";
 import { Forwarder } from "./forwarder.ts";
 import { listenAt } from "./listeners.ts";
@@ -27,7 +27,6 @@ const zoneBytesMax = 40;
 const hourMs = 3_600_000;
 /** Combines member changes that follow each other into one new zone, at most 0.1 seconds late. */
 const rebuildTimes = { quietMs: 10, waitMaxMs: 100 };
-const saveTimes = { quietMs: 200, waitMaxMs: 5_000 };
 
 const options = {
   zone: {
@@ -153,7 +152,7 @@ export const plugin = definePlugin({
     zone.follow(`${context.options.zone} at ${endpoints.map(formatEndpoint).join(", ")}`);
     await known.save();
     const stop = (ending: PluginEnding) => close().finally(() => known.stop(ending));
-    return { stop, actions: { zone: () => writeMasterFile(zone.current) } };
+    return { stop, actions: { zone: () => zone.print() } };
   },
 });
 
@@ -177,7 +176,7 @@ class LiveZone {
     this.silent = silent;
     this.zoneOptions = { zone: labels, portTag, weightTag, ttlSeconds: Math.ceil(ttlMs / 1000) };
     this.placing = new Placing(this.zoneOptions);
-    this.current = this.build(0);
+    this.current = this.build(serialAfter(0));
   }
 
   follow(what: string): void {
@@ -188,29 +187,40 @@ class LiveZone {
     };
     let builtMs = performance.now();
     const rebuildNow = (): void => {
-      this.current = this.build(this.current.serial);
+      this.current = this.build(serialAfter(this.current.serial));
       builtMs = performance.now();
       showStatus();
     };
     const rebuildLater = scheduler.debounce(rebuildNow, rebuildTimes);
     const rebuild = () => (performance.now() - builtMs > rebuildTimes.waitMaxMs ? rebuildNow() : rebuildLater());
+    // The zone publishes all tags, but most of them change only the names of their own member.
+    this.known.followsTag = () => false;
+    this.known.onOtherTags = (before, after) => {
+      if (!this.current.replaceTags(before, after, serialAfter(this.current.serial))) rebuild();
+    };
     this.known.onChange(rebuild);
     this.silent.onChange(rebuild);
     this.known.onChange(scheduler.debounce(() => this.known.save(), saveTimes));
     showStatus();
   }
 
-  /**
-   * Builds the zone. The serial number grows with each change. It is based on the time, so that it also grows across
-   * restarts.
-   */
-  private build(serialBefore: number): Zone {
+  /** Builds the zone anew, so that the order and the case of its names do not depend on earlier tags. */
+  print(): string {
+    this.current = this.build(this.current.serial);
+    return writeMasterFile(this.current);
+  }
+
+  private build(serial: number): Zone {
     const { known } = this;
-    const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
     this.isJoining = known.self().isJoining === true;
     const members = [...known.list(), ...this.silent.failOpenForServices().map(withOthersDown)];
     return new Zone(members, known.self(), serial, this.zoneOptions, this.placing);
   }
+}
+
+/** The serial number grows with each change. It is based on the time, so that it also grows across restarts. */
+function serialAfter(serial: number): number {
+  return Math.max(serial + 1, Math.floor(Date.now() / 1000));
 }
 
 /**

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { type Answer, decode, encode, type RecordType } from "dns-packet";
 import { describe, expect, test } from "vitest";
+import { SeededRandom } from "../../simulator/seeded-random.ts";
 import type { PluginMember } from "../plugin.ts";
 import { type Asking, decideAnswer } from "./answer.ts";
 import { writeMasterFile } from "./master-file.ts";
@@ -368,4 +369,31 @@ test("an SRV name under a service has the port of the service that it names", ()
     ask(name, "SRV", { zone }).message?.answers?.map((one) => one.type === "SRV" && one.data.port);
   expect(ports("_metrics._tcp.api.service.serf")).toEqual([9100]);
   expect(ports("_http._tcp.api.service.serf")).toEqual([9000, 9001]);
+});
+
+test("a zone whose tags are replaced answers like a new zone", () => {
+  const random = new SeededRandom(5);
+  const values = ["", "a", "A", "b.a", "80", "81"];
+  const keys = ["role", "x", "X", "a.x", "port", "http_port"];
+  const drawTags = () =>
+    keys.filter(() => random.below(3) === 0).map((key) => [key, values[random.below(values.length)]]);
+  const names = ["tag", "role", "a.role", "x.tag", "a.x.tag", "b.a.x.tag", "a.a.x.tag", "_http._tcp.x.tag"];
+  const answersOf = (zone: Zone) => [
+    // An answer spells its name as the question does.
+    writeMasterFile(zone)
+      .replace(/^\S+/gm, (name) => name.toLowerCase())
+      .split("\n")
+      .sort(),
+    names.map((name) => ask(`${name}.serf`, "SRV", { zone })).map(({ rcode, records }) => [rcode, records.toSorted()]),
+  ];
+  const members = [web1, web2, db];
+  const zone = zoneOf(...members);
+  for (let serial = 0; serial < 200; serial++) {
+    const index = random.below(members.length);
+    const before = members[index]!;
+    members[index] = { ...before, tags: Object.fromEntries(drawTags()) };
+    expect(zone.replaceTags(before, members[index], serial)).toBe(true);
+    expect(answersOf(zone)).toEqual(answersOf(new Zone(members, web1, serial, zone.options)));
+  }
+  expect(zone.replaceTags(gone, gone, 0)).toBe(false);
 });

@@ -1,6 +1,6 @@
 /**
- * The members as a DNS zone, with all names and records. The zone is immutable. A new one is built after each change of
- * the member list.
+ * The members as a DNS zone, with all names and records. A new zone is built after each change of the member list,
+ * unless `replaceTags` can apply it.
  *
  * ```
  * NODE.node.ZONE          A AAAA SRV TXT    one member, with its tags as TXT records
@@ -58,8 +58,10 @@ class Entry {
   readonly labels: Labels;
   kind: EntryKind;
   readonly members: ZoneMember[] = [];
+  /** The number of places with this name. The name exists as long as it has one. */
+  placeCount = 0;
   /** Records by type and service, created on demand. */
-  private records: Map<string, readonly ZoneRecord[]> | undefined;
+  records: Map<string, readonly ZoneRecord[]> | undefined;
 
   constructor(labels: Labels, kind: EntryKind) {
     this.labels = labels;
@@ -73,16 +75,18 @@ class Entry {
 }
 
 export class Zone {
-  readonly serial: number;
+  serial: number;
   readonly options: ZoneOptions;
   readonly memberCount: number;
-  readonly soa: RecordData;
+  private readonly server: Labels;
+  private encodedSoa: RecordData | undefined;
+  private readonly placing: Placing;
   private readonly nameServer: ZoneRecord;
   private readonly entries = new Map<string, Entry>();
   private readonly suffix: string;
   /** The services that any member announces, even if the service is down, or the member has left or failed. */
   private readonly services = new Set<string>();
-  private readonly members: readonly ZoneMember[];
+  private readonly alive: Set<PluginMember>;
   private addresses: Map<string, RecordTarget> | undefined;
 
   /** Pass the `placing` of the previous zone to reuse its results. */
@@ -100,16 +104,31 @@ export class Zone {
     for (const member of members) for (const name of serviceNamesOf(member)) this.services.add(name);
     for (const word of ["node", "role", "service", "tag"])
       this.enter({ labels: [word, ...options.zone], key: `${word}${this.suffix}`, kind: "between" });
-    const alive = members.filter(({ status }) => status === "alive").map((one) => placing.place(one));
-    this.members = alive.map(({ member }) => member);
-    this.memberCount = alive.length;
-    for (const { member, places } of alive) for (const place of places) this.enter(place, member);
+    this.placing = placing;
+    this.alive = new Set(members.filter(({ status }) => status === "alive"));
+    this.memberCount = this.alive.size;
+    for (const member of this.alive) this.enterMember(member);
     const server = placing.nodeLabels(self.name);
     const target = this.entries.get(keyOf(server))?.members.find(({ node }) => node.address !== undefined)?.node;
     this.nameServer = { data: encodeData({ type: "NS", data: textOf(server) }), ...(target && { target }) };
-    const { ttlSeconds, zone } = options;
-    const authority = { mname: textOf(server), rname: `hostmaster.${textOf(zone)}`, serial, minimum: ttlSeconds };
-    this.soa = encodeData({ type: "SOA", data: { ...authority, ...transferTimes } });
+    this.server = server;
+  }
+
+  get soa(): RecordData {
+    this.encodedSoa ??= encodeSoa(this.server, this.serial, this.options);
+    return this.encodedSoa;
+  }
+
+  /** Applies a change of a live member's tags that leaves its services as they are. False if the zone lacks `before`. */
+  replaceTags(before: PluginMember, after: PluginMember, serial: number): boolean {
+    if (!this.alive.delete(before)) return false;
+    this.alive.add(after);
+    this.enterMember(after);
+    const { member, places } = this.placing.place(before);
+    for (const place of places) this.withdraw(place, member);
+    this.serial = serial;
+    this.encodedSoa = undefined;
+    return true;
   }
 
   lookUp({ labels, key, type }: Pick<Question, "labels" | "key" | "type">): Lookup {
@@ -137,7 +156,9 @@ export class Zone {
    */
   private addressesByHex(): ReadonlyMap<string, RecordTarget> {
     this.addresses ??= new Map(
-      this.members.flatMap((member) => [...member.addressTargets()]).map((target) => [target.labels[0]!, target]),
+      [...this.alive]
+        .flatMap((one) => [...this.placing.place(one).member.addressTargets()])
+        .map((target) => [target.labels[0]!, target]),
     );
     return this.addresses;
   }
@@ -150,6 +171,11 @@ export class Zone {
     return { kind: "answer", apex: this.options.zone, records: data?.type === type ? [{ data }] : [] };
   }
 
+  private enterMember(source: PluginMember): void {
+    const { member, places } = this.placing.place(source);
+    for (const place of places) this.enter(place, member);
+  }
+
   /** Adds a name to the zone, and the member to that name. A "between" name is only a parent, and gets no member. */
   private enter({ labels, key, kind }: Place, member?: ZoneMember): void {
     let entry = this.entries.get(key);
@@ -157,9 +183,25 @@ export class Zone {
       entry = new Entry(labels, kind);
       this.entries.set(key, entry);
     } else if (entry.kind === "between") entry.kind = kind;
+    entry.placeCount += 1;
+    entry.records = undefined;
     if (member === undefined || kind === "between") return;
     // Two spellings of the same value may lead to the same name.
     if (entry.members.at(-1) !== member) entry.members.push(member);
+  }
+
+  /** Undoes `enter`. */
+  private withdraw({ key }: Place, member: ZoneMember): void {
+    const entry = this.entries.get(key)!;
+    const index = entry.members.indexOf(member);
+    if (index >= 0) {
+      // The last member fills the gap, so that thousands of others need not move.
+      entry.members[index] = entry.members.at(-1)!;
+      entry.members.pop();
+    }
+    entry.records = undefined;
+    entry.placeCount -= 1;
+    if (entry.placeCount === 0) this.entries.delete(key);
   }
 
   /** Looks up a service name such as "_http._tcp.web.role.serf". It works with every name that has members. */
@@ -217,6 +259,11 @@ export class Zone {
       distinct(entry.members.flatMap((member) => member.serversOf(isNamed ? service : undefined))),
     );
   }
+}
+
+function encodeSoa(server: Labels, serial: number, { ttlSeconds, zone }: ZoneOptions): RecordData {
+  const authority = { mname: textOf(server), rname: `hostmaster.${textOf(zone)}`, serial, minimum: ttlSeconds };
+  return encodeData({ type: "SOA", data: { ...authority, ...transferTimes } });
 }
 
 function addressesOf({ kind, labels, members }: Entry, type: number): readonly ZoneRecord[] {

@@ -7,7 +7,7 @@ import { quoteForHaproxy } from "../balancer/quote.ts";
 import { forgeableHeaders, type Site } from "../balancer/site-options.ts";
 import { type Frontend, frontendsOf, hostsOf, httpsPortOf, ownBinds, type Route } from "../balancer/sites.ts";
 import { writeFileChecked } from "../files/checked-file.ts";
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 
 /** A line of HAProxy has at most 64 words. */
 const certificatesInLineMax = 16;

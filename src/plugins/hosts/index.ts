@@ -7,7 +7,7 @@ import { paceOptions } from "../files/file-options.ts";
 import { previewAction } from "../files/file-preview.ts";
 import { OmissionWarnings } from "../files/omission-warnings.ts";
 import { KnownMembers } from "../members/known-members.ts";
-import { memberTest, statusOption, tagOption } from "../members/member-choice.ts";
+import { memberTest, statusOption, tagKeysIn, tagOption } from "../members/member-choice.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { system } from "../system.ts";
 import { blockOf, outsideBlock, withBlock } from "./block.ts";
@@ -51,7 +51,8 @@ export const plugin = definePlugin({
   start: async (context) => {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
     const keeper = new FileKeeper(context, known, context.options);
-    const { file, keepOnRemoval } = context.options;
+    const { file, keepOnRemoval, tag, aliasTags } = context.options;
+    known.followsTag = (key) => [...tagKeysIn(tag), ...aliasTags].includes(key);
     const block = new Block(context, known);
     const managed = {
       destination: file,

@@ -4,20 +4,14 @@
  * whose agent restarts is still listed as alive.
  */
 
-import { createHash } from "node:crypto";
-import { readFile, rm } from "node:fs/promises";
-import { isIP } from "node:net";
-import { join } from "node:path";
-import * as v from "valibot";
+import { isDeepStrictEqual } from "node:util";
 import { notJoinedText } from "../../base/cluster/join-state.ts";
-import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
-import { isRestarting } from "../../base/cluster/services.ts";
+import { isBuiltInTag, isRestarting } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
-import { readList } from "../../services/instance-list.ts";
 import { announcedBy } from "../../services/instances.ts";
 import { Restarts, restartMsMax } from "../../services/view/restarts.ts";
-import { writeFileChecked } from "../files/checked-file.ts";
 import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
+import { digestOf, MembersFile, type Saved } from "./members-file.ts";
 
 type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory" | "pools">;
 
@@ -25,42 +19,18 @@ type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "da
 const aloneWaitMs = 10_000;
 /** After this node's restart: how long an unseen saved member stays listed. The member may have left meanwhile. */
 const unmetMsMax = 15_000;
-
-/** An object of strings. `v.record` is not used, because it would drop keys such as a tag named "constructor". */
-const stringsSchema = v.custom<Readonly<Record<string, string>>>(
-  (value) =>
-    typeof value === "object" && value !== null && Object.values(value).every((one) => typeof one === "string"),
-);
-
-const memberSchema = v.object({
-  name: v.string(),
-  address: v.pipe(
-    v.string(),
-    v.check((address) => isIP(address) !== 0),
-  ),
-  port: v.number(),
-  status: v.picklist(["alive", "leaving", "left", "failed"]),
-  tags: stringsSchema,
-  instances: v.optional(v.custom<readonly AnnouncedInstance[]>((json) => "value" in readList(json))),
-});
-
-const savedSchema = v.object({
-  /** The other members. Absent if the plugin has never got past the wait for the agent's join. */
-  members: v.optional(v.array(memberSchema)),
-  /** Present if the agent has stopped for a restart: when (milliseconds since 1970), and its own member at the time. */
-  restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
-  /** The digests of the files that were made from these members, by path. */
-  files: stringsSchema,
-});
-
-type Saved = v.InferOutput<typeof savedSchema>;
+export const saveTimes = { quietMs: 200, waitMaxMs: 5_000 };
 
 export class KnownMembers {
   /** The failed members that are still in a pool: see `SilentMembers`. */
   failOpenNames: ReadonlySet<string> = new Set();
+  /** Whether `onChange` must report a change of this tag. It always reports the built-in tags, and this node's own. */
+  followsTag: (key: string) => boolean = () => true;
+  /** Receives each change that `onChange` leaves out because of `followsTag`. */
+  onOtherTags: (before: PluginMember, after: PluginMember) => void = () => undefined;
   private readonly context: Surroundings;
   /** Undefined if the agent has no folder for plugins. */
-  private path: string | undefined;
+  private file: MembersFile | undefined;
   private readonly saved: Saved;
   private readonly startWaitMs: number | undefined;
   private readonly digests = new Map<string, string>();
@@ -75,19 +45,27 @@ export class KnownMembers {
   private isTimeUp: boolean;
   private isOver = false;
   private saving: Promise<void> = Promise.resolve();
+  private readonly unsavedTags = new Map<string, PluginMember>();
+  private readonly saveTagsLater: () => void;
   private hasWarned = false;
 
   /** `startWaitMs` limits the wait. If undefined, the wait lasts as long as the agent looks for its cluster. */
   static async load(context: Surroundings, startWaitMs: number | undefined): Promise<KnownMembers> {
     const folder = await context.dataDirectory().catch(() => undefined);
-    const path = folder && join(folder, "members.json");
-    return new KnownMembers(context, startWaitMs, path, await readSaved(path));
+    const file = folder === undefined ? undefined : new MembersFile(folder);
+    const saved = await file?.read().catch(() => undefined);
+    return new KnownMembers(context, startWaitMs, file, saved ?? { files: {} });
   }
 
-  private constructor(context: Surroundings, startWaitMs: number | undefined, path: string | undefined, saved: Saved) {
+  private constructor(
+    context: Surroundings,
+    startWaitMs: number | undefined,
+    file: MembersFile | undefined,
+    saved: Saved,
+  ) {
     this.context = context;
     this.startWaitMs = startWaitMs;
-    this.path = path;
+    this.file = file;
     this.saved = saved;
     this.isTimeUp = startWaitMs === 0;
     const { members = [], restart } = saved;
@@ -96,8 +74,8 @@ export class KnownMembers {
     this.restarts = new Restarts(context.scheduler, () => this.notify());
     if (isRestart) this.expect([...members, restart.self].filter(({ status }) => status === "alive"));
     this.hadFormer = this.isWaiting || isRestart;
-    // `list` notices that a member's restart has ended. Call it at every change, so that no end is missed.
-    context.members.onChange(() => this.list());
+    this.saveTagsLater = context.scheduler.debounce(() => this.saveTags(), saveTimes);
+    context.members.onChange(() => this.receiveChange());
   }
 
   /** Whether the member list may be incomplete because the agent has just started. Once false, this stays false. */
@@ -152,7 +130,6 @@ export class KnownMembers {
    * call, so that the listener cannot miss the timeout.
    */
   onChange(listener: () => void): void {
-    this.context.members.onChange(listener);
     this.listeners.push(listener);
     if (!this.hadFormer) return;
     this.context.scheduler.after(this.startWaitMs ?? aloneWaitMs, () => {
@@ -201,24 +178,62 @@ export class KnownMembers {
 
   /** Saves the members for the next start. Never rejects. */
   save(): Promise<void> {
+    return this.inTurn((file) => file.write(this.toSave()));
+  }
+
+  /** Call this when the plugin stops. If the plugin instance is removed, its saved members are deleted. */
+  async stop(ending: PluginEnding): Promise<void> {
+    await this.save();
+    const { file } = this;
+    this.file = undefined;
+    if (ending === "removed") await file?.remove();
+  }
+
+  private receiveChange(): void {
+    const replaced = this.context.members.replaced?.map(([a, b]) => [a.inPools ?? a, b.inPools ?? b] as const);
+    if (replaced?.every(([before, after]) => this.differInOtherTags(before, after))) {
+      for (const [before, after] of replaced) {
+        this.unsavedTags.set(after.name, after);
+        this.onOtherTags(before, after);
+      }
+      this.saveTagsLater();
+      return;
+    }
+    // The listeners save all members.
+    this.unsavedTags.clear();
+    // `list` notices that a member's restart has ended. Call it now, so that no end is missed.
+    this.list();
+    this.notify();
+  }
+
+  /** Whether only tags have changed that the plugin does not follow, on a live member that `list` shows as it is. */
+  private differInOtherTags(before: PluginMember, after: PluginMember): boolean {
+    const { name, status, tags } = after;
+    const usesSaved = this.isWaiting || this.restarts.has(name) || this.unfetched.has(name);
+    if (usesSaved || status !== "alive" || name === this.self().name) return false;
+    const keys = Object.keys({ ...before.tags, ...tags }).filter((key) => before.tags[key] !== tags[key]);
+    if (keys.length === 0 || keys.some((key) => isBuiltInTag(key) || this.followsTag(key))) return false;
+    return isDeepStrictEqual({ ...before, tags }, after);
+  }
+
+  private saveTags(): Promise<void> {
+    return this.inTurn(async (file) => {
+      const members = [...this.unsavedTags.values()];
+      this.unsavedTags.clear();
+      if (members.length > 0 && !(await file.appendTags(members))) await file.write(this.toSave());
+    });
+  }
+
+  private inTurn(write: (file: MembersFile) => Promise<void>): Promise<void> {
     this.saving = this.saving.then(async () => {
-      if (this.path === undefined) return;
       try {
-        await writeFileChecked({ path: this.path, content: JSON.stringify(this.toSave()), mode: 0o600 });
+        if (this.file !== undefined) await write(this.file);
       } catch (error) {
         if (!this.hasWarned) this.context.logger.warn(`cannot save the members for a restart: ${messageOf(error)}`);
         this.hasWarned = true;
       }
     });
     return this.saving;
-  }
-
-  /** Call this when the plugin stops. If the plugin instance is removed, its saved members are deleted. */
-  async stop(ending: PluginEnding): Promise<void> {
-    await this.save();
-    const { path } = this;
-    this.path = undefined;
-    if (ending === "removed" && path !== undefined) await rm(path, { force: true });
   }
 
   private expect(members: readonly PluginMember[]): void {
@@ -261,17 +276,4 @@ export class KnownMembers {
     const members = [...this.list().filter((one) => one.name !== self.name), ...unmet];
     return { members, restart, files };
   }
-}
-
-/** A file that is missing or damaged counts as empty. */
-async function readSaved(path: string | undefined): Promise<Saved> {
-  try {
-    return path === undefined ? { files: {} } : v.parse(savedSchema, JSON.parse(await readFile(path, "utf8")));
-  } catch {
-    return { files: {} };
-  }
-}
-
-export function digestOf(content: string | Uint8Array): string {
-  return createHash("sha256").update(content).digest("hex");
 }

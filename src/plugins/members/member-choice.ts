@@ -72,11 +72,19 @@ function entriesOf(list = ""): readonly string[] {
     .filter((entry) => entry !== "");
 }
 
+/** Returns the keys of the tags that the conditions in `tag` read. */
+export function tagKeysIn(tag: string): readonly string[] {
+  return entriesOf(tag).map(keyOf);
+}
+
+function keyOf(entry: string): string {
+  return entry.split(/!?=/)[0]!;
+}
+
 function tagTest(entry: string): (tags: Candidate["tags"]) => boolean {
-  const equals = entry.indexOf("=");
-  if (equals < 0) return (tags) => Object.hasOwn(tags, entry);
-  const isDenied = entry[equals - 1] === "!";
-  const key = entry.slice(0, isDenied ? equals - 1 : equals);
-  const pattern = entry.slice(equals + 1);
+  const key = keyOf(entry);
+  if (key === entry) return (tags) => Object.hasOwn(tags, key);
+  const isDenied = entry[key.length] === "!";
+  const pattern = entry.slice(entry.indexOf("=") + 1);
   return (tags) => (Object.hasOwn(tags, key) && fitsGlob(pattern, tags[key]!)) !== isDenied;
 }

@@ -1,6 +1,6 @@
 /** Builds the `server` blocks of the built-in template: for sites, and for pools that share no address. */
 
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import type { siteVariables } from "./frontends.ts";
 import { type Location, PoolLocations, type Surroundings } from "./locations.ts";
 import type { TemplatePool } from "./options.ts";

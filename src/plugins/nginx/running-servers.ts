@@ -9,7 +9,7 @@
 import * as v from "valibot";
 import { NotApplied, type RunningServer, type RunningServers } from "../balancer/program.ts";
 import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
-import { digestOf } from "../members/known-members.ts";
+import { digestOf } from "../members/members-file.ts";
 import { readConnections } from "../system.ts";
 import { serversIn, type UpstreamServer, upstreamsIn } from "./config-text.ts";
 import { provesReload, readWorkers, type Worker, workersOf } from "./workers.ts";

@@ -3,6 +3,7 @@ import type { PluginMember, PluginMembers } from "../plugin.ts";
 
 /** The plugin's copy of the member list, for synchronous reading. The agent keeps the copy up to date. */
 export class MemberMirror implements PluginMembers {
+  replaced: PluginMembers["replaced"];
   private readonly selfName: string;
   private readonly members = new Map<string, PluginMember>();
   /** The sorted list, created on demand after each change. */
@@ -34,8 +35,10 @@ export class MemberMirror implements PluginMembers {
     };
   }
 
-  /** Applies changes. Returns whether there were any. */
-  apply(changed: readonly PluginMember[], removed: readonly string[]): boolean {
+  /** Applies changes. Returns whether there were any. If they are repeated, the members before them are unknown. */
+  apply(changed: readonly PluginMember[], removed: readonly string[], isRepeated = false): boolean {
+    const onlyReplaces = !isRepeated && removed.length === 0 && changed.every(({ name }) => this.members.has(name));
+    this.replaced = onlyReplaces ? changed.map((after) => [this.members.get(after.name)!, after]) : undefined;
     for (const member of changed) this.members.set(member.name, member);
     for (const name of removed) this.members.delete(name);
     if (changed.length + removed.length > 0) this.sorted = undefined;

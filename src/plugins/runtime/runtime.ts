@@ -69,7 +69,7 @@ export class PluginRuntime {
     this.running = running as RunningPlugin;
     const early = this.early ?? [];
     this.early = undefined;
-    for (const update of early) this.deliver(update);
+    for (const update of early) this.deliver(update, true);
   }
 
   /** Aborts the plugin's signal, cancels its timers, and then calls its `stop`. Rejects if `stop` fails. */
@@ -79,7 +79,7 @@ export class PluginRuntime {
     await this.running?.stop?.(ending);
   }
 
-  deliver(update: PluginUpdate): void {
+  deliver(update: PluginUpdate, isRepeated = false): void {
     if (this.stopping.signal.aborted) return;
     if (this.early !== undefined) {
       // Update the list at once. The listeners are called after `start`.
@@ -87,7 +87,7 @@ export class PluginRuntime {
       this.early.push(update);
       return;
     }
-    if (this.mirror.apply(update.changed, update.removed))
+    if (this.mirror.apply(update.changed, update.removed, isRepeated))
       for (const call of this.mirror.changeListeners) this.guard(call);
     for (const occurrence of update.events) for (const call of this.listeners.callsFor(occurrence)) this.guard(call);
   }

@@ -10,6 +10,7 @@ import { encodePushPull } from "../../src/serf/push-pull-message.ts";
 import { encodeMessage } from "../../src/wire/codecs.ts";
 import { compress } from "../../src/wire/compression.ts";
 import { createLabel } from "../../src/wire/label.ts";
+import type { AddressForm, NodeStateRecord } from "../../src/wire/messages.ts";
 import { openPacket } from "../../src/wire/packet-envelope.ts";
 import { encodeStateExchange } from "../../src/wire/state-exchange.ts";
 import { StreamDecoder } from "../../src/wire/stream-decoder.ts";
@@ -20,11 +21,15 @@ const pingIntervalMs = 20;
 /** A ping is shorter. The agent's state is not decoded, because that would delay this process's own measurements. */
 const pingBytesMax = 200;
 const plain = { label: createLabel(""), keys: [], verifyIncoming: true };
+const versions = createVersionVector(2, { min: 2, max: 5, current: 5 });
 const ackOf = (sequence: number) => encodeMessage({ kind: "ack", sequence, payload: emptyBytes });
 
 /** It listens on all addresses, so it needs a network of its own. */
 export class PlayedCluster {
   readonly address = `127.1.0.1:${port}`;
+  /** The number of push/pulls that the agent has begun. */
+  pushPullCount = 0;
+  private readonly records: NodeStateRecord[];
   private readonly agentPort: number;
   private readonly state: Uint8Array;
   private readonly udp = createSocket({ type: "udp4", recvBufferSize: 4 << 20 }).bind(port);
@@ -33,9 +38,10 @@ export class PlayedCluster {
   private sequence = 0;
   private slowestMs = 0;
 
-  constructor(count: number, agentPort: number) {
+  constructor(count: number, agentPort: number, form: AddressForm) {
     this.agentPort = agentPort;
-    this.state = compress(encodeState(count));
+    this.records = Array.from({ length: count }, (_, index) => ({ ...recordOf(index, 1), ...form }));
+    this.state = compress(encodeState(this.records));
     this.udp.on("message", (packet, from) =>
       openPacket(packet, plain, (message) => {
         if (message.kind === "ping") this.udp.send(ackOf(message.sequence), from.port, from.address);
@@ -49,6 +55,15 @@ export class PlayedCluster {
     const socket = connect(this.agentPort, "127.0.0.1");
     socket.write(this.state);
     await once(socket.resume(), "close");
+  }
+
+  /** Announces a new value of a member's tag `build`. */
+  changeTag(turn: number): void {
+    const index = turn % this.records.length;
+    const before = this.records[index]!;
+    const record = { ...before, ...recordOf(index, before.incarnation + 1) };
+    this.records[index] = record;
+    this.udp.send(encodeMessage({ ...record, kind: "alive", node: record.name }), this.agentPort, "127.0.0.1");
   }
 
   /** Pings the agent during `work`, and returns its slowest answer. One that is still missing counts too. */
@@ -84,22 +99,25 @@ export class PlayedCluster {
       if (first.length <= pingBytesMax) decoder.push(first);
       const message = decoder.next();
       const isPing = message !== undefined && !isRejected(message) && message.kind === "ping";
+      if (!isPing) this.pushPullCount += 1;
       socket.write(isPing ? ackOf(message.sequence) : this.state);
     });
   }
 }
 
-function encodeState(count: number): Uint8Array {
-  const versions = createVersionVector(2, { min: 2, max: 5, current: 5 });
-  const nodes = Array.from({ length: count }, (_, index) => ({
+function recordOf(index: number, incarnation: number): NodeStateRecord {
+  return {
     name: `web-${index}.zone-${index % 3}.example`,
     address: `127.1.${Math.floor(index / 250)}.${(index % 250) + 1}`,
     port,
-    meta: encodeTags({ role: "web", zone: `zone-${index % 3}`, build: "1" }, 5),
-    incarnation: 1,
-    state: "alive" as const,
+    meta: encodeTags({ build: String(incarnation), role: "web", zone: `zone-${index % 3}` }, 5),
+    incarnation,
+    state: "alive",
     versions,
-  }));
+  };
+}
+
+function encodeState(nodes: readonly NodeStateRecord[]): Uint8Array {
   const userState = encodePushPull({
     kind: "push-pull",
     lamportTime: 2,

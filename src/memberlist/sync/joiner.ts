@@ -13,6 +13,10 @@ import type { AnswerMerge } from "./state-merger.ts";
 const patienceMs = 500;
 /** Each time `patienceMs` passes without an answer, a `Search` tries twice as many addresses, up to this number. */
 const widthMax = 8;
+/** A `Search` counts time in ticks of this length, so that a stall of this process does not count as silence. */
+const tickMs = 100;
+/** After a pause of this length, a `Search` tries its next addresses even if this node is still reading. */
+const pauseMsMax = 10_000;
 
 /** An address that a join did not reach. */
 export interface JoinFailure {
@@ -31,7 +35,12 @@ export interface JoinResult {
   readonly failures: readonly JoinFailure[];
 }
 
-/** Makes a join end with the first node that answers. Each `index` is a position in the list of addresses. */
+/**
+ * Makes a join end with the first node that answers. Each `index` is a position in the list of addresses.
+ *
+ * Each answer brings the whole member list, and slows down the reading of the others. So a search pauses while a node
+ * is answering.
+ */
 export interface Search {
   /** Whether to join a node with this name, although the join address (`name/host`) gives another name. */
   accepts(name: string): boolean;
@@ -65,6 +74,11 @@ export class Joiner {
     return this.deps.pushPull.hasJoinedSelf;
   }
 
+  /** Whether a search waits for a node that is answering. Another search would only fetch the same members again. */
+  get isSearchPaused(): boolean {
+    return [...this.attempts].some((attempt) => attempt.isPaused);
+  }
+
   /** `done` is called once; synchronously only for an empty list. */
   join(
     addresses: readonly string[],
@@ -95,6 +109,8 @@ interface Step {
   readonly index: number;
   readonly address: string;
   readonly target?: { readonly endpoint: Endpoint; readonly nodeName: string };
+  /** The node at `target` has answered and is the right one, so only the push/pull remains. */
+  readonly isChecked?: boolean;
 }
 
 interface AttemptDeps extends JoinerDeps {
@@ -112,6 +128,8 @@ class JoinAttempt {
   private reachedSelf = false;
   /** The number of addresses to try together when `patienceMs` runs out. It grows only in a `Search`. */
   private width = 1;
+  /** The push/pull with a node that has just answered, until it ends or `patienceMs` runs out. */
+  private answering: Step | undefined;
   private timer: Timer | undefined;
 
   constructor(deps: AttemptDeps, addresses: readonly string[], done: (result: JoinResult) => void) {
@@ -120,15 +138,26 @@ class JoinAttempt {
     this.done = done;
   }
 
+  get isPaused(): boolean {
+    return this.deps.search !== undefined && (this.answering !== undefined || this.deps.pushPull.isReading);
+  }
+
   proceed(): void {
-    this.timer?.cancel();
+    if (this.waiting.length === 0 || !this.isPaused) this.beginNext();
+    else if (this.timer === undefined) this.awaitSilence();
+  }
+
+  private beginNext(): void {
     const step = this.waiting.shift();
     if (step === undefined) {
       if (this.running.size === 0) this.conclude();
       return;
     }
+    this.timer?.cancel();
     this.running.add(step);
-    if (this.waiting.length > 0) this.timer = this.deps.timers.after(patienceMs, () => this.losePatience());
+    if (step.isChecked) this.answering = step;
+    if (this.deps.search !== undefined) this.awaitSilence();
+    else if (this.waiting.length > 0) this.timer = this.deps.timers.after(patienceMs, () => this.losePatience());
     if (step.target === undefined) this.resolve(step);
     else this.contact(step, step.target.endpoint, step.target.nodeName);
   }
@@ -140,13 +169,23 @@ class JoinAttempt {
     this.proceed();
   }
 
+  private awaitSilence(silentMs = 0, waitedMs = 0): void {
+    const { pushPull, timers } = this.deps;
+    const tick = () => this.awaitSilence(pushPull.isReading ? 0 : silentMs + tickMs, waitedMs + tickMs);
+    if (silentMs >= patienceMs || waitedMs >= pauseMsMax) this.losePatience();
+    else this.timer = timers.after(tickMs, tick);
+  }
+
   private losePatience(): void {
+    this.timer = this.answering = undefined;
     if (this.deps.search !== undefined) this.width = Math.min(widthMax, 2 * this.width);
-    for (let count = 0; count < this.width && this.waiting.length > 0; count++) this.proceed();
+    for (let count = 0; count < this.width && this.waiting.length > 0 && this.answering === undefined; count++)
+      this.beginNext();
   }
 
   private conclude(): void {
     assert(this.waiting.length === 0 && this.running.size === 0, "a join ends after its last address");
+    this.timer?.cancel();
     const { joined } = this;
     const failures = this.failures
       .sort((a, b) => a.index - b.index)
@@ -160,8 +199,10 @@ class JoinAttempt {
       if (!this.running.has(step)) return;
       if ("problem" in result) return this.fail(step, "WARN", `Failed to resolve ${step.address}: ${result.problem}`);
       const { endpoints, nodeName } = result;
-      this.waiting.unshift(...endpoints.map((endpoint) => ({ ...step, target: { endpoint, nodeName } })));
-      this.finish(step);
+      this.replace(
+        step,
+        endpoints.map((endpoint) => ({ ...step, target: { endpoint, nodeName } })),
+      );
     });
   }
 
@@ -177,9 +218,14 @@ class JoinAttempt {
       this.finish(step);
     };
     const exchange = () => this.running.has(step) && pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
-    const checked = (problem: string | undefined) => (problem === undefined ? exchange() : fail(problem));
+    const checked = (problem: string | undefined) => {
+      if (problem !== undefined) fail(problem);
+      else if (search === undefined) exchange();
+      else this.replace(step, [{ ...step, isChecked: true }]);
+    };
     const accepts = search?.accepts ?? ((name: string) => this.isMemberAt(name, endpoint));
-    if (search?.approves !== undefined)
+    if (step.isChecked) exchange();
+    else if (search?.approves !== undefined)
       pushPull.readState(endpoint, (state) => {
         if (typeof state === "string") fail(state);
         else
@@ -214,7 +260,14 @@ class JoinAttempt {
     this.finish(step);
   }
 
+  /** Ends a step, and puts the steps that follow from it first in line. */
+  private replace(step: Step, next: readonly Step[]): void {
+    if (this.running.has(step)) this.waiting.unshift(...next);
+    this.finish(step);
+  }
+
   private finish(step: Step): void {
+    if (step === this.answering) this.answering = undefined;
     if (this.running.delete(step)) this.proceed();
   }
 }

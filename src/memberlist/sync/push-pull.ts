@@ -56,6 +56,11 @@ export class PushPull {
     this.merger.stop();
   }
 
+  /** Whether another node's state is arriving as an answer, or is being decoded or merged. */
+  get isReading(): boolean {
+    return this.merger.isBusy || [...this.running].some((conversation) => conversation.isReading);
+  }
+
   get hasJoinedSelf(): boolean {
     return this.ownJoins > 0;
   }

@@ -76,6 +76,10 @@ export class StateMerger {
     else this.begin(state);
   }
 
+  get isBusy(): boolean {
+    return this.waiting.length > 0;
+  }
+
   stop(): void {
     this.timer?.cancel();
     this.waiting.length = this.waitingRecords = 0;

@@ -10,6 +10,10 @@ import { StreamReader } from "./stream-reader.ts";
 export const refusedSilently =
   "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port";
 
+/** An answer counts as arriving while it grows by this many bytes within this time. A trickle does not count. */
+const progressBytes = 1_024;
+const progressMs = 500;
+
 export interface StreamFailure {
   readonly kind: "failed";
   readonly reason: string;
@@ -65,6 +69,7 @@ export class StreamConversation implements StreamHandler {
   /** The answer has come, and the stream stays open. */
   private isIdle = false;
   private finished = false;
+  private progress = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(deps: Deps, request: StreamRequest) {
     this.deps = deps;
@@ -76,6 +81,11 @@ export class StreamConversation implements StreamHandler {
 
   get isOpen(): boolean {
     return this.open;
+  }
+
+  /** Whether the answer is arriving, or is being decoded. */
+  get isReading(): boolean {
+    return this.reader.isBusy || this.deps.clock.monotonicMs() - this.progress.atMs < progressMs;
   }
 
   /** Closes the stream without a call of `done`. */
@@ -92,7 +102,7 @@ export class StreamConversation implements StreamHandler {
     const { metrics, timers } = this.deps;
     this.open = true;
     metrics.increment("memberlist.tcp.connect");
-    this.timer = timers.after(this.request.limitMs, () => this.fail("i/o timeout", { kind: "timeout", detail: "" }));
+    this.timer = timers.after(this.request.limitMs, () => this.handleTimeout());
     this.sealing = sealInTurn(this.deps, this.request.compose(), (bytes) => {
       metrics.increment("memberlist.tcp.sent", bytes.length);
       this.stream.write(bytes);
@@ -104,6 +114,8 @@ export class StreamConversation implements StreamHandler {
   received(bytes: Uint8Array): void {
     if (this.finished || !this.request.answered) return;
     if (this.reader.receivedBytes === 0) this.isAnswerLabelled = bytes[0] === messageTypes.label;
+    this.progress.bytes += bytes.length;
+    if (this.progress.bytes >= progressBytes) this.progress = { bytes: 0, atMs: this.deps.clock.monotonicMs() };
     if (this.isIdle) this.finish({ kind: "closed" });
     else this.reader.push(bytes);
   }
@@ -120,6 +132,12 @@ export class StreamConversation implements StreamHandler {
     else if (failure !== undefined) this.fail(failure.detail, failure);
     else if (this.request.answered) this.reader.end();
     else this.finish({ kind: "closed" });
+  }
+
+  /** Waits until the received bytes are decoded. The whole answer may have come in time. */
+  private handleTimeout(): void {
+    if (this.reader.isBusy) this.timer = this.deps.timers.after(progressMs, () => this.handleTimeout());
+    else this.fail("i/o timeout", { kind: "timeout", detail: "" });
   }
 
   private receiveAnswer(message: StreamMessage | Rejected): void {

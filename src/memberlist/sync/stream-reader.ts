@@ -25,6 +25,11 @@ export class StreamReader {
     return this.received;
   }
 
+  /** Whether received bytes wait for the next slice. */
+  get isBusy(): boolean {
+    return this.nextSlice !== undefined;
+  }
+
   push(bytes: Uint8Array): void {
     if (this.isDone) return;
     this.received += bytes.length;

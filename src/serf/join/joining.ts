@@ -242,7 +242,7 @@ export class Joining {
 
   /** Tries to reach former members that are still missing. */
   handleReconnect(): void {
-    if (!this.isStopped) this.rejoiner?.handleRetry();
+    if (!this.isStopped && !this.deps.memberlist().joiner.isSearchPaused) this.rejoiner?.handleRetry();
     if (!this.hasJoined) this.review();
   }
 

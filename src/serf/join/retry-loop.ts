@@ -131,7 +131,7 @@ export class RetryLoop {
       else this.conclude(result);
     };
     const missesFormer = !deps.hasJoined() && deps.rejoiner()?.missesAlive === true;
-    if (missesFormer && isRetry) deps.rejoiner()?.handleRetry();
+    if (missesFormer && isRetry && !deps.memberlist().joiner.isSearchPaused) deps.rejoiner()?.handleRetry();
     this.isRunning = addresses.length > 0 || missesFormer;
     if (!this.isRunning) return;
     if (addresses.length === 0) proceed();

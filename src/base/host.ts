@@ -57,6 +57,8 @@ export interface Transport {
   seedPort?: number;
   /** The number of incoming streams that can be open at once, if there is a limit. */
   readonly acceptedStreamsMax?: number;
+  /** True while packets queue up at this machine's network link. The node then holds back bursts, but not probes. */
+  readonly isCongested?: boolean;
   /** Starts delivery. Call it once. Nothing is delivered before this call. */
   listen(receiver: TransportReceiver): void;
   /**

@@ -265,6 +265,11 @@ export class Memberlist implements TransportReceiver {
     return this.dissemination.sendsDirectly;
   }
 
+  /** @internal Whether this node's own broadcasts wait for a congested link. */
+  get isBackedUp(): boolean {
+    return this.dissemination.isBackedUp;
+  }
+
   /** The length limit of a broadcast of the layer above: it must fit one packet. */
   get broadcastBytesMax(): number {
     return this.deps.packets.broadcastBytesMax;

@@ -16,9 +16,9 @@ import type {
 import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { BoundSockets } from "./bind-sockets.ts";
 import { PacketGate } from "./packet-gate.ts";
+import { PacketOutlet } from "./packet-outlet.ts";
 import { sendAgainIfRefused } from "./send-again.ts";
 import { SocketStream } from "./socket-stream.ts";
-import { isBlocked, SpareSocket } from "./spare-socket.ts";
 import { toTransportFailure } from "./transport-failure.ts";
 
 /**
@@ -48,7 +48,7 @@ export class SocketTransport implements Transport {
   screen: (remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string) => string | undefined = () =>
     undefined;
   private udp: UdpSocket;
-  private spare: SpareSocket | undefined;
+  private outlet: PacketOutlet;
   private tcp: Server;
   private readonly options: SocketTransportOptions;
   private readonly clock: Clock;
@@ -69,6 +69,7 @@ export class SocketTransport implements Transport {
     const { address, sockets, clock, logger, metrics } = options;
     this.bound = { address, port: sockets.port };
     this.udp = sockets.udp;
+    this.outlet = new PacketOutlet(sockets.udp, clock);
     this.tcp = sockets.tcp;
     this.clock = clock;
     this.logger = logger;
@@ -89,10 +90,11 @@ export class SocketTransport implements Transport {
   /** Closes the listening sockets, and uses `sockets` instead. Open streams are not affected. */
   replaceSockets(sockets: BoundSockets): void {
     for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
-    this.closeSpare();
+    this.outlet.closeSpares();
     if (this.closed) return;
     this.bound = { address: sockets.address, port: sockets.port };
     this.udp = sockets.udp;
+    this.outlet = new PacketOutlet(sockets.udp, this.clock);
     this.tcp = sockets.tcp;
     this.isIpv6 = isIP(sockets.address) === 6;
     this.prepareSockets();
@@ -122,6 +124,7 @@ export class SocketTransport implements Transport {
     this.udp.on("message", (packet, sender) => {
       const atMs = this.clock.monotonicMs();
       const from = this.fromSocket(sender);
+      this.outlet.recordSender(sender.address, atMs);
       if (this.gate?.admits(from, atMs) === false) this.metrics.increment("memberlist.udp.dropped");
       else this.receiver?.receivePacket(from, viewBytes(packet, 0, packet.length), atMs);
     });
@@ -140,27 +143,12 @@ export class SocketTransport implements Transport {
       const failed = (error: Error) => this.failPacket(to, toTransportFailure(error));
       sendAgainIfRefused(() => (this.closed ? undefined : this.udp), packet, to.port, address, failed);
     } else {
-      this.sendUnblocked(packet, to.port, address);
+      this.outlet.send(packet, to.port, address, this.packetSent);
     }
   }
 
-  /**
-   * Sends from the main socket, or from the spare socket while the main one's send buffer is full. The first packet
-   * that finds the buffer full is sent twice: from the spare socket now, and from the main socket's queue later.
-   */
-  private sendUnblocked(packet: Uint8Array, port: number, address: string): void {
-    if (!isBlocked(this.udp)) this.udp.send(packet, port, address, this.packetSent);
-    if (isBlocked(this.udp)) {
-      this.spare ??= new SpareSocket(this.udp.address().address);
-      this.spare.send(packet, port, address);
-    } else {
-      this.closeSpare();
-    }
-  }
-
-  private closeSpare(): void {
-    this.spare?.close();
-    this.spare = undefined;
+  get isCongested(): boolean {
+    return this.outlet.isCongested;
   }
 
   openStream(to: Endpoint, timeoutMs: number, handler: StreamHandler): Stream {
@@ -199,7 +187,7 @@ export class SocketTransport implements Transport {
     this.closed = true;
     this.receiver = undefined;
     this.udp.close();
-    this.closeSpare();
+    this.outlet.closeSpares();
     this.tcp.close();
     for (const stream of [...this.streams]) stream.destroy();
   }

@@ -11,23 +11,35 @@ export function isBlocked(socket: Socket): boolean {
   return socket.getSendQueueCount?.() > 0;
 }
 
+/** Only Linux counts the packets that wait for the link against this buffer. Bun would drop those that do not fit. */
+export function shrinkSendBuffer(socket: Socket, bytes: number): void {
+  if (process.platform === "linux" && process.versions["bun"] === undefined) socket.setSendBufferSize(bytes);
+}
+
 /**
  * Sends from another port while the node's own socket is blocked. Members still answer to the address inside a message.
  * This socket reads nothing, because a firewall that guards the node's port may leave the spare port open.
  */
 export class SpareSocket {
   private readonly address: string;
+  private readonly bufferBytes: number | undefined;
   private socket: Socket | undefined;
 
   /** `address` is the address that the node listens on. */
-  constructor(address: string) {
+  constructor(address: string, bufferBytes?: number) {
     this.address = address;
+    this.bufferBytes = bufferBytes;
   }
 
+  get isBlocked(): boolean {
+    return this.socket !== undefined && isBlocked(this.socket);
+  }
+
+  /** Replaces the socket if it is full. */
   send(packet: Uint8Array, port: number, address: string): void {
-    if (this.sendOnce(packet, port, address)) return;
+    if (this.trySend(packet, port, address)) return;
     this.close();
-    this.sendOnce(packet, port, address);
+    this.trySend(packet, port, address);
   }
 
   close(): void {
@@ -35,16 +47,19 @@ export class SpareSocket {
     this.socket = undefined;
   }
 
-  private sendOnce(packet: Uint8Array, port: number, address: string): boolean {
+  /** Returns false if the socket is full. */
+  trySend(packet: Uint8Array, port: number, address: string): boolean {
     this.socket ??= this.open();
-    this.socket.send(packet, port, address);
-    return !isBlocked(this.socket);
+    if (!this.isBlocked) this.socket.send(packet, port, address);
+    return !this.isBlocked;
   }
 
   private open(): Socket {
     const socket = createGossipSocket(this.address).unref();
     // If the socket cannot be opened, as at the open-file limit, its packets are lost. The protocol tolerates loss.
     socket.on("error", () => undefined);
+    const { bufferBytes } = this;
+    if (bufferBytes !== undefined) socket.once("listening", () => shrinkSendBuffer(socket, bufferBytes));
     return socket.bind({ address: this.address, port: 0, exclusive: true });
   }
 }

@@ -14,6 +14,14 @@ import { getsUserMessages } from "./packet-sender.ts";
 const directMax = 256;
 /** The limit on broadcasts that wait to be sent directly. Further ones spread only by gossip. */
 const waitingMax = 4_096;
+/** The time between two checks of a congested link. A link of 100 Mbit/s needs about as long to drain. */
+const congestionPollMs = 2;
+/**
+ * For `slowLinkMs` after congestion, a backlog of this size holds back further user events. Members would fetch a longer
+ * backlog by push/pull, over the same link.
+ */
+const backlogBytesMax = 4_096;
+const slowLinkMs = 1_000;
 /**
  * The schedule for sending copies of a new broadcast to random members. `share` is the fraction of its transmissions
  * that is used up after the round at `afterMs`. The first round repairs most packet losses, and the later ones repair a
@@ -55,6 +63,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * A cluster that is short of processor time produces many updates about members. Only the gossip timer sends these
  * updates then, even with "eager": see `canWait`.
  *
+ * While the link is congested, direct packets wait and copies are skipped. The gossip timer keeps its fixed rate.
+ *
  * Gossip alone can miss a node under heavy packet loss. Such a node must wait for a push/pull.
  */
 export class Dissemination {
@@ -65,6 +75,10 @@ export class Dissemination {
   private kind: DisseminationKind = "none";
   /** This node's own broadcasts that wait to be sent directly, in order. */
   private begun: Uint8Array[] = [];
+  /** The direct packet that some members have yet to get. */
+  private sending: Iterator<void> | undefined;
+  /** The last time that a direct packet had to wait for the link. */
+  private congestedMs = Number.NEGATIVE_INFINITY;
   /** Whether this node has queued a user message of its own for gossip only. `stop` must still send that message. */
   private hasQueuedOwn = false;
   private directTimer: Timer | undefined;
@@ -100,7 +114,7 @@ export class Dissemination {
   /** Sends this node's own unsent broadcasts, then stops. No other member has them, so they would be lost. */
   stop(): void {
     const { gossipNodes } = this.deps.options;
-    while (this.begun.length > 0) this.sendBegunPacket();
+    while (this.hasUnsent) this.sendToNext();
     for (let round = 0; this.hasQueuedOwn && round < lastRoundsMax; round++)
       this.hasQueuedOwn = this.sendToSome(Math.max(1, gossipNodes));
     this.use("none");
@@ -115,10 +129,16 @@ export class Dissemination {
     return this.isEager && this.begun.length < waitingMax;
   }
 
+  get isBackedUp(): boolean {
+    if (this.deps.clock.monotonicMs() - this.congestedMs >= slowLinkMs) return false;
+    return this.begun.reduce((bytes, message) => bytes + message.length, 0) >= backlogBytesMax;
+  }
+
   /** Switches the kind of dissemination, at any time. Pending broadcasts stay in their queues. */
   use(kind: DisseminationKind): void {
     this.kind = kind;
     this.begun = [];
+    this.sending = undefined;
     for (const timer of [this.directTimer, this.roundTimer]) timer?.cancel();
     this.directTimer = undefined;
     if (kind === "none") this.gossipTimer.stop();
@@ -161,32 +181,43 @@ export class Dissemination {
     return overload.factor > 1 || (updates.count > churnUpdates && table.length <= directMax && !isDeath);
   }
 
+  private get hasUnsent(): boolean {
+    return this.sending !== undefined || this.begun.length > 0;
+  }
+
   private sendBegun(): void {
-    const { timers } = this.deps;
+    const { clock, timers, transport } = this.deps;
     this.directTimer = undefined;
-    while (this.begun.length > 0) {
-      const waitMs = this.directRate.waitMs();
+    while (this.hasUnsent) {
+      const { isCongested } = transport;
+      if (isCongested) this.congestedMs = clock.monotonicMs();
+      const waitMs = isCongested ? congestionPollMs : this.sending === undefined ? this.directRate.waitMs() : 0;
       if (waitMs > 0) {
         this.directTimer = timers.after(waitMs, () => this.sendBegun());
         break;
       }
-      this.sendBegunPacket();
+      this.sendToNext();
     }
     this.roundTimer?.cancel();
     this.sendCopies(0);
   }
 
-  private sendBegunPacket(): void {
+  private sendToNext(): void {
+    this.sending ??= this.sendBegunPacket();
+    if (this.sending.next().done) this.sending = undefined;
+  }
+
+  private *sendBegunPacket(): Generator<void> {
     const { packets, peers } = this.deps;
     const members = peers.forGossip(directMax);
     const messages = this.begun.splice(0, packets.countFitting(this.begun));
-    packets.sendToAll(
+    yield* packets.sendToEach(
       members.filter(({ state }) => getsUserMessages(state)),
       messages,
     );
     const updates = messages.filter(([type]) => type !== messageTypes.user);
     if (updates.length > 0)
-      packets.sendToAll(
+      yield* packets.sendToEach(
         members.filter(({ state }) => !getsUserMessages(state)),
         updates,
       );
@@ -194,7 +225,8 @@ export class Dissemination {
   }
 
   private sendCopies(round: number): void {
-    const { options, table, timers } = this.deps;
+    const { options, table, timers, transport } = this.deps;
+    if (transport.isCongested) return;
     const limit = retransmitLimit(options.retransmitMult, table.length);
     const usedBefore = Math.round(limit * (rounds[round - 1]?.share ?? 0));
     const count = Math.round(limit * rounds[round]!.share) - usedBefore;

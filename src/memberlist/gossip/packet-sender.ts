@@ -123,9 +123,9 @@ export class PacketSender {
 
   /**
    * Sends one packet with all these messages to each member. The packet is encoded at most twice: with a checksum, and
-   * without a checksum for members with an old protocol version.
+   * without a checksum for members with an old protocol version. Each step of the iterator sends to one member.
    */
-  sendToAll(members: readonly Member[], messages: readonly Uint8Array[]): void {
+  *sendToEach(members: readonly Member[], messages: readonly Uint8Array[]): Generator<void> {
     const { envelopes } = this.deps;
     const sealed = new Map<boolean, Uint8Array>();
     for (const member of members) {
@@ -133,6 +133,7 @@ export class PacketSender {
       const packet = sealed.get(checksum) ?? sealPacket(messages, envelopes.sealing(), checksum);
       sealed.set(checksum, packet);
       this.transmit(member, member.name, packet, true);
+      yield;
     }
   }
 

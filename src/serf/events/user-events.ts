@@ -44,7 +44,8 @@ export class UserEvents {
     const pace = {
       perSecond: Math.min(eventsPerSecond, eventBufferLength / silenceSeconds),
       waitingMax: eventsWaitingMax,
-      hasRoom: (bytes: number) => isAlone() || (broadcasts.hasRoomForEvent(bytes) && this.hashicorpPeers.isReady),
+      hasRoom: (bytes: number) =>
+        isAlone() || (!memberlist().isBackedUp && broadcasts.hasRoomForEvent(bytes) && this.hashicorpPeers.isReady),
     };
     this.pacer = new EventPacer(pace, host);
   }

@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { SerfCluster, told } from "../support/fakes/serf-cluster.ts";
+
+/** The first node's link carries 1 Mbit/s, and is congested from 30 kB. `link.most` is its longest queue in bytes. */
+function startBurst(members: number, events: number) {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(members);
+  cluster.network.run(10_000);
+  const { serf, host } = nodes[0]!;
+  const { clock, random, timers, transport } = host;
+  const bytesPerMs = 125;
+  const link = { freeMs: 0, most: 0, accepted: 0 };
+  const waitMs = () => Math.max(0, link.freeMs - clock.monotonicMs());
+  const send = transport.sendPacket.bind(transport);
+  transport.sendPacket = (to, packet) => {
+    link.freeMs = clock.monotonicMs() + waitMs() + packet.length / bytesPerMs;
+    link.most = Math.max(link.most, waitMs() * bytesPerMs);
+    timers.after(waitMs(), () => send(to, packet));
+  };
+  Object.defineProperty(transport, "isCongested", { get: () => waitMs() * bytesPerMs > 30_000 });
+  for (let count = 0; count < events; count++)
+    serf.userEvent(`e${count}`, random.fill(new Uint8Array(400)), false, () => void link.accepted++);
+  const countEvents = () => nodes.map((node) => told(node).filter((line) => line.startsWith("user")).length);
+  return { cluster, nodes, link, send, countEvents };
+}
+
+test.each([
+  [4, 300],
+  [24, 70],
+])("a burst among %i members waits for a slow link, and so does its caller", (members, events) => {
+  const { cluster, nodes, link, countEvents } = startBurst(members, events);
+  cluster.network.run(1_000);
+  expect(link.accepted).toBeLessThan(events);
+  cluster.network.run(12_000);
+  expect(link.most).toBeLessThan(45_000);
+  expect(countEvents()).toEqual(nodes.map(() => events));
+  expect(nodes.flatMap(told).filter((line) => line.startsWith("member-failed"))).toEqual([]);
+});
+
+test("a shutdown sends the accepted events that wait for the link", () => {
+  const { cluster, nodes, link, send, countEvents } = startBurst(4, 60);
+  const { host, serf } = nodes[0]!;
+  host.transport.sendPacket = send;
+  link.freeMs = Number.POSITIVE_INFINITY;
+  cluster.network.run(10);
+  expect(countEvents()[1]).toBeLessThan(60);
+  serf.shutdown();
+  cluster.network.run(2_000);
+  expect(countEvents()).toEqual([60, 60, 60, 60]);
+});

@@ -1,6 +1,11 @@
-/** "1 member", "1,204 members". The server calls it too, where `toLocaleString` would cost megabytes. */
+/** "1,204". The server calls it too, where `toLocaleString` would cost megabytes. */
+export function groupDigits(number: number): string {
+  return String(number).replace(/\B(?=(\d{3})+$)/g, ",");
+}
+
+/** "1 member", "1,204 members" */
 export function count(number: number, noun: string): string {
-  return `${String(number).replace(/\B(?=(\d{3})+$)/g, ",")} ${noun}${number === 1 ? "" : "s"}`;
+  return `${groupDigits(number)} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 /** "0.42 ms", "12.3 ms", "1,204 ms" */

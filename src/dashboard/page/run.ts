@@ -1,5 +1,6 @@
 import type { InferOutput } from "valibot";
 import type { run, runEntry, runRow } from "../schemas.ts";
+import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
 
 /** The status and output of one target of a run. */
@@ -16,7 +17,7 @@ export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name"
 export function summarizeRun({ problem, results }: Pick<Run, "problem" | "results">): string {
   const counts = new Map<string, number>();
   for (const { status } of results) counts.set(status, (counts.get(status) ?? 0) + 1);
-  const statuses = [...counts].map(([status, size]) => `${size.toLocaleString("en")} ${status}`).join(", ");
+  const statuses = [...counts].map(([status, size]) => `${groupDigits(size)} ${status}`).join(", ");
   return [statuses, problem].filter(Boolean).join(". ");
 }
 

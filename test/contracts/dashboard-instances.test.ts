@@ -63,6 +63,7 @@ test("metrics count failing instances in one series, and the history names them 
       'serf_service_down{service="shop",member="owner"} 2',
       'serf_service_instances{service="shop",health="down"} 2',
       'serf_service_instances{service="shop",health="unchecked"} 2',
+      'serf_service_status{service="shop",status="degraded"} 1',
     ]);
   await client.deregister("shop", { id: "pink" });
   answer.status = 200;

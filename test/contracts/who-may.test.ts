@@ -33,7 +33,7 @@ const dashboard = {
     ...pageFiles.flatMap(({ path }) => (path === "/style.css" ? [] : `GET ${path}`)),
     ...list(`POST /, POST /login, GET /metrics, GET /v1/openapi.json, GET /v1/members, GET /v1/members/NAME,
       GET /v1/services, GET /v1/services/NAME, GET /v1/service-details/NAME, GET /v1/instance-lists, GET /v1/http_sd,
-      GET /v1/outages, GET /v1/balancers, GET /v1/statuses, GET /v1/status-inputs,
+      GET /v1/outages, GET /v1/balancers, GET /v1/statuses,
       GET /v1/checks/NAME, GET /v1/coordinates, GET /v1/history, GET /v1/events, GET /v1/runs, GET /v1/runs/NAME,
       GET /v1/deploys, GET /v1/agent, GET /v1/doctor, GET /v1/logs, GET /v1/plugins`),
   ],

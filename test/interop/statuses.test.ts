@@ -134,9 +134,10 @@ async function causeTrouble(): Promise<void> {
 
 /** Computes the statuses from the same answers as the page. */
 async function statusesOfPage() {
-  const [{ members }, { changed }, { pools, previous }] = await Promise.all(
-    ["members", "instance-lists", "status-inputs"].map((path) => api(`/v1/${path}`)),
+  const [{ members }, { changed }, { statusInputs }] = await Promise.all(
+    ["members", "instance-lists", "agent"].map((path) => api(`/v1/${path}`)),
   );
+  const { pools, previous } = statusInputs;
   const listOf = ({ name }: { name: string }) => changed.find((list: { name: string }) => list.name === name);
   const complete = members.map((one: never) => withList(one, listOf(one)));
   return byService(serviceStatuses(complete, { pools, previous: new Map(previous), nowMs: Date.now() }));

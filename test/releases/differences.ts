@@ -42,6 +42,8 @@ export const adaptations: readonly Change[] = [
     "await Promise.all([fetchFromFirst",
     "globalThis.keptResponses = $&",
   ],
+  // Since 0.9.0, a deploy waits for a broken URL for `-health-timeout`. The test can then run out of time.
+  [["0.8.0"], "interop/site-url.test.ts", /deploy\("bad"(?=\)\)\.code(\)|, order))/g, '$&, "-health-timeout=10s"'],
 ];
 
 const step = "test/interop/differential/differential.test.ts > the differential scenario";
@@ -62,6 +64,17 @@ const onlyHintOfEncryption =
   /^(?![\s\S]*\n[-+] (?!Expected|Received|This cluster is not encrypted| +"stderr"))[\s\S]*\n\+ This cluster is not encrypted/;
 
 export const differences: readonly Difference[] = [
+  {
+    versions: between("0.5.0", "0.8.0"),
+    reason: "an addition",
+    what: "The metric `serf_service_status`.",
+    failures: [
+      [
+        "test/contracts/dashboard-instances.test.ts > metrics count failing instances",
+        /^(?![\s\S]*\n- {2})[\s\S]*\n\+ +"serf_service_status/,
+      ],
+    ],
+  },
   {
     versions: ["0.4.0"],
     reason: "an addition",

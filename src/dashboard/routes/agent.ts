@@ -47,6 +47,10 @@ export const showAgent = defineRoute({
           v.exactOptional(v.array(v.object({ reason: v.string(), service: v.string() }))),
           v.description("Only if a pool takes requests, but lacks a server or cannot reach it."),
         ),
+        statusInputs: v.pipe(
+          v.exactOptional(v.looseObject({})),
+          v.description("For the page. Its format can change in any release. In programs, use `/v1/statuses`."),
+        ),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),
       example: {
@@ -58,9 +62,10 @@ export const showAgent = defineRoute({
       },
     },
   ],
-  handle(_, { balancers, directory, epoch, readOnly, rpcAddress, watch }) {
+  handle(_, { balancers, directory, epoch, readOnly, rpcAddress, services, watch }) {
     const { missing, problem, selfName, stats } = watch;
     const { empty = [], impaired, unknown = [] } = balancers.troubles ?? {};
+    const { pools, previous = new Map() } = services.inputs;
     return json({
       name: selfName,
       rpcAddress,
@@ -73,6 +78,7 @@ export const showAgent = defineRoute({
       // API clients may treat the presence of `pools` as an alarm, so impaired pools have a field of their own.
       ...(empty.length + unknown.length > 0 && { pools: { empty, unknown } }),
       impairedPools: impaired,
+      ...((pools?.length !== 0 || previous.size > 0) && { statusInputs: { pools, previous: [...previous] } }),
       stats,
     });
   },

@@ -29,7 +29,7 @@ import {
   showService,
   showServiceDetails,
 } from "./services.ts";
-import { listStatuses, retireService, showStatusInputs } from "./statuses.ts";
+import { listStatuses, retireService } from "./statuses.ts";
 
 const described: readonly Route[] = [
   listMembers,
@@ -42,7 +42,6 @@ const described: readonly Route[] = [
   listOutages,
   listBalancers,
   listChangedLists,
-  showStatusInputs,
   listTargets,
   listChecks,
   listCoordinates,

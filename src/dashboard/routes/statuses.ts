@@ -35,24 +35,3 @@ export const retireService = defineRoute({
     return {};
   },
 });
-
-export const showStatusInputs = defineRoute({
-  method: "GET",
-  path: "/v1/status-inputs",
-  summary: "Show the inputs of the statuses, for the page",
-  description: "Its format can change in any release. In programs, use `/v1/statuses`.",
-  answers: [
-    {
-      type: "application/json",
-      schema: v.object({
-        pools: v.exactOptional(v.array(v.looseObject({ service: v.string() }))),
-        previous: v.array(v.array(v.string())),
-      }),
-      example: { pools: [], previous: [["api", "up"]] },
-    },
-  ],
-  handle(_, { services }) {
-    const { pools, previous = [] } = services.inputs;
-    return json({ pools, previous: [...previous] });
-  },
-});

@@ -19,6 +19,8 @@ export interface AgentInfo {
   readonly readOnly: boolean;
   readonly pools?: PoolTroubles;
   readonly impairedPools?: NonNullable<PoolTroubles["impaired"]>;
+  /** Absent if there are no pools, and the server remembers no service. */
+  readonly statusInputs?: Pick<StatusInputs, "pools"> & { readonly previous: readonly [string, Previous][] };
   readonly missing?: readonly string[];
   /** Absent if history is only in memory. */
   readonly history?: { readonly problem?: string };
@@ -31,12 +33,6 @@ export async function getAgent(signal: AbortSignal): Promise<AgentInfo> {
   const agent = await getJson<AgentInfo>("/v1/agent", signal);
   const { impairedPools: impaired, pools } = agent;
   return impaired ? { ...agent, pools: { empty: [], unknown: [], ...pools, impaired } } : agent;
-}
-
-export async function getStatusInputs(signal: AbortSignal): Promise<Pick<StatusInputs, "pools" | "previous">> {
-  type Answer = Pick<StatusInputs, "pools"> & { readonly previous: readonly [string, Previous][] };
-  const { pools, previous } = await getJson<Answer>("/v1/status-inputs", signal);
-  return { pools, previous: new Map(previous) };
 }
 
 /** Recognizes a HashiCorp Serf agent by its Go runtime. */

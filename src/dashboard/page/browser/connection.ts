@@ -4,7 +4,7 @@ import type { ServiceStatus } from "../../../services/status/status.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";
-import { type AgentInfo, getAgent, getJson, getRecords, getStatusInputs, type MemberList } from "./api.ts";
+import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 
 /** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */
 const focusedPollMs = 500;
@@ -65,7 +65,7 @@ export class Connection {
     if (events.length === 0 && this.state === "live" && performance.now() < this.agentDueMs) return;
     const hasGap = lastId === undefined || events.some(({ data }) => data.kind === "missed");
     const list = hasGap ? await getJson<MemberList>("/v1/members", signal) : undefined;
-    const [agent, inputs] = await Promise.all([getAgent(signal), getStatusInputs(signal)]);
+    const agent = await getAgent(signal);
     const known = this.agent?.listsId;
     if (agent.listsId !== known)
       view.applyLists(await getJson<ListChanges>(`/v1/instance-lists?after=${known ?? 0}`, signal));
@@ -73,7 +73,8 @@ export class Connection {
     this.agentDueMs = performance.now() + pollMs;
     for (const { data } of events) view.apply(data);
     if (list !== undefined) view.replace(list.members);
-    this.statuses = serviceStatuses(view.members, { ...inputs, nowMs: Date.now() });
+    const { pools, previous } = agent.statusInputs ?? { pools: [], previous: [] };
+    this.statuses = serviceStatuses(view.members, { pools, previous: new Map(previous), nowMs: Date.now() });
     this.lastId = list?.lastEventId ?? events.at(-1)?.id ?? lastId;
     this.setState("live");
   }

@@ -22,12 +22,26 @@ test("without an agent, an outage is cut off, no time counts as watched, and the
   const { log, services } = start(watch);
   await services.look();
   const watched = structuredClone(log.watched);
-  Object.assign(watch, { doubt: "The agent does not answer" });
+  Object.assign(watch, { problem: "refused", doubt: "The agent does not answer" });
   vi.spyOn(Date, "now").mockReturnValue(Date.now() + 1_000);
   await services.look();
   expect(log.watched).toEqual(watched);
   expect(log.list(0)[0]!.outages).toMatchObject([{ untilMs: watched[0]!.untilMs, isPartial: true }]);
   expect(services.statuses()).toMatchObject([{ status: "unknown", cause: "The agent does not answer" }]);
+});
+
+test("if the agent has not found its cluster after 30 seconds, the failures that it knows count", async () => {
+  const { log, services } = start({
+    members: [{ ...memberWith("a"), status: "failed" }],
+    lists: { complete: (member: object) => member },
+    refresh: async () => undefined,
+    doubt: "The agent has not joined its cluster yet.",
+  });
+  await services.look();
+  expect([services.statuses()[0]!.status, log.watched]).toEqual(["unknown", []]);
+  vi.spyOn(performance, "now").mockReturnValue(performance.now() + 30_000);
+  await services.look();
+  expect([services.statuses()[0]!.status, log.list(0)[0]?.outages.length]).toEqual(["down", 1]);
 });
 
 test.each([

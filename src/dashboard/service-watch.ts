@@ -20,6 +20,9 @@ const statusAgeMsMax = 10_000;
 const confirmationsMax = 2;
 const confirmAfterMs = 300;
 
+/** If the agent has not joined after this time, its peers may be dead. Its view then counts, as it does for the webhook. */
+const joinMsMax = 30_000;
+
 interface ServiceWatchDeps {
   readonly watch: ClusterWatch;
   readonly balancers: PoolWatch;
@@ -32,6 +35,7 @@ interface ServiceWatchDeps {
 export class ServiceWatch {
   private readonly deps: ServiceWatchDeps;
   private dueMs = 0;
+  private joiningSinceMs: number | undefined;
   private isLooking = false;
 
   constructor(deps: ServiceWatchDeps) {
@@ -41,12 +45,12 @@ export class ServiceWatch {
   /** All that `serviceStatus` needs beside the members. */
   get inputs(): StatusInputs {
     const { balancers, log } = this.deps;
-    return { pools: balancers.last.health, previous: log.tracker.previous, nowMs: Date.now() };
+    return { pools: balancers.last.health, previous: log.tracker.previous, doubt: this.doubt, nowMs: Date.now() };
   }
 
   /** Computes the current statuses. */
   statuses(services = this.readServices()): ServiceStatus[] {
-    const inputs = { ...this.inputs, doubt: this.deps.watch.doubt };
+    const { inputs } = this;
     return services.flatMap((one) => serviceStatus(one, inputs) ?? []);
   }
 
@@ -55,11 +59,13 @@ export class ServiceWatch {
     const { balancers, closed, log, recorder, watch } = this.deps;
     if (this.isLooking) return;
     this.isLooking = true;
-    const isDue = watch.doubt === undefined && performance.now() >= this.dueMs;
+    const isJoining = watch.problem === undefined && watch.doubt !== undefined;
+    this.joiningSinceMs = isJoining ? (this.joiningSinceMs ?? performance.now()) : undefined;
+    const isDue = this.doubt === undefined && performance.now() >= this.dueMs;
     const services = isDue ? await this.readConfirmed() : undefined;
     this.isLooking = false;
     if (closed.aborted) return;
-    if (watch.doubt !== undefined) {
+    if (this.doubt !== undefined) {
       this.dueMs = 0;
       return log.pause();
     }
@@ -68,6 +74,12 @@ export class ServiceWatch {
     if (services === undefined) return;
     recorder.look(services, log.tracker, nowMs);
     balancers.followUp(services);
+  }
+
+  private get doubt(): string | undefined {
+    const { doubt, problem } = this.deps.watch;
+    const joiningMs = performance.now() - (this.joiningSinceMs ?? Infinity);
+    return problem === undefined && joiningMs >= joinMsMax ? undefined : doubt;
   }
 
   /**

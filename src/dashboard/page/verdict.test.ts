@@ -35,3 +35,13 @@ test("a service is unavailable if all its members have left, but not if one rema
   expect(headlineOf([alive({}), left], 0)).toMatchObject({ state: "failed", text: "The service api is unavailable" });
   expect(headlineOf([alive(up), left], 0).state).toBe("alive");
 });
+
+test("the headline counts all services that are down, whatever the cause", () => {
+  const statuses = (["vanished", "url-fails", "pool-fails"] as const).map((code) => ({
+    service: code,
+    status: "down" as const,
+    code,
+    cause: "",
+  }));
+  expect(clusterHeadline({ members: [alive({})], statuses }).text).toBe("3 services are unavailable");
+});

@@ -58,7 +58,7 @@ export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
   const findings: readonly (readonly [size: number, state: Verdict["state"], text: string])[] = [
-    [out.length, "failed", `${servicesAre(out)} unavailable`],
+    [out.length, "failed", `${servicesAre(having("down"))} unavailable`],
     [
       empty.length,
       "failed",

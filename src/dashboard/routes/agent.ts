@@ -65,7 +65,7 @@ export const showAgent = defineRoute({
   handle(_, { balancers, directory, epoch, readOnly, rpcAddress, services, watch }) {
     const { missing, problem, selfName, stats } = watch;
     const { empty = [], impaired, unknown = [] } = balancers.troubles ?? {};
-    const { pools, previous = new Map() } = services.inputs;
+    const { doubt, pools, previous = new Map() } = services.inputs;
     return json({
       name: selfName,
       rpcAddress,
@@ -78,7 +78,7 @@ export const showAgent = defineRoute({
       // API clients may treat the presence of `pools` as an alarm, so impaired pools have a field of their own.
       ...(empty.length + unknown.length > 0 && { pools: { empty, unknown } }),
       impairedPools: impaired,
-      ...((pools?.length !== 0 || previous.size > 0) && { statusInputs: { pools, previous: [...previous] } }),
+      ...((pools?.length !== 0 || previous.size > 0) && { statusInputs: { doubt, pools, previous: [...previous] } }),
       stats,
     });
   },

@@ -27,10 +27,10 @@ export const listOutages = defineRoute({
       },
     },
   ],
-  handle({ query: { service, since = Date.now() - dayMs } }, { outages: log, watch }) {
+  handle({ query: { service, since = Date.now() - dayMs } }, { outages: log, services, watch }) {
     const deploys = deploysSince(watch.history, since);
     const past: Past = {
-      nowMs: watch.doubt === undefined ? (log.watched.at(-1)?.untilMs ?? Date.now()) : Date.now(),
+      nowMs: services.inputs.doubt === undefined ? (log.watched.at(-1)?.untilMs ?? Date.now()) : Date.now(),
       watched: log.watched.filter(({ untilMs }) => untilMs >= since),
       services: log
         .list(since)

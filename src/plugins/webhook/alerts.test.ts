@@ -181,6 +181,7 @@ describe("outages", () => {
 
   test.each<[string, ServiceProvider, number]>([
     ["is down", sees(fails), 3],
+    ["is starting", web({ verdict: "starting" }), 0],
     ["has vanished", empty, 0],
     ["has left", { ...web(), status: "left" }, 0],
     ["is in maintenance", web({ maintenance: "" }), 0],

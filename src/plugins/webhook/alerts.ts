@@ -91,7 +91,8 @@ export class Alerts {
       const status = this.tracker.statuses.get(service);
       if (status?.status !== "down") return { subject: service };
       const notice = { kind: "service-down", service, cause: status.cause } as const;
-      return { subject: service, notice, repeats: !hasNoInstance(status) && !review.isOnHold };
+      const mayRecover = status.code === "starting" || review.isOnHold;
+      return { subject: service, notice, repeats: !hasNoInstance(status) && !mayRecover };
     });
     const sites = services.flatMap(({ instances }) => judgeSites(instances, review.nowMs));
     return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };

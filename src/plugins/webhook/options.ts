@@ -90,7 +90,7 @@ export const webhookOptions = {
   repeatMs: {
     type: durationMs(0, 30 * 86_400_000),
     default: 0,
-    doc: "Post again after this time, while a service is down or a certificate is expiring. Skips services without an instance. 0: off.",
+    doc: "Post again after this time, while a service is down or a certificate is expiring. Skips services that have vanished. 0: off.",
   },
   heartbeat: {
     type: secret(text(2048)),

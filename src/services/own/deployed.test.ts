@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { deployed } from "../../../test/support/fakes/deployed.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { judgedOf, withDeploys } from "./deployed.ts";
+import { noSources, withMaintenance, withPausedPlaceholders } from "./sources.ts";
 
 const shop: AnnouncedInstance = { service: "shop", id: "blue", port: 80, verdict: "up" };
 const blog: AnnouncedInstance = { ...shop, service: "blog" };
@@ -37,4 +38,11 @@ test("a deploy judges the instances that are not in an operator's maintenance, o
   const spare = ["disk", ""].map((maintenance) => ({ ...shop, maintenance }));
   expect(judgedOf([shop, drained, ...spare])).toEqual([shop, drained]);
   expect(judgedOf(spare)).toEqual(spare);
+});
+
+test("a deployed service without an instance can be put into maintenance", () => {
+  const all = [deployed("shop", {}), deployed("blog", {})];
+  const sources = withMaintenance({ ...noSources, deployed: all }, { service: "shop", id: "" }, "retired");
+  const placeholders = withPausedPlaceholders(withDeploys([], all, new Set()), sources);
+  expect(placeholders.map(({ maintenance }) => maintenance)).toEqual(["retired", undefined]);
 });

@@ -143,7 +143,8 @@ export function afterRestart(ids: readonly string[], { formerId, id }: Restart):
 /** Begins the maintenance of the chosen instances. If `reason` is undefined, ends their maintenance. */
 export function withMaintenance(sources: Sources, choice: InstanceChoice, reason: string | undefined): Sources {
   const { service, id } = choice;
-  const known = [...declaredIn(sources), ...sources.maintenance];
+  const lost = [...sources.deployed, ...sources.crashed].map((one) => ({ service: one.service, id: "" }));
+  const known = [...declaredIn(sources), ...sources.maintenance, ...lost];
   if (!known.some((one) => isChosen(one, choice))) throw unknown(sources, choice);
   const others = sources.maintenance.filter((one) => !isChosen(one, choice));
   if (reason === undefined && others.some((one) => isChosen(choice, one)))

@@ -20,7 +20,7 @@ export interface AgentInfo {
   readonly pools?: PoolTroubles;
   readonly impairedPools?: NonNullable<PoolTroubles["impaired"]>;
   /** Absent if there are no pools, and the server remembers no service. */
-  readonly statusInputs?: Pick<StatusInputs, "pools"> & { readonly previous: readonly [string, Previous][] };
+  readonly statusInputs?: Pick<StatusInputs, "doubt" | "pools"> & { readonly previous: readonly [string, Previous][] };
   readonly missing?: readonly string[];
   /** Absent if history is only in memory. */
   readonly history?: { readonly problem?: string };

@@ -42,9 +42,11 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const { agent, doubt, state, statuses } = connection;
   const missing = agent?.missing?.length ?? 0;
   const pools = agent?.pools;
+  // A known outage matters more than an agent that has not joined.
+  const hasOutage = state === "live" && agent?.connected && statuses.some(({ status }) => status === "down");
   const verdict = useMemo(
-    () => clusterHeadline({ members, statuses, missing, doubt, pools }),
-    [members, statuses, missing, doubt, pools],
+    () => clusterHeadline({ members, statuses, missing, doubt: hasOutage ? undefined : doubt, pools }),
+    [members, statuses, missing, doubt, hasOutage, pools],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,

@@ -73,8 +73,8 @@ export class Connection {
     this.agentDueMs = performance.now() + pollMs;
     for (const { data } of events) view.apply(data);
     if (list !== undefined) view.replace(list.members);
-    const { pools, previous } = agent.statusInputs ?? { pools: [], previous: [] };
-    this.statuses = serviceStatuses(view.members, { pools, previous: new Map(previous), nowMs: Date.now() });
+    const { previous, ...inputs } = agent.statusInputs ?? { pools: [], previous: [] };
+    this.statuses = serviceStatuses(view.members, { ...inputs, previous: new Map(previous), nowMs: Date.now() });
     this.lastId = list?.lastEventId ?? events.at(-1)?.id ?? lastId;
     this.setState("live");
   }

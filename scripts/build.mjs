@@ -48,7 +48,7 @@ const simulatorApart = {
 const dashboardApart = {
   name: "dashboard-apart",
   setup(bundle) {
-    bundle.onResolve({ filter: /^\.\.\/\.\.\/dashboard\/index\.ts$/ }, ({ kind }) =>
+    bundle.onResolve({ filter: /^(\.\.\/)+dashboard\/index\.ts$/ }, ({ kind }) =>
       kind === "dynamic-import" ? { path: "./serf-dashboard.cjs", external: true } : undefined,
     );
   },
@@ -59,7 +59,7 @@ const pluginsApart = {
   name: "plugins-apart",
   setup(bundle) {
     bundle.onResolve({ filter: /^\.\/[a-z]+\/index\.ts$/ }, ({ kind, importer }) =>
-      kind === "dynamic-import" && importer.endsWith("built-in.ts")
+      kind === "dynamic-import" && importer.endsWith(join("built-in", "index.ts"))
         ? { path: "./serf-plugin-thread.cjs", external: true }
         : undefined,
     );

@@ -32,10 +32,10 @@ const { renderHttpPage } = await loadSource("scripts/pages/http-page.ts");
 writeFileSync(new URL("docs/reference/HTTP.md", root), renderHttpPage());
 
 const { renderPluginPage } = await loadSource("scripts/pages/plugin-page.ts");
-const { builtInPlugins } = await loadSource("src/plugins/built-in.ts");
+const { builtInPlugins } = await loadSource("src/plugins/built-in/index.ts");
 mkdirSync(new URL("docs/plugins/", root), { recursive: true });
 for (const [name, { load: loadPlugin }] of Object.entries(builtInPlugins)) {
-  const guide = new URL(`src/plugins/${name}/guide.md`, root);
+  const guide = new URL(`src/plugins/built-in/${name}/guide.md`, root);
   const text = existsSync(guide) ? readFileSync(guide, "utf8") : "";
   writeFileSync(new URL(`docs/plugins/${name}.md`, root), renderPluginPage((await loadPlugin()).plugin, text));
 }

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { encode, type OptAnswer } from "dns-packet";
-import { frame } from "../../src/plugins/dns/listeners.ts";
+import { frame } from "../../src/plugins/built-in/dns/listeners.ts";
 import { loopback } from "../../test/support/network/loopback.ts";
 
 const limitMs = 30_000;

@@ -22,7 +22,7 @@ export function renderPluginPage(
   guide = "",
 ): string {
   const parts = [
-    `<!-- \`npm run docs\` writes this page from src/plugins/${name}. -->\n# ${name}`,
+    `<!-- \`npm run docs\` writes this page from src/plugins/built-in/${name}. -->\n# ${name}`,
     `${description}. See also [Plugins](../guides/PLUGINS.md).`,
     ...(guide.includes(`serf plugin install ${name}`) ? [] : [`\`\`\`sh\nserf plugin install ${name}\n\`\`\``]),
     ...(buildsOn.length === 0

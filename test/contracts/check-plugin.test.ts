@@ -12,8 +12,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readByKeys } from "../../src/base/options/keyed-options.ts";
 import { probeOf } from "../../src/checks/probe-choice.ts";
 import { type Finding, probeCommand } from "../../src/checks/probes.ts";
-import { plugin } from "../../src/plugins/check/index.ts";
-import { checkPluginOptions } from "../../src/plugins/check/options.ts";
+import { plugin } from "../../src/plugins/built-in/check/index.ts";
+import { checkPluginOptions } from "../../src/plugins/built-in/check/options.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -6,7 +6,7 @@ import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { historyReport } from "../../src/plugins/dashboard/history-report.ts";
+import { historyReport } from "../../src/plugins/built-in/dashboard/history-report.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { runDoctor } from "../support/agents/doctor.ts";
 import { startBrokenShop, startInstancePair } from "../support/agents/instance-pair.ts";

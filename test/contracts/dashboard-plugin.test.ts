@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { plugin } from "../../src/plugins/dashboard/index.ts";
+import { plugin } from "../../src/plugins/built-in/dashboard/index.ts";
 import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
 import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
 import { ask, askJson } from "../support/fakes/dashboard.ts";

@@ -4,7 +4,7 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { decode, encode, type RecordType, type StringAnswer } from "dns-packet";
-import { plugin } from "../../src/plugins/dns/index.ts";
+import { plugin } from "../../src/plugins/built-in/dns/index.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
 import { loopback } from "../support/network/loopback.ts";
 import { Sandbox } from "../support/sandbox.ts";

@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { type Answer, decode, type RecordType, type StringAnswer } from "dns-packet";
 import { afterAll, expect, test } from "vitest";
 import type { AnnouncedInstance } from "../../src/base/cluster/service-instance.ts";
-import { plugin } from "../../src/plugins/dns/index.ts";
+import { plugin } from "../../src/plugins/built-in/dns/index.ts";
 import { type BenchMember, createPluginBench } from "../../src/plugins/index.ts";
 import { loopback } from "../support/network/loopback.ts";
 import { closeAll, closes, framed, questionOf, sandbox, udpSocket } from "./dns-bench.ts";

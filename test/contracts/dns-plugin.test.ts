@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { afterAll, describe, expect, test } from "vitest";
-import { plugin } from "../../src/plugins/dns/index.ts";
+import { plugin } from "../../src/plugins/built-in/dns/index.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
 import { loopback } from "../support/network/loopback.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { plugin } from "../../src/plugins/docker/index.ts";
+import { plugin } from "../../src/plugins/built-in/docker/index.ts";
 import type { PluginServiceOptions, StartCause } from "../../src/plugins/plugin.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
 import { FakeEngine } from "../support/fakes/container-engine.ts";

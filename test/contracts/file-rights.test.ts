@@ -4,10 +4,10 @@ import { chmodSync, chownSync, readFileSync, statSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { writeConfigFile } from "../../src/plugins/balancer/config-file.ts";
-import { plugin as hosts } from "../../src/plugins/hosts/index.ts";
+import { plugin as hosts } from "../../src/plugins/built-in/hosts/index.ts";
+import { plugin as monitoring } from "../../src/plugins/built-in/monitoring/index.ts";
+import { plugin as template } from "../../src/plugins/built-in/template/index.ts";
 import { createPluginBench, type Plugin, writeFileChecked } from "../../src/plugins/index.ts";
-import { plugin as monitoring } from "../../src/plugins/monitoring/index.ts";
-import { plugin as template } from "../../src/plugins/template/index.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const sandbox = useSandbox();

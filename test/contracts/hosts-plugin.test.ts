@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { plugin } from "../../src/plugins/hosts/index.ts";
+import { plugin } from "../../src/plugins/built-in/hosts/index.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
 import type { PluginBench } from "../../src/plugins/runtime/bench.ts";
 

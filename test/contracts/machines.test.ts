@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { createSerf } from "../../src/index.ts";
-import { plugin as monitoring } from "../../src/plugins/monitoring/index.ts";
+import { plugin as monitoring } from "../../src/plugins/built-in/monitoring/index.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { useSandbox } from "../support/sandbox.ts";

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { NginxChild } from "../../src/plugins/nginx/child.ts";
+import { NginxChild } from "../../src/plugins/built-in/nginx/child.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep } from "../support/wait-for.ts";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { findProcess } from "../../src/host/processes/processes.ts";
-import { endOrphans, recordProcesses } from "../../src/plugins/process/orphans.ts";
+import { endOrphans, recordProcesses } from "../../src/plugins/built-in/process/orphans.ts";
 
 test.runIf(process.platform === "linux").each([
   { title: "is killed if it ignores its stop signal", survives: false },

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { plugin } from "../../src/plugins/process/index.ts";
+import { plugin } from "../../src/plugins/built-in/process/index.ts";
 import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
 import { listenAtRefusedPort } from "../support/network/refused-port.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { visitUrl } from "../../src/checks/visit.ts";
 import { createSerf } from "../../src/index.ts";
 import { PluginServices } from "../../src/plugin-host/plugin-services.ts";
-import { readLabels } from "../../src/plugins/docker/labels.ts";
+import { readLabels } from "../../src/plugins/built-in/docker/labels.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { exit, TargetBench } from "../support/fakes/run-server.ts";
 import { useSandbox } from "../support/sandbox.ts";

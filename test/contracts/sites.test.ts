@@ -6,7 +6,7 @@ import { connectSerf } from "../../src/client/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import { clusterHeadline } from "../../src/dashboard/page/verdict.ts";
 import type { Diagnosis } from "../../src/doctor/finding.ts";
-import { historyReport } from "../../src/plugins/dashboard/history-report.ts";
+import { historyReport } from "../../src/plugins/built-in/dashboard/history-report.ts";
 import { UrlWatch } from "../../src/services/own/url-watch.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { startInstancePair } from "../support/agents/instance-pair.ts";

@@ -13,8 +13,8 @@ import { failingOnError, probeCommand, probeHttp, probeTcp } from "../../src/che
 import { Programs } from "../../src/host/processes/programs.ts";
 import { system } from "../../src/host/system.ts";
 import { AgentServices } from "../../src/plugin-host/agent-services.ts";
-import { Engine } from "../../src/plugins/docker/engine.ts";
-import { askSocket } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { Engine } from "../../src/plugins/built-in/docker/engine.ts";
+import { askSocket } from "../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import { RecordingMetrics } from "../../src/simulator/recorder.ts";
 import { serfMember } from "../support/fakes/members.ts";
 

@@ -14,9 +14,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { plugin } from "../../src/plugins/built-in/template/index.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
 import type { PluginBench, PluginBenchOptions } from "../../src/plugins/runtime/bench.ts";
-import { plugin } from "../../src/plugins/template/index.ts";
 
 type Options = PluginBenchOptions<typeof plugin.options>;
 

@@ -7,9 +7,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { plugin } from "../../src/plugins/built-in/webhook/index.ts";
 import type { Plugin } from "../../src/plugins/plugin.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
-import { plugin } from "../../src/plugins/webhook/index.ts";
 
 /** Each entry of `urls` gets the path of its name. The path /refuses answers 404. */
 async function setUp(...urls: { readonly name: string; readonly [key: string]: unknown }[]) {

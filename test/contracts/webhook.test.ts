@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { plugin } from "../../src/plugins/built-in/webhook/index.ts";
+import { sign } from "../../src/plugins/built-in/webhook/signature.ts";
 import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
-import { plugin } from "../../src/plugins/webhook/index.ts";
-import { sign } from "../../src/plugins/webhook/signature.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const token = "correct-horse-battery";

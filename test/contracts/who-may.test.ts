@@ -12,7 +12,7 @@ import { createAgent } from "../../src/agent/index.ts";
 import { messageOf } from "../../src/base/errors.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { pageFiles } from "../../src/dashboard/page/index.ts";
-import { Receiver } from "../../src/plugins/webhook/receiver.ts";
+import { Receiver } from "../../src/plugins/built-in/webhook/receiver.ts";
 import { commandDeclaration, commands } from "../../src/rpc/commands.ts";
 import { serveDashboard } from "../support/fakes/dashboard.ts";
 

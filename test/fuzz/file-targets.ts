@@ -21,7 +21,7 @@ import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
-import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
+import { findSharedAddress } from "../../src/plugins/built-in/haproxy/config-text.ts";
 import {
   includesIn,
   listensOf,
@@ -29,9 +29,9 @@ import {
   serversIn,
   timeMsOf,
   upstreamsIn,
-} from "../../src/plugins/nginx/config-text.ts";
-import { readHttpSection } from "../../src/plugins/nginx/http-section.ts";
-import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
+} from "../../src/plugins/built-in/nginx/config-text.ts";
+import { readHttpSection } from "../../src/plugins/built-in/nginx/http-section.ts";
+import { readRetryAfter } from "../../src/plugins/built-in/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
 import { servicesOf } from "../../src/services/instances.ts";

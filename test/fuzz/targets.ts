@@ -16,7 +16,7 @@ import { Problem } from "../../src/dashboard/problem.ts";
 import { checkQuery } from "../../src/dashboard/request-check.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
 import { readTarget } from "../../src/dashboard/target.ts";
-import { readRequest } from "../../src/plugins/dns/request.ts";
+import { readRequest } from "../../src/plugins/built-in/dns/request.ts";
 import { decodeFrame, encodeFrame, FrameReader } from "../../src/rpc/framing.ts";
 import { decodeTags, encodeTags } from "../../src/serf/members/tags.ts";
 import { decodeSerfMessage } from "../../src/serf/messages.ts";

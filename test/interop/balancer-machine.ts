@@ -7,7 +7,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "
 import { rm } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { askSocket } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { askSocket } from "../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import type { Sandbox } from "../support/sandbox.ts";
 import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";

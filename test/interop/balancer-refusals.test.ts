@@ -3,7 +3,7 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { askSocket, readProcesses } from "../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import { ask, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";

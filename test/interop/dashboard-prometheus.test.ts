@@ -16,7 +16,7 @@ const soon = { timeout: 40_000, interval: 250 };
 
 /** Only the dashboard's address differs from the page. */
 async function startPrometheus(dashboard: string, token: string) {
-  const guide = readFileSync(new URL("../../src/plugins/monitoring/guide.md", import.meta.url), "utf8");
+  const guide = readFileSync(new URL("../../src/plugins/built-in/monitoring/guide.md", import.meta.url), "utf8");
   const [, recipe = ""] = /## Prometheus by HTTP.*?```yaml\n(.*?)```/s.exec(guide) ?? [];
   const folder = await sandbox.folder();
   const config = join(folder, "prometheus.yml");

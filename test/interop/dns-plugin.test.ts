@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { plugin } from "../../src/plugins/dns/index.ts";
+import { plugin } from "../../src/plugins/built-in/dns/index.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
 import { type Agent, waitForView } from "../support/agents/agent.ts";
 import { loopback } from "../support/network/loopback.ts";
@@ -170,7 +170,7 @@ describe.skipIf(haproxy === undefined)("HAProxy configured as in the dns guide",
     const members = names.map((name, index): BenchMember => ({ name, address: `10.9.0.${index}`, tags }));
     const bench = createPluginBench(plugin, { members, fileOptions: { listen: [`${loopback}:${port}`] } });
     await bench.start();
-    const guide = await readFile(new URL("../../src/plugins/dns/guide.md", import.meta.url), "utf8");
+    const guide = await readFile(new URL("../../src/plugins/built-in/dns/guide.md", import.meta.url), "utf8");
     const lines = /^```haproxy\n(.*?)^```$/ms.exec(guide)?.[1]?.replace("127.0.0.1:8600", `${loopback}:${port}`);
     const [file, socket] = [join(folder, "haproxy.cfg"), join(folder, "admin.sock")];
     const times = "defaults\n  mode http\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n";

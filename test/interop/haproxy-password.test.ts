@@ -3,7 +3,7 @@
 import { chmodSync, chownSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { askMaster } from "../../src/plugins/haproxy/master.ts";
+import { askMaster } from "../../src/plugins/built-in/haproxy/master.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
 import { RunningProcess } from "../support/system/processes.ts";

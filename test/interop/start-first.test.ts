@@ -215,7 +215,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     const { deploy, folder, sandbox, serf, write } = await startSite(context);
     const [dns, front] = [await sandbox.port(), await sandbox.port()];
     await serf("plugin", "install", "dns", `listen=127.0.0.1:${dns}`);
-    const recipe = /^```haproxy\n(.*?)^```$/ms.exec(readFileSync("src/plugins/dns/guide.md", "utf8"))![1]!;
+    const recipe = /^```haproxy\n(.*?)^```$/ms.exec(readFileSync("src/plugins/built-in/dns/guide.md", "utf8"))![1]!;
     const own = `defaults\nmode http\nfrontend in\nbind 127.0.0.1:${front}\ndefault_backend web\n`;
     write("dns.cfg", own + recipe.replace(":8600", `:${dns}`).replace("_web.", "_shop."));
     const haproxy = new RunningProcess(requirePeer("haproxy")!, ["-db", "-f", `${folder}/dns.cfg`], {

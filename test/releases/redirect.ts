@@ -21,8 +21,16 @@ const supportFiles = {
   "test/support/shell-session.ts": "test/support/system/shell-session.ts",
 };
 
-/** A test compares the output of `serf plugin haproxy template` with this file. */
-const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
+const builtInFolder = "src/plugins/built-in";
+
+/**
+ * The options of built-in plugins are public. `dist` does not export the plugins, so tests get today's sources. A test
+ * also compares the output of `serf plugin haproxy template` with the template's file.
+ */
+const builtInFiles = [
+  ...readdirSync(join(root, builtInFolder)).map((name) => `${name}/index.ts`),
+  "haproxy/default-template.ts",
+];
 
 const commandLine = "src/cli/command-line.ts";
 
@@ -51,7 +59,9 @@ export function redirect(folder: string, version: string): Redirection {
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
   for (const [former, file] of Object.entries(supportFiles))
     for (const path of [former, file]) forward(path, join(root, file));
-  for (const file of [haproxyTemplate, ...dashboardFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
+  for (const file of dashboardFiles) forward(file, join(root, file));
+  for (const file of builtInFiles)
+    for (const place of ["src/plugins", builtInFolder]) forward(join(place, file), join(root, builtInFolder, file));
   // A test runs the command from this source, which needs a private function of the replaced client.
   if (isAtLeast(version, "0.6.0")) forward(commandLine, join(root, commandLine));
 
@@ -81,11 +91,6 @@ export function entriesOf(folder: string): readonly string[] {
 
 function sourceOf(entry: string): string {
   return entry.replace("./dist/", "src/").replace(/\.js$/, ".ts");
-}
-
-/** The options of built-in plugins are public. `dist` does not export the plugins, so tests get today's sources. */
-function builtInPluginsOf(folder: string): readonly string[] {
-  return readdirSync(join(folder, "src/plugins")).map((name) => `src/plugins/${name}/index.ts`);
 }
 
 function digestOf(dist: string): string {

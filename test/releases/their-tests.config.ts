@@ -109,7 +109,8 @@ export default defineConfig({
       `test/contracts/{${publicContracts}}.test.ts`,
       "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
       "src/testing/*.test.ts",
-      "src/plugins/{bench,runtime/bench,check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
+      "src/plugins/{bench,runtime/bench}.test.ts",
+      "src/plugins/{,built-in/}{check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
       "examples/recipes/*.test.ts",
     ],
     exclude: [

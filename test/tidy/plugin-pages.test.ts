@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { renderPluginPage } from "../../scripts/pages/plugin-page.ts";
 import { integer, text } from "../../src/base/options/options.ts";
-import { builtInPlugins } from "../../src/plugins/built-in.ts";
+import { builtInPlugins } from "../../src/plugins/built-in/index.ts";
 import { definePlugin } from "../../src/plugins/plugin.ts";
 import { checkDeclaration } from "../../src/plugins/runtime/declaration.ts";
 
@@ -12,7 +12,7 @@ test("every built-in plugin matches its registry entry, and has an up-to-date pa
   for (const [name, { description, load }] of Object.entries(builtInPlugins)) {
     const plugin = checkDeclaration((await load()).plugin);
     expect(plugin).toMatchObject({ name, description });
-    const guide = new URL(`../../src/plugins/${name}/guide.md`, import.meta.url);
+    const guide = new URL(`../../src/plugins/built-in/${name}/guide.md`, import.meta.url);
     const written = existsSync(guide) ? readFileSync(guide, "utf8") : "";
     expect(readFileSync(new URL(`${name}.md`, pages), "utf8"), "run: npm run docs").toBe(
       renderPluginPage(plugin, written),

@@ -8,7 +8,7 @@ const src = join(import.meta.dirname, "../../src");
 const read = (path: string) => readFileSync(join(src, path), "utf8").replace(/\/\*[\s\S]*?\*\/|\s\/\/.*/g, "");
 const readers = readdirSync(src, { recursive: true, encoding: "utf8" }).filter(
   (path) =>
-    /^(dashboard\/|doctor\/|plugins\/(webhook|dashboard)\/|cli\/commands\/(services|doctor)\.)/.test(path) &&
+    /^(dashboard\/|doctor\/|plugins\/built-in\/(webhook|dashboard)\/|cli\/commands\/(services|doctor)\.)/.test(path) &&
     /(?<!\.test)\.tsx?$/.test(path),
 );
 
@@ -35,6 +35,6 @@ test.each(Object.entries(rules))("no reader of statuses %s", (_, [pattern, examp
 test("the dashboard and the webhook each run one tracker", () => {
   expect(readers.filter((path) => read(path).includes("new OutageTracker(")).sort()).toEqual([
     "dashboard/history/outage-log.ts",
-    "plugins/webhook/alerts.ts",
+    "plugins/built-in/webhook/alerts.ts",
   ]);
 });

@@ -13,7 +13,7 @@ import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin
 import { PluginHost } from "../../plugin-host/plugin-host.ts";
 import { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { type SpawnThread, workerThreads } from "../../plugin-host/worker-thread.ts";
-import { builtInPlugins } from "../../plugins/built-in.ts";
+import { builtInPlugins } from "../../plugins/built-in/index.ts";
 import { realTimers } from "../../plugins/runtime/scheduler.ts";
 
 const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;

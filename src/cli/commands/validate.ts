@@ -8,7 +8,7 @@ import { SerfError } from "../../base/errors.ts";
 import { InstanceFiles } from "../../plugin-host/instance-files.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { validatePlugins } from "../../plugin-host/validate-plugins.ts";
-import { builtInPlugins } from "../../plugins/built-in.ts";
+import { builtInPlugins } from "../../plugins/built-in/index.ts";
 import { pluginThreads } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { defineCommand } from "../command.ts";

@@ -3,12 +3,12 @@
 import { stat } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import { SilentMembers } from "../../services/view/silent-members.ts";
+import type { TemplateApi } from "../built-in/template/api.ts";
+import { type CompiledTemplate, compileTemplate } from "../built-in/template/engine.ts";
+import { templateVariables } from "../built-in/template/variables.ts";
 import { readText } from "../files/read-text.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
-import type { TemplateApi } from "../template/api.ts";
-import { type CompiledTemplate, compileTemplate } from "../template/engine.ts";
-import { templateVariables } from "../template/variables.ts";
 import { LastServers } from "./last-servers.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";

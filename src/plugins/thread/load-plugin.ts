@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { builtInPlugins } from "../built-in.ts";
+import { builtInPlugins } from "../built-in/index.ts";
 import type { Plugin } from "../plugin.ts";
 import { checkDeclaration } from "../runtime/declaration.ts";
 import { system } from "../system.ts";

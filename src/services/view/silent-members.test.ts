@@ -4,8 +4,8 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { plugin } from "../../plugins/built-in/template/index.ts";
 import { createPluginBench } from "../../plugins/runtime/bench.ts";
-import { plugin } from "../../plugins/template/index.ts";
 
 type Answer = "accepted" | "refused" | "silent";
 

@@ -1,7 +1,7 @@
 /** A second site at the same addresses of the balancers. Its instances share machines with the first, and come and go. */
 
 import { readFileSync } from "node:fs";
-import { readServersState } from "../../../src/plugins/haproxy/runtime-socket.ts";
+import { readServersState } from "../../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import type { RunningProcess } from "../../support/system/processes.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
 import { Clients } from "./clients.ts";

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
-import { readServersState } from "../../../src/plugins/haproxy/runtime-socket.ts";
+import { readServersState } from "../../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import type { HostNetwork } from "../../support/network/netns.ts";
 import { guideFile } from "../../support/pages/production-guide.ts";
 import { requirePeer } from "../../support/peers/peers.ts";

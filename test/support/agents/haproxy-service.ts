@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { askMaster } from "../../../src/plugins/haproxy/master.ts";
+import { askMaster } from "../../../src/plugins/built-in/haproxy/master.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { RunningProcess } from "../system/processes.ts";
 import { commandHere } from "./command-here.ts";

@@ -1,0 +1,109 @@
+/** Derives a container's state and its instances from the data that Docker or Podman reports about it. */
+
+import { constants, networkInterfaces } from "node:os";
+import type { Checked } from "../../../base/options/options.ts";
+import { isLocalAddress } from "../../../services/instance-list.ts";
+import type { PluginServiceOptions } from "../../plugin.ts";
+import type { Container } from "./engine.ts";
+import { readLabels } from "./labels.ts";
+
+/** If a container still runs this long after its stop timeout, it has ignored the stop signal. */
+const killMsMax = 5_000;
+const verdicts: Record<string, PluginServiceOptions["health"]> = {
+  starting: "starting",
+  healthy: "up",
+  unhealthy: "down",
+};
+
+/**
+ * Returns a container's state, such as "running", "healthy" or "stopping". `signals` has the time at which the
+ * container last got each signal. `seenMs` is when the engine last listed the container.
+ */
+export function stateOf(
+  { State, Config }: Container,
+  signals: ReadonlyMap<number, number> | undefined,
+  seenMs: number,
+) {
+  if (State.Status !== "running") return State.Status;
+  const stops = [Config.StopSignal, "TERM", "KILL"].map((name) => signals?.get(signalNumber(name)) ?? 0);
+  const stopMs = Math.max(...stops);
+  const hasSurvived = Config.StopTimeout >= 0 && seenMs > stopMs + Config.StopTimeout * 1000 + killMsMax;
+  if (stopMs > State.StartedAt && !hasSurvived) return "stopping";
+  return State.Health.Status in verdicts ? State.Health.Status : "running";
+}
+
+/** Returns a container's instances. A paused or stopping container has none, so resuming needs a new passed check. */
+export function instancesIn(container: Container, id: string, state: string, nodeAddress: string) {
+  const { services, problems } = readLabels(container.Config.Labels);
+  const instances: PluginServiceOptions[] = [];
+  for (const service of state === "running" || state in verdicts ? services : []) {
+    const found =
+      service.port === 0 ? withoutPort(service.name, state) : findEndpoint(container, service.port, nodeAddress);
+    if ("problem" in found) problems.push(found.problem);
+    else instances.push({ ...service, ...found.value, id, health: verdicts[state] });
+  }
+  const hasAnyPort = services.some(({ port }) =>
+    container.HostConfig.PortBindings[`${port}/tcp`]?.some(({ HostPort }) => ["", "0"].includes(HostPort)),
+  );
+  return { instances, problems, services: services.map(({ name }) => name), hasAnyPort };
+}
+
+function withoutPort(service: string, state: string): Checked<{ port: number }> {
+  if (state in verdicts) return { value: { port: 0 } };
+  return {
+    problem: `invalid label for ${service}: use NAME:PORT/PATH or NAME:PORT. A worker without a port needs a HEALTHCHECK`,
+  };
+}
+
+/** Returns where others can reach a container's port. A result without an address means the node's address. */
+function findEndpoint(container: Container, port: number, node: string): Checked<{ address?: string; port: number }> {
+  const { networkOwner } = container;
+  const { HostConfig, NetworkSettings } = networkOwner ?? container;
+  const { Networks, Ports } = NetworkSettings;
+  if (HostConfig.NetworkMode === "host") return { value: { port } };
+  if (HostConfig.NetworkMode === "none")
+    return { problem: "it has no network. Give it one, or leave the port out of its label, and give it a HEALTHCHECK" };
+  if (HostConfig.NetworkMode.startsWith("container:"))
+    return { problem: "the container whose network it uses is gone. Start that one, and then this one again" };
+  const network = container.Config.Labels["serf.network"];
+  if (network) {
+    const address = Networks[network]?.IPAddress || Networks[network]?.GlobalIPv6Address;
+    if (address) return { value: { address, port } };
+    return {
+      problem: `no address in the network ${network}. Set serf.network to one of: ${Object.keys(Networks).join(", ")}`,
+    };
+  }
+  const [wildcard, host] = node.includes(":") ? ["::", `[${node}]`] : ["0.0.0.0", node];
+  const bindings = (Ports[`${port}/tcp`] ?? []).filter(({ HostPort }) => HostPort !== "");
+  const atNode = bindings.find(({ HostIp }) => [node, wildcard, ""].includes(HostIp));
+  if (atNode) return { value: { port: Number(atNode.HostPort) } };
+  const other = bindings.find(({ HostIp }) => !["0.0.0.0", "::"].includes(HostIp) && !isLocalAddress(HostIp));
+  if (other) return { value: { address: other.HostIp, port: Number(other.HostPort) } };
+  if (bindings.length === 0 && HostConfig.PortBindings[`${port}/tcp`] !== undefined)
+    return {
+      problem: `Docker has not published port ${port}, as in an internal network. Connect the container to another network too`,
+    };
+  const how = bindings[0] ? `published only on ${bindings[0].HostIp}` : "not published";
+  const publisher = networkOwner ? `${networkOwner.name}, whose network it uses,` : "it";
+  const ifNat = isOwnAddress(node) ? "" : `, or with -p ${port} if ${node} is not an address of its machine`;
+  const range = HostConfig.PortBindings[`${port}/tcp`]?.find(({ HostPort }) => HostPort.includes("-"))?.HostPort ?? "";
+  return {
+    problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}:${range}:${port}${ifNat}`,
+  };
+}
+
+/** Whether an interface of this machine has the address. Docker cannot publish a port on the address of a NAT. */
+function isOwnAddress(wanted: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === wanted));
+  } catch {
+    return false;
+  }
+}
+
+/** Accepts "3", "QUIT", "SIGQUIT" and "SIGRTMIN+3". */
+function signalNumber(given: string): number {
+  const [, name = "", offset = 0] = /^(?:SIG)?(\w+)([+-]\d+)?$/.exec(given.toUpperCase()) ?? [];
+  const numbers: Record<string, number> = { ...constants.signals, SIGRTMIN: 34, SIGRTMAX: 64 };
+  return (numbers[`SIG${name}`] ?? Number(name)) + Number(offset);
+}

@@ -1,0 +1,203 @@
+/**
+ * Finds the servers in a configuration of HAProxy, so that changes of servers can be told from other changes. It reads
+ * the rendered text, and therefore works with any template.
+ */
+
+import type { Bind } from "../../balancer/blocked-binds.ts";
+import { addressKey } from "../../balancer/sites.ts";
+
+/** A server line of a backend. */
+export interface ConfigServer {
+  readonly backend: string;
+  readonly name: string;
+  readonly address: string;
+  readonly port: number;
+  readonly weight: number;
+  /** The settings after the address, without the weight. The settings of `default-server` come first. */
+  readonly settings: string;
+}
+
+export interface ConfigText {
+  /** The text without `servers` and comments. While this stays the same, the runtime socket can apply all changes. */
+  readonly rest: string;
+  /** The servers, by `backend/name`. */
+  readonly servers: ReadonlyMap<string, ConfigServer>;
+  /** The keys of the servers whose lines stay in `rest`. They must not be changed over the socket. */
+  readonly others: ReadonlySet<string>;
+  /** The names of all backends, including those without servers. */
+  readonly backends: ReadonlySet<string>;
+  /** The backends in which cookies or rules send a client to a certain server, even in the state `drain`. */
+  readonly sticky: ReadonlySet<string>;
+  readonly hasDynamicCookies: boolean;
+  /**
+   * Whether the plugin may mark servers as down. False with `on-marked-down`, which would close their connections, and
+   * with `track`, for which HAProxy refuses the command.
+   */
+  readonly canMarkDown: boolean;
+  /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
+  readonly persists: boolean;
+  /** Whether a health check needs more than the plugin's plain test connection, such as an HTTP answer or TLS. */
+  readonly hasDeepChecks: boolean;
+  /** With `source`, HAProxy connects from another address than the plugin, so a firewall can tell the two apart. */
+  readonly hasSource: boolean;
+}
+
+const weightDefault = 1;
+/** Characters with the same meaning in a file and in a command: no quotes, escapes, variables or comments. */
+const plainSettings = /^[A-Za-z0-9_.,:/@%+=~[\]() -]*$/;
+const checkOption = /^[ \t]*option[ \t]+\S+(chk|-check)\b/m;
+/** Matches a server whose check differs from a plain connection. A quote counts too, as it can hide any setting. */
+const checkSetting = /^[ \t]*(default-)?server[ \t].*(\b(ssl|port|addr|send-proxy|check-\w+)\b|")/m;
+const sourceSetting = /^[ \t]*((default-)?server\b[^#\n]*[ \t])?source[ \t]/m;
+
+export function serverKey(backend: string, name: string): string {
+  return `${backend}/${name}`;
+}
+
+/**
+ * Separates the servers of a configuration from the rest. A server line that the runtime socket cannot express stays in
+ * the rest. `base` is the text that HAProxy reads first. Only the defaults for servers in `base` matter here.
+ */
+export function readConfig(text: string, base = ""): ConfigText {
+  const rest: string[] = [];
+  const servers = new Map<string, ConfigServer>();
+  const others = new Set<string>();
+  const backends = new Set<string>();
+  const sticky = new Set<string>();
+  const section = new Section();
+  for (const line of base.split("\n")) section.read(line);
+  for (const line of text.split("\n")) {
+    if (isEmpty(line)) continue;
+    section.read(line);
+    const { backend } = section;
+    const [keyword = "", name = "", count = ""] = wordsOf(line);
+    if (backend !== undefined) backends.add(backend);
+    if (backend !== undefined && section.isSticky) sticky.add(backend);
+    const server =
+      backend === undefined || keyword !== "server" ? undefined : readServer(backend, line, section.defaults);
+    const key = serverKey(backend ?? "", name);
+    if (server !== undefined && !servers.has(key)) {
+      servers.set(key, server);
+      continue;
+    }
+    rest.push(line);
+    for (const suffix of suffixesOf(keyword, count)) others.add(`${key}${suffix}`);
+  }
+  const whole = `${base}\n${text}`;
+  const hasSource = sourceSetting.test(whole);
+  return {
+    rest: rest.join("\n"),
+    servers,
+    others,
+    backends,
+    sticky,
+    hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
+    canMarkDown: !/^[^#\n]*[ \t](on-marked-down|track)[ \t]/m.test(whole),
+    persists: /^[ \t]*option[ \t]+persist\b/m.test(whole),
+    hasDeepChecks: checkOption.test(whole) || checkSetting.test(whole) || hasSource,
+    hasSource,
+  };
+}
+
+/** Reads the setting `inter`. For a server that is not known, it returns HAProxy's default. */
+export function checkIntervalMs(server: ConfigServer | undefined): number {
+  const [, count = "2000", unit = "ms"] = /.*\binter (\d+)(ms|s|m|h)?\b/.exec(server?.settings ?? "") ?? [];
+  return Number(count) * { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[unit]!;
+}
+
+export function bindsOf(text: string): Bind[] {
+  return [...text.matchAll(/^[ \t]*bind[ \t]+(\S+)(.*)/gm)].flatMap(([, list = "", settings = ""]) =>
+    list.split(",").map((address) => ({ address, settings })),
+  );
+}
+
+/** Returns an address in the text on which two sections listen. The system would split the clients between them. */
+export function findSharedAddress(text: string, base: string): string | undefined {
+  // Ignore everything from the first `.if` on, because only HAProxy knows which conditions hold.
+  const keysIn = (whole: string) =>
+    whole
+      .replace(/^[ \t]*\.if\b[\s\S]*/m, "")
+      .split(/^[ \t]*(?:frontend|listen)[ \t]/m)
+      .flatMap((section) => [
+        ...new Set(bindsOf(section).map(({ address, settings }) => addressKey(address, settings))),
+      ]);
+  const taken = new Set(keysIn(base));
+  return keysIn(text).find((key) => taken.size === taken.add(key).size);
+}
+
+function isEmpty(line: string): boolean {
+  return /^\s*(#|$)/.test(line);
+}
+
+/** The current section, with the settings that it inherits from a section `defaults`. */
+class Section {
+  /** The name of the section if it is a backend. */
+  backend: string | undefined;
+  /** The default settings of its servers. */
+  defaults: readonly string[] = [];
+  isSticky = false;
+  private ownName: string | undefined;
+  /** The default settings by the name of their section `defaults`. The key "" stands for the latest such section. */
+  private readonly known = new Map<string, Pick<Section, "defaults" | "isSticky">>();
+
+  read(line: string): void {
+    const [keyword = "", ...given] = wordsOf(line);
+    if (sections.has(keyword)) {
+      const [name = ""] = given;
+      const isDefaults = keyword === "defaults";
+      this.backend = keyword === "backend" || keyword === "listen" ? name : undefined;
+      this.ownName = isDefaults ? name : undefined;
+      const [, parent = isDefaults ? undefined : ""] = /\sfrom\s+(\S+)/.exec(line) ?? [];
+      const inherited = parent === undefined ? undefined : this.known.get(parent);
+      this.defaults = inherited?.defaults ?? [];
+      this.isSticky = inherited?.isSticky ?? false;
+    } else if (keyword === "default-server") {
+      this.defaults = [...this.defaults, ...given];
+    } else if (stickyKeywords.has(keyword)) {
+      this.isSticky = true;
+    }
+    const { ownName, defaults, isSticky } = this;
+    if (ownName !== undefined) this.known.set(ownName, { defaults, isSticky }).set("", { defaults, isSticky });
+  }
+}
+
+function wordsOf(line: string): string[] {
+  return line.trim().split(/\s+/);
+}
+
+/** Returns the suffixes that make the names of a line's servers: `server-template web 3` has web1, web2 and web3. */
+function suffixesOf(keyword: string, range: string): readonly (string | number)[] {
+  if (keyword !== "server-template") return keyword === "server" ? [""] : [];
+  const [first = 0, last] = range.split("-").map(Number);
+  const [from, to] = last === undefined ? [1, first] : [first, last];
+  return Array.from({ length: Math.max(0, to - from + 1) || 0 }, (_, index) => from + index);
+}
+
+const stickyKeywords = new Set(["cookie", "stick", "persist", "use-server"]);
+
+const sections = new Set([
+  ...["global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "mailers", "userlist", "program"],
+  ...["http-errors", "cache", "ring", "log-forward", "fcgi-app"],
+]);
+
+function readServer(backend: string, line: string, defaults: readonly string[]): ConfigServer | undefined {
+  const [, name = "", endpoint = "", ...own] = wordsOf(line);
+  const settings = [...defaults, ...own];
+  const [, bracketed, plain, port] = /^(?:\[([0-9A-Fa-f:.]+)\]|([0-9.]+)):(\d{1,5})$/.exec(endpoint) ?? [];
+  const address = bracketed ?? plain;
+  if (address === undefined || !/^[A-Za-z0-9_.:-]+$/.test(name)) return undefined;
+  let weight = weightDefault;
+  const others: string[] = [];
+  for (let index = 0; index < settings.length; index++) {
+    const word = settings[index]!;
+    if (word === "weight" && /^\d+$/.test(settings[index + 1] ?? "")) {
+      index += 1;
+      weight = Number(settings[index]);
+    } else {
+      others.push(word);
+    }
+  }
+  const text = others.join(" ");
+  if (!plainSettings.test(text)) return undefined;
+  return { backend, name, address, port: Number(port), weight, settings: text };
+}

@@ -1,0 +1,120 @@
+/** Balances connections between members with HAProxy. Writes its configuration, and by default also runs it. */
+
+import { join } from "node:path";
+import { Balancer } from "../../balancer/balancer.ts";
+import { childFolder } from "../../balancer/child-program.ts";
+import { modelOf } from "../../balancer/pools.ts";
+import { quoteForHaproxy } from "../../balancer/quote.ts";
+import { routeActions } from "../../balancer/routes.ts";
+import { definePlugin, type PluginContext } from "../../plugin.ts";
+import { HaproxyChild } from "./child.ts";
+import { defaultTemplate } from "./default-template.ts";
+import { siteVariables } from "./frontends.ts";
+import { Haproxy, type HaproxyProcess } from "./haproxy.ts";
+import { limitVariables } from "./limits.ts";
+import {
+  checkHaproxyOptions,
+  type HaproxyOptions,
+  haproxyOptions,
+  idleMsDefault,
+  serverSettings,
+  templatePools,
+} from "./options.ts";
+import { saveRosterState, takeRosterState } from "./roster-state.ts";
+import { askSocket } from "./runtime-socket.ts";
+import { rightsForService } from "./secret-file.ts";
+import { HaproxyService } from "./service.ts";
+
+/** Below the system's limit of 107 bytes, because HAProxy adds a suffix to the path while it creates the socket. */
+const socketPathBytesMax = 90;
+
+export const plugin = definePlugin({
+  name: "haproxy",
+  description: "Balances connections between members with HAProxy",
+  buildsOn: ["template"],
+  options: haproxyOptions,
+  actions: {
+    render: { usage: "", doc: "Prints the file without writing it." },
+    ...routeActions,
+    servers: {
+      usage: "",
+      doc: "Prints the servers that HAProxy uses, from `show servers state`. For people, `routes` is easier to read.",
+      open: true,
+    },
+    template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
+  },
+  checkOptions: checkHaproxyOptions,
+  start: async (context) => {
+    const { instance } = context;
+    const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
+    // A child has no saved state of servers to restore, because it ends with the plugin.
+    const program = new Haproxy(process, context, process.isChild ? undefined : await takeRosterState(context));
+    const balancer: Balancer<HaproxyOptions> = await Balancer.load(
+      {
+        program,
+        config,
+        remove,
+        template: defaultTemplate,
+        // The file can contain the password of the statistics page.
+        rightsFor: async (text) =>
+          process.isChild ? { mode: 0o600 } : rightsForService(text, context.options, () => program.findWorker()),
+        declarations: haproxyOptions,
+        model: (members, options, further) =>
+          modelOf(members, templatePools(options, instance), serverSettings, further),
+        variables: async (options, isShown) => ({
+          ...variablesOf({ ...options, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) }, process),
+          ...limitVariables(options, instance, await program.readKnownBase()),
+          ...(await siteVariables(templatePools(options, instance), config)),
+        }),
+      },
+      context,
+    );
+    const { actions, stop } = await balancer.start();
+    const servers = () => {
+      if (process.socket === "") throw new Error("no socket is known: set the option socket");
+      return askSocket(process.socket, "show servers state");
+    };
+    return {
+      actions: { ...actions, servers },
+      stop: async (ending) => {
+        await stop(ending);
+        const savedState = process.isChild ? undefined : await program.roster.handOver().catch(() => undefined);
+        if (savedState !== undefined && ending === "stopped") await saveRosterState(context, savedState);
+      },
+    };
+  },
+});
+
+/** Returns the template's variables other than the pools. */
+function variablesOf(options: HaproxyOptions, process: HaproxyProcess) {
+  const { isChild } = process;
+  const { socket } = isChild ? process : options;
+  const { statsPath, statsAuth, user, group } = options;
+  const texts = Object.entries({ socket, statsPath, statsAuth, user, group });
+  const quoted = Object.fromEntries(texts.map(([name, value]) => [name, quoteForHaproxy(value)]));
+  const hasBase = options.baseConfig.length > 0;
+  const { timeoutClientMs = idleMsDefault, timeoutServerMs = idleMsDefault } = options;
+  return {
+    options: { ...options, timeoutClientMs, timeoutServerMs },
+    hasBase,
+    socket,
+    quoted,
+    opensSocket: socket !== "" && (isChild || !hasBase),
+  };
+}
+
+/** Returns the path of the configuration file, and the process that reads it. */
+async function findProcess(context: PluginContext<HaproxyOptions>, ended: (why: string) => void) {
+  const { options, dataDirectory } = context;
+  const { run, config } = options;
+  if (run === "service")
+    return { config, process: new HaproxyService(options, context.processes), remove: () => Promise.resolve() };
+  const { folder, remove } = await childFolder("HAProxy", dataDirectory);
+  const file = config === "" ? join(folder, "haproxy.cfg") : config;
+  const socket = join(folder, "admin.sock");
+  if (Buffer.byteLength(socket) > socketPathBytesMax)
+    throw new Error(`HAProxy cannot have a socket at ${socket}: choose a plugin directory with a shorter path`);
+  const files = [...options.baseConfig, file];
+  const place = { program: options.program, files, masterSocket: join(folder, "master.sock"), socket };
+  return { config: file, process: new HaproxyChild(place, context, ended), remove };
+}

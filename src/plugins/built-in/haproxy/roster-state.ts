@@ -1,0 +1,24 @@
+/** Saves the servers' states and weights (see roster.ts) for the plugin's next start, if there is a data folder. */
+
+import * as v from "valibot";
+import { readPluginState, type StateFolder, savePluginState } from "../../files/plugin-state.ts";
+import type { RosterState } from "./roster.ts";
+
+const fileName = "roster.json";
+const setting = v.object({
+  admin: v.picklist(["ready", "drain", "maint"]),
+  weight: v.number(),
+  configuredWeight: v.optional(v.number()),
+});
+const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
+
+/** Returns the saved state, and empties it on disk. Otherwise a start after a crash would read an outdated state. */
+export async function takeRosterState(context: StateFolder): Promise<RosterState | undefined> {
+  const savedState = await readPluginState(context, fileName, schema);
+  await savePluginState(context, fileName, { drained: [], settings: [] });
+  return savedState;
+}
+
+export function saveRosterState(context: StateFolder, savedState: RosterState): Promise<void> {
+  return savePluginState(context, fileName, savedState);
+}

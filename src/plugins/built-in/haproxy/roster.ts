@@ -1,0 +1,426 @@
+/**
+ * Adds, changes and deletes servers of the running worker over its socket, without a reload. Make only one call at a
+ * time.
+ *
+ * The plugin keeps the states and weights that an operator sets. It takes a server out with both `drain` and weight 0.
+ * So after a restart or a crash, the plugin can tell its own drains from an operator's.
+ *
+ * HAProxy assumes that a server is up when it returns to its pool, and after a reload. If the server was down, the
+ * plugin first tests a connection. If that fails, the server stays down until HAProxy's own check passes. A restart of
+ * the plugin forgets which deleted servers were down.
+ *
+ * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
+ * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
+ * `on-marked-down`, `track` or `option persist`, sticky clients reach the server until it has no request. Sticky
+ * clients also reach a leaving server while the plugin is stopped.
+ */
+
+import { formatEndpoint } from "../../../base/address.ts";
+import type { Departures } from "../../balancer/program.ts";
+import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
+import {
+  type Downtime,
+  readDownServers,
+  readServersState,
+  readStats,
+  type ServerState,
+  showStats,
+} from "./runtime-socket.ts";
+
+/** How long to retry deleting a server without clients. HAProxy refuses until it has closed the idle connections. */
+const deletionMs = 10_000;
+const deleteAgainMs = 1_000;
+/** The most servers to remember as having left their pool while they were down. Some of them never return. */
+const leftDownMax = 10_000;
+
+export interface RosterOptions {
+  /** Sends a command to the worker. */
+  ask(command: string): Promise<string>;
+  /** Whether the server accepts a connection from this machine. Never rejects. */
+  accepts(server: ConfigServer): Promise<boolean>;
+  nowMs(): number;
+  readonly drainMs: number;
+  /**
+   * The state that the plugin's previous process has saved. If there is none, that process may have been serf-ts 0.3.0,
+   * which drained servers without marking them by the weight 0.
+   */
+  readonly savedState?: RosterState | undefined;
+}
+
+/** The state that the plugin saves for its next process, which cannot read it from the worker. */
+export interface RosterState {
+  /** The servers that an operator has drained. */
+  readonly drained: readonly string[];
+  readonly settings: readonly (readonly [key: string, setting: Setting])[];
+}
+
+/** "reload" if the change is not possible over the socket, with the reason. */
+export type RosterOutcome = { readonly kind: "done" } | { readonly kind: "reload"; readonly why: string };
+
+const done: RosterOutcome = { kind: "done" };
+
+/** Whether the plugin marks leaving servers of the backend as down. Sticky clients ignore the state `drain`. */
+function marksDownIn({ sticky, canMarkDown }: ConfigText, backend: string): boolean {
+  return sticky.has(backend) && canMarkDown;
+}
+
+/**
+ * Returns the commands that drain a server. They disable its agent check, which could set its state and weight again.
+ * With `marksDown`, they also disable its health check, which would bring the server up again.
+ */
+function drainCommands(key: string, marksDown: boolean): string {
+  const markDown = `; disable health ${key}; set server ${key} health down`;
+  return `disable agent ${key}; set server ${key} state drain${marksDown ? markDown : ""}`;
+}
+
+/** Enables the checks that `drainCommands` has disabled. HAProxy skips a check that the server does not have. */
+function enableChecks(key: string, marksDown: boolean): string {
+  return `${marksDown ? `enable health ${key}; ` : ""}enable agent ${key}`;
+}
+
+/** Returns the commands that set the state. Like a new server, the server then counts as up until a check fails. */
+function startAs(key: string, admin: "ready" | "drain"): string {
+  return `set server ${key} state maint; set server ${key} state ${admin}`;
+}
+
+/** Whether the server's settings have the word `on`, and no `off` after it. */
+function hasSetting({ settings }: ConfigServer, on: string, off = `no-${on}`): boolean {
+  const words = settings.split(" ");
+  return words.lastIndexOf(on) > words.lastIndexOf(off);
+}
+
+interface WorkerServer extends ServerState {
+  readonly down: Downtime | undefined;
+}
+
+/**
+ * Returns the servers that must stay down after a reload, because they fail a check that needs more than a connection.
+ * Skips backends without any working server: their check may be misconfigured, and the reload may correct that.
+ */
+function findFailing(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>): string[] {
+  if (!wanted.hasDeepChecks) return [];
+  const working = new Set<string>();
+  const failing: WorkerServer[] = [];
+  for (const [key, server] of wanted.servers) {
+    const state = states.get(key);
+    if (state?.admin !== "ready") continue;
+    if (state.down === undefined && server.weight > 0) working.add(state.backend);
+    if (state.down !== undefined && hasSetting(server, "check")) failing.push(state);
+  }
+  return failing.filter(({ backend }) => working.has(backend)).map(({ backend, name }) => serverKey(backend, name));
+}
+
+/** A server that is out of its pool, but still in the worker. */
+interface Leaving {
+  /** The time at which its connections may be closed, if its member has left or failed. */
+  closeMs: number;
+  /** Whether this plugin, and not an operator, has drained the server. */
+  isOwn: boolean;
+  readonly marksDown: boolean;
+  /** The server's weight before it was taken out. */
+  readonly weight: number | undefined;
+  readonly configuredWeight: number | undefined;
+  deletion?: { readonly sinceMs: number; readonly lastMs: number };
+}
+
+/** The state and weight that an operator has set on a server, kept to restore them after a drain or a reload. */
+interface Setting {
+  readonly admin: ServerState["admin"];
+  readonly weight: number;
+  /** The server's weight in the configuration at that time. When that changes, the operator's `weight` is dropped. */
+  readonly configuredWeight?: number | undefined;
+}
+
+export class Roster {
+  private readonly options: RosterOptions;
+  private readonly leaving = new Map<string, Leaving>();
+  private readonly settings: Map<string, Setting>;
+  /** The servers that were down when they left, oldest first. HAProxy forgets that when it deletes them. */
+  private readonly leftDown = new Set<string>();
+  /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
+  private isNew = true;
+
+  constructor(options: RosterOptions) {
+    this.options = options;
+    this.settings = new Map(options.savedState?.settings);
+  }
+
+  get leavingCount(): number {
+    return this.leaving.size;
+  }
+
+  /**
+   * Returns the state for the plugin's next process. Also marks as up the servers that the plugin has marked as down:
+   * after a downgrade, serf-ts 0.5.0 and earlier would leave them down. These servers stay drained. Rejects if HAProxy
+   * does not answer.
+   */
+  async handOver(): Promise<RosterState> {
+    const drained: string[] = [];
+    for (const [key, state] of await this.readStates()) {
+      if (state.admin !== "drain") continue;
+      if (!this.owns(key, state, true)) drained.push(key);
+      else if (this.leaving.get(key)?.marksDown ?? state.down === "untilCommand")
+        await this.options.ask(`enable health ${key}; ${startAs(key, "drain")}`);
+    }
+    return { drained, settings: [...this.settings] };
+  }
+
+  /** Call this if the worker has ended. */
+  forget(): void {
+    this.leaving.clear();
+  }
+
+  /** Call this if the worker has read a state file. That can bring back drains that this plugin has made earlier. */
+  meetAnew(): void {
+    this.isNew = true;
+  }
+
+  /** Runs `load`, and restores operators' states and weights in the new worker, which has only the file's servers. */
+  async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
+    const states = await this.readStates().catch(() => new Map<string, WorkerServer>());
+    const unreachable = await this.findUnreachable(wanted, states);
+    await load();
+    for (const key of new Set([...unreachable, ...findFailing(wanted, states)]))
+      await this.options.ask(`set server ${key} health down`);
+    for (const [key, state] of states) {
+      const leaving = this.leaving.get(key);
+      const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
+      const isOwn = this.owns(key, state, loaded?.servers.has(key) ?? false);
+      const weight = isOwn ? leaving?.weight : state.weight;
+      const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
+      // Record the operator's settings. A server that is `disabled` in the file has its state from there, so skip it.
+      if (
+        wanted.backends.has(state.backend) &&
+        !wanted.others.has(key) &&
+        !/\bdisabled\b/.test(loaded?.servers.get(key)?.settings ?? "")
+      )
+        this.recordSetting(key, admin, weight, configured);
+    }
+    this.leaving.clear();
+    this.isNew = false;
+    for (const [key, server] of wanted.servers) {
+      const { admin, weight } = this.takeSetting(key, server);
+      if (admin !== "ready") await this.options.ask(`set server ${key} state ${admin}`);
+      if (weight !== server.weight) await this.options.ask(`set server ${key} weight ${weight}`);
+    }
+  }
+
+  /** Stops new connections to these servers. Rejects if HAProxy does not answer. */
+  async drain(keys: Iterable<string>, loaded: ConfigText): Promise<void> {
+    const states = await this.readStates();
+    for (const key of keys) await this.takeOut(key, states.get(key), loaded);
+  }
+
+  /**
+   * Changes the worker's servers to those of the wanted configuration. `loaded` is the worker's current
+   * configuration. Adds servers before it removes any, so that no pool is empty meanwhile.
+   */
+  async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
+    const states = await this.readStates();
+    const takenOut = [...states].filter(([key, state]) => this.owns(key, state, false));
+    const unreachable = await this.findUnreachable(wanted, new Map(takenOut));
+    for (const [key, server] of wanted.servers) {
+      const state = states.get(key);
+      const before = loaded.servers.get(key);
+      const why =
+        state === undefined
+          ? await this.add(key, server, wanted, unreachable.has(key))
+          : before !== undefined && before.settings !== server.settings
+            ? `server ${key} has other settings`
+            : await this.change(key, server, state, loaded, unreachable.has(key));
+      if (why !== undefined) return { kind: "reload", why };
+    }
+    for (const [key, state] of states) {
+      if (wanted.backends.has(state.backend) && !wanted.servers.has(key) && !wanted.others.has(key))
+        await this.takeOut(key, state, loaded);
+    }
+    this.isNew = false;
+    return done;
+  }
+
+  /**
+   * Deletes leaving servers that have no connections. A server that an operator has set to `drain` or `maint` stays, so
+   * that HAProxy keeps this state.
+   */
+  async sweep(departures: Departures): Promise<RosterOutcome> {
+    const { ask } = this.options;
+    const states = await this.readStates();
+    for (const key of this.leaving.keys()) if (!states.has(key)) this.leaving.delete(key);
+    const connections = new Map<string, number>();
+    for (const id of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backendId)))
+      for (const [key, { requests }] of readStats(await ask(showStats(id)))) connections.set(key, requests);
+    for (const [key, leaving] of [...this.leaving]) {
+      const state = states.get(key)!;
+      await this.hold(key, state, leaving);
+      if (!connections.has(key)) continue;
+      if (connections.get(key)! > 0) {
+        if (!(await this.mustClose(state, leaving, departures))) continue;
+        await ask(`shutdown sessions server ${key}`);
+      }
+      const why = leaving.isOwn ? await this.delete(key, leaving) : undefined;
+      if (why !== undefined) return { kind: "reload", why };
+    }
+    return done;
+  }
+
+  private async readStates(): Promise<ReadonlyMap<string, WorkerServer>> {
+    const text = await this.options.ask("show servers state");
+    const down = readDownServers(text);
+    return new Map(
+      readServersState(text).map((state) => {
+        const key = serverKey(state.backend, state.name);
+        return [key, { ...state, down: down.get(key) }];
+      }),
+    );
+  }
+
+  /**
+   * Returns the servers that were down and still accept no connection. They must stay down until HAProxy's own check
+   * passes. `starting` has the states of the servers that would otherwise come up now.
+   */
+  private async findUnreachable(wanted: ConfigText, starting: ReadonlyMap<string, WorkerServer>) {
+    const doubted = [...wanted.servers].filter(([key, server]) => {
+      const wasDown = this.leftDown.has(key) || starting.get(key)?.down !== undefined;
+      return wasDown && hasSetting(server, "check");
+    });
+    const accepted = await Promise.all(doubted.map(([, server]) => this.options.accepts(server)));
+    return new Set(doubted.filter((_, index) => !accepted[index]).map(([key]) => key));
+  }
+
+  /** Whether the server was taken out by this process of the plugin or a former one, and not by an operator. */
+  private owns(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
+    const { savedState } = this.options;
+    const leaving = this.leaving.get(key);
+    if (leaving !== undefined) return leaving.isOwn;
+    if (!this.isNew || admin !== "drain" || savedState?.drained.includes(key)) return false;
+    return weight === 0 || (savedState === undefined && !isInFile);
+  }
+
+  private async takeOut(key: string, state: WorkerServer | undefined, loaded: ConfigText) {
+    if (state === undefined || this.leaving.has(key)) return;
+    const configured = loaded.servers.get(key);
+    const isOwn = this.owns(key, state, configured !== undefined);
+    const weight = isOwn ? undefined : state.weight;
+    const leaving = {
+      closeMs: this.options.nowMs() + this.options.drainMs,
+      isOwn,
+      marksDown: marksDownIn(loaded, state.backend),
+      weight,
+      configuredWeight: configured?.weight,
+    };
+    this.leaving.set(key, leaving);
+    if (state.down !== undefined) this.leftDown.add(key);
+    if (this.leftDown.size > leftDownMax) this.leftDown.delete(this.leftDown.values().next().value!);
+    this.recordSetting(key, "ready", weight, configured?.weight);
+    await this.hold(key, state, leaving);
+  }
+
+  /**
+   * Keeps a leaving server drained, although an operator can change its state at any time. If the operator sets
+   * `maint`, the plugin leaves the server to the operator, and restores the server's weight and checks.
+   */
+  private async hold(key: string, { admin, weight, down }: WorkerServer, leaving: Leaving): Promise<void> {
+    const { ask } = this.options;
+    const isOut = weight === 0 && (!leaving.marksDown || down === "untilCommand");
+    if (admin === "ready" || (admin === "drain" && leaving.isOwn && !isOut)) {
+      if (leaving.isOwn && weight !== 0) this.recordSetting(key, "ready", weight, leaving.configuredWeight);
+      leaving.isOwn = true;
+      await ask(`set server ${key} weight 0; ${drainCommands(key, leaving.marksDown)}`);
+    } else if (admin === "maint" && leaving.isOwn) {
+      leaving.isOwn = false;
+      await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
+      await ask(enableChecks(key, leaving.marksDown));
+    }
+  }
+
+  /** Whether to close a leaving server's connections now. Connections that work stay, unless the member has left. */
+  private async mustClose(state: ServerState, leaving: Leaving, departures: Departures): Promise<boolean> {
+    const { drainMs, nowMs } = this.options;
+    const status = departures.statusOf(state.name);
+    if (status !== "alive" && nowMs() < leaving.closeMs) return false;
+    if (status === "left" && !(await departures.mayBeBack(state.name))) return true;
+    if (status !== "alive" && !(await departures.answers(state.address, state.port))) return true;
+    leaving.closeMs = nowMs() + Math.max(drainMs, status === "alive" ? 0 : deleteAgainMs);
+    return false;
+  }
+
+  private recordSetting(
+    key: string,
+    admin: Setting["admin"],
+    weight: number | undefined,
+    configuredWeight?: number,
+  ): void {
+    const hasWeight = weight !== undefined && configuredWeight !== undefined && weight !== configuredWeight;
+    if (hasWeight) this.settings.set(key, { admin, weight, configuredWeight });
+    else if (admin !== "ready") this.settings.set(key, { admin, weight: 0, configuredWeight: undefined });
+  }
+
+  private takeSetting(key: string, server: ConfigServer): Pick<Setting, "admin" | "weight"> {
+    const setting = this.settings.get(key);
+    this.settings.delete(key);
+    this.leftDown.delete(key);
+    const weight = setting?.configuredWeight === server.weight ? setting.weight : server.weight;
+    return { admin: setting?.admin ?? "ready", weight };
+  }
+
+  private async add(key: string, server: ConfigServer, { hasDynamicCookies }: ConfigText, startsDown: boolean) {
+    const { settings } = server;
+    const { admin, weight } = this.takeSetting(key, server);
+    this.leaving.delete(key);
+    // HAProxy marks a server as up when it leaves `maint`. So `drain` keeps requests away until it is marked down.
+    const markDown = startsDown ? [`set server ${key} state drain`, `set server ${key} health down`] : [];
+    const commands = [
+      `add server ${key} ${formatEndpoint(server)} weight ${weight} ${settings}`.trimEnd(),
+      // A new server is in maintenance, and runs no checks. In HAProxy 2.6 it has no cookie either.
+      ...(hasDynamicCookies ? [`enable dynamic-cookie backend ${server.backend}`] : []),
+      ...(hasSetting(server, "check") ? [`enable health ${key}`] : []),
+      ...(hasSetting(server, "agent-check") ? [`enable agent ${key}`] : []),
+      ...(hasSetting(server, "disabled", "enabled")
+        ? []
+        : [...markDown, admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`]),
+    ];
+    const answer = await this.options.ask(commands.join("; "));
+    if (answer.startsWith("New server registered")) return undefined;
+    this.recordSetting(key, admin, weight, server.weight);
+    return `server ${key} is not added: ${answer}`;
+  }
+
+  private async change(key: string, server: ConfigServer, state: WorkerServer, loaded: ConfigText, staysDown: boolean) {
+    const { ask } = this.options;
+    const before = loaded.servers.get(key);
+    const { address, port } = server;
+    if (state.address !== address || state.port !== port) {
+      const answer = await ask(`set server ${key} addr ${address} port ${port}`);
+      if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
+    }
+    const isOwn = this.owns(key, state, before !== undefined);
+    const { weight } = this.takeSetting(key, server);
+    this.leaving.delete(key);
+    if (state.weight !== weight && (isOwn || before?.weight !== server.weight)) {
+      const answer = await ask(`set server ${key} weight ${weight}`);
+      if (answer !== "") return `server ${key} gets no other weight: ${answer}`;
+    }
+    if (isOwn) await ask(enableChecks(key, state.down === "untilCommand" || marksDownIn(loaded, state.backend)));
+    if (!isOwn || state.admin !== "drain") return undefined;
+    const ready = `set server ${key} state ready`;
+    const answer = await ask(
+      staysDown ? `set server ${key} health down; ${ready}` : state.down ? startAs(key, "ready") : ready,
+    );
+    return answer === "" ? undefined : `server ${key} does not come back: ${answer}`;
+  }
+
+  /** Tries to delete the server. If HAProxy has refused for `deletionMs`, returns that as the reason for a reload. */
+  private async delete(key: string, leaving: Leaving): Promise<string | undefined> {
+    const { ask, nowMs } = this.options;
+    if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
+    const answer = await ask(`set server ${key} state maint; del server ${key}`);
+    if (/deleted|no such server/i.test(answer)) {
+      this.leaving.delete(key);
+      return undefined;
+    }
+    // Return the server to `drain`. In `maint`, it would look as if an operator had taken it out.
+    await ask(drainCommands(key, leaving.marksDown));
+    leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
+    return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
+  }
+}

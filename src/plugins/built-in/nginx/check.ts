@@ -1,0 +1,56 @@
+/** With `run=service`, runs `nginx -t` on a new version of the plugin's file, without touching the live file. */
+
+import { existsSync } from "node:fs";
+import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { Verdict } from "../../balancer/program.ts";
+import { quoteForNginx } from "../../balancer/quote.ts";
+import type { ConfigFile, ConfigTree } from "./config-tree.ts";
+
+/** Runs `nginx -t`. */
+export type Test = (main: string, prefix: string) => Promise<Verdict>;
+
+/** Tests the file alone, inside a minimal `http` section. */
+export function testAlone(test: Test, path: string): Promise<Verdict> {
+  return inFolder(async (folder) => {
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
+    const http = ["access_log off;", ...temporary, `include ${quoteForNginx(path)};`].join(" ");
+    await writeFile(join(folder, "nginx.conf"), `pid nginx.pid; error_log stderr; events { } http { ${http} }\n`);
+    return test(join(folder, "nginx.conf"), folder);
+  });
+}
+
+/**
+ * Tests the whole configuration with `path` in place of the plugin's file. For that, it copies each file that includes
+ * the plugin's file, directly or not, and rewrites the `include`. The copies keep the line numbers.
+ */
+export function testWhole(test: Test, { main, files }: ConfigTree, prefix: string, path: string): Promise<Verdict> {
+  return inFolder(async (folder) => {
+    // nginx looks for relative paths beside its main file.
+    for (const name of await readdir(dirname(main))) await symlink(join(dirname(main), name), join(folder, name));
+    const copies = new Map([...files].flatMap(([name, { isOwn }]) => (isOwn ? [[name, path]] : [])));
+    for (const [included] of copies)
+      for (const [name, { includes }] of files)
+        if (!copies.has(name) && includes.some(({ paths }) => paths.includes(included)))
+          copies.set(name, join(folder, `.serf-${copies.size}.conf`));
+    for (const [name, copy] of copies)
+      if (copy !== path) await writeFile(copy, withCopies(files.get(name)!, copies), { flag: "wx" });
+    const { problem, ...verdict } = await test(copies.get(main)!, prefix);
+    const named = problem && [...copies].reduce((text, [name, copy]) => text.replaceAll(copy, name), problem);
+    return { ...verdict, problem: named?.replaceAll(folder, dirname(main)) };
+  });
+}
+
+function withCopies({ text, includes }: ConfigFile, copies: ReadonlyMap<string, string>): string {
+  return includes.reduceRight((whole, { start, end, paths }) => {
+    if (!paths.some((one) => copies.has(one))) return whole;
+    const found = paths.map((one) => copies.get(one) ?? one).filter((one) => existsSync(one));
+    return whole.slice(0, start) + found.map((one) => `include ${quoteForNginx(one)};`).join(" ") + whole.slice(end);
+  }, text);
+}
+
+async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
+  const folder = await mkdtemp(join(tmpdir(), "serf-nginx-"));
+  return work(folder).finally(() => rm(folder, { recursive: true, force: true }));
+}

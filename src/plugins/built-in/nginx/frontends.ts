@@ -1,0 +1,50 @@
+/** Describes the sites for nginx's template. */
+
+import { forgeableHeaders, isForwarded, type Site } from "../../balancer/site-options.ts";
+import { type Frontend, frontendsOf, hasTls, httpsPortOf, ownBinds, type Route } from "../../balancer/sites.ts";
+
+export function siteVariables(pools: readonly Site[]) {
+  const frontends = frontendsOf(pools);
+  // The empty host comes first, because nginx sends requests for unknown hosts to the first `server` of an address.
+  const hostsOf = ({ routes }: Frontend) => [...new Set(["", ...routes.map(({ host }) => host)])];
+  return {
+    frontends: frontends.flatMap((one) => hostsOf(one).map((host) => serverOf(one, host, frontends))),
+    ownBinds: ownBinds(pools, frontends),
+    forgeable: forgeableHeaders,
+  };
+}
+
+/**
+ * Describes the `server` block for one host. nginx never falls back to another block if no path matches. So the block
+ * also gets the routes of matching wildcard hosts and of the default host, for the paths that remain.
+ */
+function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend[]) {
+  const { address, settings, certified } = frontend;
+  const covers = ({ host: wider }: Route) =>
+    wider === "" || wider === host || (wider.startsWith("*") && host.endsWith(wider.slice(1)));
+  const matching = frontend.routes.filter(covers);
+  const routes = matching.filter(
+    (route) => route === matching.find(({ path }) => `${route.path}/`.startsWith(`${path}/`)),
+  );
+  const { certificate = "", certificateKey = "" } =
+    matching.find(({ pool }) => certified.includes(pool))?.pool ?? certified[0] ?? {};
+  // nginx accepts the settings of a socket only once. So the default host's block has them. Others get just "ssl".
+  const ssl = hasTls(frontend) ? "ssl" : "";
+  return {
+    listen: `${address.replace(/^:(?=\d+$)/, "*:")} ${host === "" ? settings : ssl}`.trim(),
+    host,
+    certificate,
+    certificateKey: certificateKey || certificate,
+    locations: routes.flatMap(({ pool, path, isRedirect, toHost = "$host" }) => {
+      const matches = [...(path === "" ? [] : [`= ${path}`]), `${path}/`, ...(isRedirect ? [] : [`@${pool.name}`])];
+      return matches.map((match) => ({
+        match,
+        pool: pool.name,
+        redirect: isRedirect && `https://${toHost}${httpsPortOf(pool, frontends)}$request_uri`,
+        isWebSocket: match.startsWith("@"),
+        isForwarded: isForwarded(pool),
+      }));
+    }),
+    hasDefault: routes.some(({ path }) => path === ""),
+  };
+}

@@ -1,0 +1,44 @@
+/** Finds the master process of the nginx that reads a given file. A machine and its containers can run several. */
+
+import { readFile, stat } from "node:fs/promises";
+import { commandOf } from "../../balancer/child-program.ts";
+import { type ConfigTree, placeIn, readTree } from "./config-tree.ts";
+import { findMasters } from "./workers.ts";
+
+interface Master {
+  readonly pid: number;
+  /** The configuration files of this master. Undefined if the agent's user cannot read them. */
+  readonly tree: ConfigTree | undefined;
+}
+
+/** `defaultConfig` is the file that nginx reads without `-c`. */
+export async function readMasters(file: string, defaultConfig: string | undefined): Promise<readonly Master[]> {
+  const treeOf = async (pid: number) => {
+    const place = placeIn((await commandOf(pid)).replaceAll("\0", " "), defaultConfig);
+    return place && readTree(place.main, file, await rootOf(pid));
+  };
+  const masters = await findMasters();
+  return Promise.all(masters.map(async (pid) => ({ pid, tree: await treeOf(pid).catch(() => undefined) })));
+}
+
+/**
+ * Returns the masters whose configuration includes the plugin's file. If no master is known to include the file,
+ * and the answer is unknown for exactly one master, returns that master.
+ */
+export function ownAmong(masters: readonly Master[]): readonly Master[] {
+  const own = masters.filter(({ tree }) => tree?.hasOwn === true);
+  const possible = masters.filter(({ tree }) => tree?.hasOwn === undefined);
+  return own.length > 0 || possible.length > 1 ? own : possible;
+}
+
+/** Returns the path prefix for a process's file system, or "" if the agent cannot enter it (only root can). */
+async function rootOf(pid: number): Promise<string> {
+  const root = `/proc/${pid}/root`;
+  if (await stat(`${root}/`).then(Boolean, () => false)) return root;
+  if (await isInContainer(pid)) throw new Error("it is in a container");
+  return "";
+}
+
+export async function isInContainer(pid: number): Promise<boolean> {
+  return /^NSpid:\s+\d+\s+\d/m.test(await readFile(`/proc/${pid}/status`, "utf8"));
+}

@@ -1,0 +1,161 @@
+/**
+ * Tracks which servers the running nginx has. nginx cannot be asked, but a worker's configuration never changes. So
+ * this module records the servers of each worker, in a state file that outlasts a restart of the agent.
+ *
+ * A server's requests are counted as the connections to it from nginx's system user. After a restart without a data
+ * directory, all servers that the configuration file lacks count as "doubtful" until the plugin's next reload.
+ */
+
+import * as v from "valibot";
+import { NotApplied, type RunningServer, type RunningServers } from "../../balancer/program.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../../files/plugin-state.ts";
+import { digestOf } from "../../members/members-file.ts";
+import { readConnections } from "../../system.ts";
+import { serversIn, type UpstreamServer, upstreamsIn } from "./config-text.ts";
+import { provesReload, readWorkers, type Worker, workersOf } from "./workers.ts";
+
+/** How often to reload at most. On a busy machine, the plugin can miss the proof that a reload has worked. */
+const attemptsMax = 3;
+const unseen =
+  "the workers of nginx cannot be seen. Run the agent on Linux beside the nginx that includes config, without hidepid or ProtectProc";
+
+const stateFileName = "workers.json";
+const savedServers = v.array(v.object({ pool: v.string(), endpoint: v.optional(v.string()) }));
+const stateSchema = v.object({
+  /** The hashes of the texts before and after the last reload. With any other text, `offered` is out of date. */
+  digests: v.array(v.string()),
+  offered: savedServers,
+  groups: v.array(v.object({ ids: v.array(v.string()), servers: savedServers })),
+});
+
+/** Workers that have the same servers. */
+interface Group {
+  readonly ids: readonly string[];
+  readonly servers: readonly UpstreamServer[];
+}
+
+/** Records the servers of each nginx worker. Method calls must not overlap. */
+export class WorkerRecords {
+  private readonly findMasters: () => Promise<readonly number[] | undefined>;
+  private readonly stateFolder: StateFolder;
+  private masters: readonly number[] | undefined;
+  /** The servers that a new worker can have: those of the last proven reload, and of all later files. */
+  private offered: readonly UpstreamServer[] = [];
+  private groups: readonly Group[] = [];
+  private isRestored = false;
+  private hasSeenWorker = false;
+
+  constructor(findMasters: WorkerRecords["findMasters"], stateFolder: StateFolder) {
+    this.findMasters = findMasters;
+    this.stateFolder = stateFolder;
+  }
+
+  /** Calls `load`, which makes nginx read `text`. Rejects with a NotApplied if nginx only replaces crashed workers. */
+  async reload(text: string, running: string, load: () => Promise<void>): Promise<void> {
+    const wanted = serversIn(text);
+    try {
+      for (let attempt = 0; attempt < attemptsMax; attempt++) {
+        const before = await this.record(running);
+        const isInSight = this.isInSight();
+        this.offered = isInSight ? distinct([...this.offered, ...wanted]) : wanted;
+        if (!isInSight) await load();
+        else if (!(await provesReload(load, this.masters!, before, () => this.findWorkers()))) continue;
+        this.offered = wanted;
+        await this.record(running);
+        return;
+      }
+      throw new NotApplied(
+        "nginx replaces its workers, but goes on with its old configuration: its error log says why",
+      );
+    } finally {
+      const { offered, groups } = this;
+      await savePluginState(this.stateFolder, stateFileName, {
+        digests: [running, text].map(digestOf),
+        offered,
+        groups,
+      });
+    }
+  }
+
+  /** Lists the servers at these endpoints that some worker has. Rejects if a signal has suspended all workers. */
+  async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
+    const workers = await this.record(running);
+    if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
+    if (workers.length > 0 && workers.every(({ isFrozen }) => isFrozen))
+      throw new Error("a signal has stopped all workers of nginx. Send them SIGCONT, or restart nginx");
+    if (workers.length === 0 && !this.isInSight()) return { kind: "blind", why: unseen };
+    if (running !== "" && this.offered.length === 0 && upstreamsIn(running).length === 0)
+      return { kind: "blind", why: "the file has no upstream. Put the servers of your template into upstreams" };
+    const accepting = new Set(workers.filter(({ isAccepting }) => isAccepting).map(({ id }) => id));
+    const isCurrent = ({ ids }: Group) => ids.some((id) => accepting.has(id));
+    const old = this.groups.flatMap((group) => (isCurrent(group) ? [] : group.servers));
+    // A master without workers is about to start a worker, which will have the `offered` servers.
+    const current =
+      workers.length === 0 ? this.offered : this.groups.filter(isCurrent).flatMap(({ servers }) => servers);
+    const isAsked = (server: UpstreamServer): server is { pool: string; endpoint: string } =>
+      endpoints.has(server.endpoint ?? "");
+    const hasIpv6 = [...endpoints].some((endpoint) => endpoint.startsWith("["));
+    const isKnown = workers.length > 0 && (old.some(isAsked) || current.some(isAsked));
+    const count = isKnown ? await readConnections(workers[0]!.pid, hasIpv6) : undefined;
+    const describe = (servers: readonly UpstreamServer[], state: RunningServer["state"]) =>
+      servers.filter(isAsked).map((one) => ({ ...one, state, ...(count && { requests: count(one.endpoint) }) }));
+    const unknown = [...old, ...current].filter(({ endpoint }) => endpoint === undefined);
+    const servers = distinct<RunningServer>([
+      ...distinct(unknown).flatMap(({ pool }) =>
+        [...endpoints].map((endpoint) => ({ pool, endpoint, state: "doubtful" as const })),
+      ),
+      ...describe(old, "doubtful"),
+      ...describe(current, "routed"),
+    ]);
+    return { kind: "known", servers };
+  }
+
+  /** Whether the plugin can see nginx's workers. False in an emulator, where workers lack their process titles. */
+  private isInSight(): boolean {
+    return this.hasSeenWorker && workersOf(this.masters ?? []) !== undefined;
+  }
+
+  /** Records the new workers and forgets those that have ended. Returns the living workers. */
+  private async record(running: string): Promise<readonly Worker[]> {
+    if (!this.isRestored) await this.restore(running);
+    const workers = await this.findWorkers();
+    this.hasSeenWorker ||= workers.length > 0;
+    const unrecorded = new Set(workers.map(({ id }) => id));
+    const kept = this.groups.map(({ ids, servers }) => ({ ids: ids.filter((id) => unrecorded.delete(id)), servers }));
+    this.groups = [...kept, { ids: [...unrecorded], servers: this.offered }].filter(({ ids }) => ids.length > 0);
+    return workers;
+  }
+
+  /** Loads the state file. Without it, assumes that the workers have the servers of `running`, and perhaps others. */
+  private async restore(running: string): Promise<void> {
+    const savedState = await readPluginState(this.stateFolder, stateFileName, stateSchema);
+    const guessed = [...serversIn(running), ...upstreamsIn(running).map((pool) => ({ pool }))];
+    this.offered = savedState?.digests.includes(digestOf(running)) ? savedState.offered : guessed;
+    this.groups = savedState?.groups ?? [];
+    this.isRestored = true;
+  }
+
+  /**
+   * Returns the living workers, including recorded ones that have outlived their master. The search for masters is
+   * costly, so it runs only if no known master has a worker that accepts clients.
+   */
+  private async findWorkers(): Promise<readonly Worker[]> {
+    const readChildren = () => readWorkers(workersOf(this.masters ?? []) ?? []);
+    let children = readChildren();
+    if (!children.some(({ isAccepting }) => isAccepting)) {
+      this.masters = await this.findMasters();
+      children = readChildren();
+    }
+    const missing = new Set(this.groups.flatMap(({ ids }) => ids));
+    for (const { id } of children) missing.delete(id);
+    return [
+      ...children,
+      ...readWorkers([...missing].map((id) => Number.parseInt(id, 10))).filter(({ id }) => missing.has(id)),
+    ];
+  }
+}
+
+/** Keeps the last entry for each pool and endpoint. */
+function distinct<T extends UpstreamServer>(servers: readonly T[]): T[] {
+  return [...new Map(servers.map((server) => [`${server.pool} ${server.endpoint}`, server])).values()];
+}

@@ -1,0 +1,134 @@
+import { records } from "../../../base/options/option-types.ts";
+import {
+  choice,
+  durationMs,
+  integer,
+  pairs,
+  type ResolvedOptions,
+  text,
+  texts,
+} from "../../../base/options/options.ts";
+import { readEndpoint } from "../../text/endpoint.ts";
+
+const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;
+/** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */
+const forwardable: readonly string[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
+
+export const programOptions = {
+  name: { type: text(64), default: "", doc: "Name of the program in logs and actions." },
+  command: {
+    type: texts(),
+    default: [],
+    doc: 'The program and its arguments: `["node", "server.js"]`. No shell is used.',
+  },
+  cwd: { type: text(), default: "", doc: "Working directory. Default: the agent's." },
+  env: { type: pairs(), default: {}, doc: "Variables that are added to the agent's environment." },
+  onExit: {
+    type: choice("restart", "leave"),
+    default: "restart",
+    doc: "What to do when the program ends, with any exit code. `restart`: start it again, after an increasing delay. `leave`: leave the cluster, stop the other programs, and end the agent.",
+  },
+  output: {
+    type: text(),
+    default: "",
+    doc: "Destination of its output. Empty: the agent's log, at most 100 lines per second. `stdout`: the agent's standard output, unchanged. Otherwise the path of a file to append to.",
+  },
+  check: {
+    type: text(),
+    default: "",
+    doc: "Shell command that succeeds while the program works. Use at most one of check, check_tcp and check_http. Without a check, the program is ready after one second.",
+  },
+  checkTcp: {
+    type: text(256),
+    default: "",
+    doc: "Port, or address:port, that accepts connections while the program works.",
+  },
+  checkHttp: {
+    type: text(2048),
+    default: "",
+    doc: "URL that returns a status from 200 to 399 while the program works. Proxies are not used.",
+  },
+  checkEveryMs: {
+    type: durationMs(100, 3_600_000),
+    default: 5000,
+    doc: "Time between two checks. At most one second until the program is ready.",
+  },
+  checkTimeoutMs: {
+    type: durationMs(100, 60_000),
+    default: 5000,
+    doc: "Time limit of a check. Then it fails.",
+  },
+  checkFailures: {
+    type: integer(1, 100),
+    default: 3,
+    doc: "Failed checks in a row after which the program is no longer ready.",
+  },
+  restartMinMs: {
+    type: durationMs(10, 3_600_000),
+    default: 1000,
+    doc: "Delay before the first restart. It doubles each time, and is reset after a minute without one.",
+  },
+  restartMaxMs: { type: durationMs(10, 3_600_000), default: 60_000, doc: "Maximum delay before a restart." },
+  stopSignal: {
+    type: choice(...signalNames),
+    default: "SIGTERM",
+    doc: "Signal that stops the program and its child processes.",
+  },
+  stopTimeoutMs: {
+    type: durationMs(100, 8000),
+    default: 5000,
+    doc: "Time from `stop_signal` to SIGKILL. When the agent ends, all programs together have eight seconds.",
+  },
+  signals: {
+    type: pairs(),
+    default: {},
+    doc: 'Signals to pass on from the agent to the program: `{"SIGHUP": "SIGUSR2"}`. Possible are SIGHUP, SIGUSR1 and SIGUSR2. By default none is passed on, because they end programs that do not handle them.',
+  },
+} as const;
+
+export const processOptions = {
+  programs: {
+    type: records(programOptions, 32),
+    default: [],
+    doc: "The programs. They start in this order, each when the previous one is ready, and stop in reverse order.",
+  },
+  readyTag: {
+    type: text(64),
+    default: "ready",
+    doc: "Tag of this node that is `true` while all programs are ready, and `false` otherwise. Empty: no tag.",
+  },
+} as const;
+
+export type ProcessOptions = ResolvedOptions<typeof processOptions>;
+export type ProgramOptions = ResolvedOptions<typeof programOptions>;
+
+export function checkProcessOptions({ programs }: ProcessOptions): string | undefined {
+  if (programs.length === 0) return "programs: there must be one at least";
+  for (const [index, program] of programs.entries()) {
+    const problem = checkProgram(program);
+    if (problem !== undefined) return `programs, entry ${index + 1}: ${problem}`;
+  }
+  if (new Set(programs.map(({ name }) => name)).size < programs.length) return "programs: two have the same name";
+  return undefined;
+}
+
+function checkProgram(program: ProgramOptions): string | undefined {
+  const { name, command, check, checkTcp, checkHttp, restartMinMs, restartMaxMs, signals } = program;
+  if (!/^[\w.-]+$/.test(name)) return "name must be given, of letters, digits, dots, dashes and underscores";
+  if (command.length === 0 || command[0] === "") return "command must have a program";
+  if (command.some((word) => word.includes("\0"))) return "command must not have zero bytes";
+  if ([check, checkTcp, checkHttp].filter((given) => given !== "").length > 1)
+    return "at most one of check, check_tcp and check_http can be given";
+  if (checkTcp !== "") {
+    const endpoint = readEndpoint(checkTcp);
+    if ("problem" in endpoint) return `check_tcp ${endpoint.problem}`;
+  }
+  if (checkHttp !== "" && !(URL.canParse(checkHttp) && /^https?:/.test(checkHttp)))
+    return "check_http must be a URL that begins with http:// or https://";
+  if (restartMinMs > restartMaxMs) return "restart_min must not be longer than restart_max";
+  for (const [from, to] of Object.entries(signals)) {
+    if (!forwardable.includes(from)) return `signals: ${from} is none of ${forwardable.join(", ")}`;
+    if (!(signalNames as readonly string[]).includes(to)) return `signals: ${to} is none of ${signalNames.join(", ")}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,248 @@
+import * as v from "valibot";
+import { describe, expect, test, vi } from "vitest";
+import type { AnnouncedInstance, UrlResult } from "../../../base/cluster/service-instance.ts";
+import { maintenanceTag } from "../../../base/cluster/services.ts";
+import { markInstance } from "../../../services/drain-marks.ts";
+import type { ServiceProvider } from "../../../services/instances.ts";
+import { Alerts, memorySchema } from "./alerts.ts";
+import { renderSentence } from "./notices.ts";
+import { Outbox } from "./outbox.ts";
+import type { WebhookTarget } from "./target.ts";
+
+const day = 86_400;
+const url = "https://shop.example/";
+const works: UrlResult = { state: "works", answer: "HTTP 200" };
+const fails: UrlResult = { state: "fails", answer: "HTTP 502" };
+
+function shop(fields: Partial<AnnouncedInstance> = {}): AnnouncedInstance {
+  return { service: "shop", id: "shop", port: 80, verdict: "up", ...fields };
+}
+
+function member(name: string, ...instances: AnnouncedInstance[]): ServiceProvider {
+  return { name, address: "10.0.0.1", status: "alive", tags: {}, instances };
+}
+
+const web = (fields?: Partial<AnnouncedInstance>) => member("web-1", shop(fields));
+const sees = (urlResult?: UrlResult) => web({ url, urlResult });
+const empty = member("web-1");
+
+/** Simulates the plugin's regular review of outages, but only every ten seconds. */
+class Observer {
+  outages = new Alerts();
+  repeatMs = 0;
+  isReceiverAway = false;
+  private readonly posts: string[] = [];
+  private readonly send: WebhookTarget["send"] = (notice, _, kept) => {
+    if (!this.isReceiverAway) this.posts.push(renderSentence(notice));
+    kept.settled(!this.isReceiverAway, 1);
+  };
+  private readonly outbox = new Outbox({
+    delivery: {},
+    options: { retryMaxMs: 0 },
+    wants: () => true,
+    send: this.send,
+  } as never);
+  private nowMs = 0;
+  private startedMs = -60_000;
+
+  /** Lets `seconds` pass with these members, and returns the messages that are posted meanwhile. */
+  watch(seconds: number, ...members: ServiceProvider[]): string[] {
+    vi.spyOn(Date, "now").mockImplementation(() => this.nowMs);
+    for (const endMs = this.nowMs + seconds * 1000; this.nowMs < endMs; this.skip(10)) {
+      const { nowMs, outages, outbox } = this;
+      const review = { pools: [], nowMs, isOnHold: nowMs - this.startedMs < 60_000 };
+      outbox.update(outages.review(outages.tracker.observe(members), review), this.repeatMs, nowMs);
+      outbox.send(nowMs, () => undefined);
+    }
+    return this.posts.splice(0);
+  }
+
+  skip(seconds: number): void {
+    this.nowMs += seconds * 1000;
+  }
+
+  restart(): void {
+    this.outages = new Alerts(v.parse(memorySchema, JSON.parse(JSON.stringify(this.outages.memory))));
+    this.startedMs = this.nowMs;
+  }
+}
+
+function havingSeen(...members: ServiceProvider[]): Observer {
+  const observer = new Observer();
+  observer.watch(60, ...members);
+  return observer;
+}
+
+describe("outages", () => {
+  test.each<[string, ServiceProvider[]]>([
+    ["https://shop.example/ fails (HTTP 502 on web-1)", [sees(fails)]],
+    ["no instance works (check fails on web-1)", [web({ verdict: "down" })]],
+    ["no instance works (none runs on web-1)", [web({ id: "missing", verdict: "down" })]],
+    ["no instance works (agent failed on web-1)", [{ ...sees(works), status: "failed" }]],
+    ["it has no instance", [empty]],
+    ["no instance works (weight 0 on web-1)", [web({ weight: 0 })]],
+    [
+      "no instance works (agent failed on web-1, maintenance on web-2)",
+      [{ ...web(), status: "failed" }, member("web-2", shop({ maintenance: "" }))],
+    ],
+    [
+      "no instance works (starting on a_b, starting on c, starting on d and 1 more)",
+      ["a\nb", "c", "d", "e"].map((name) => member(name, shop({ verdict: "starting" }))),
+    ],
+  ])("an outage and its end are posted once: %s", (cause, members) => {
+    const observer = havingSeen(sees(works));
+    expect(observer.watch(20, ...members)).toEqual([]);
+    expect(observer.watch(10, ...members)).toEqual([`shop is down: ${cause}`]);
+    expect(observer.watch(210, ...members)).toEqual([]);
+    expect(observer.outages.down).toEqual(["shop"]);
+    expect(observer.watch(300, sees(works))).toEqual(["shop is up again after 4 minutes"]);
+    expect(observer.outages.down).toEqual([]);
+  });
+
+  test.each<[string, ServiceProvider[]]>([
+    ["a cutover", [member("web-1", markInstance(shop()), shop({ id: "new" }))]],
+    ["one failed member of two", [{ ...web(), status: "failed" }, member("web-2", shop())]],
+    ["members that disagree", [sees(fails), member("web-2", shop({ url, urlResult: works }))]],
+    ["an unknown result", [sees(undefined)]],
+    ["maintenance", [web({ url, urlResult: fails, verdict: "down", maintenance: "" })]],
+    ["a drain", [member("web-1", markInstance(shop({ url, urlResult: fails })))]],
+    ["a member that failed in maintenance", [{ ...web(), status: "failed", tags: { [maintenanceTag]: "disk" } }]],
+  ])("nothing is posted for %s", (_, members) => {
+    const observer = havingSeen(sees(works));
+    expect([...observer.watch(600, ...members), ...observer.watch(600, sees(works))]).toEqual([]);
+  });
+
+  test("short failures do not add up across a recovery or a drain", () => {
+    const observer = havingSeen(web());
+    const blip = () => observer.watch(20, web({ verdict: "starting" }));
+    const drain = () => observer.watch(10, member("web-1", markInstance(shop())));
+    expect([blip(), observer.watch(30, web()), blip(), drain(), blip()].flat()).toEqual([]);
+  });
+
+  test("a service that crashes again and again is posted once", () => {
+    const observer = havingSeen(web());
+    const crashes = Array.from({ length: 9 }, () => [observer.watch(10, empty), observer.watch(10, web())]);
+    expect(crashes.flat(2)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test("a service that ends in maintenance is not posted, also after a restart", () => {
+    const observer = havingSeen(web({ maintenance: "" }));
+    expect(observer.watch(60, { ...web({ maintenance: "" }), status: "failed" })).toEqual([]);
+    observer.restart();
+    expect(observer.watch(600, empty)).toEqual([]);
+  });
+
+  test("a service that a deploy has drained and lost is down", () => {
+    const observer = havingSeen(member("web-1", markInstance(shop())));
+    expect(observer.watch(30, empty)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test("a service without instances is forgotten after a week", () => {
+    const observer = havingSeen(web());
+    observer.watch(30, empty);
+    observer.skip(7 * day - 60);
+    observer.watch(10, empty);
+    expect(observer.outages.down).toEqual(["shop"]);
+    expect(observer.watch(60, empty)).toEqual([]);
+    expect(observer.outages.memory.services).toEqual([]);
+  });
+
+  test("after a start, a service that does not return is posted after a minute", () => {
+    const observer = havingSeen(web());
+    observer.restart();
+    expect(observer.watch(60, empty)).toEqual([]);
+    expect(observer.watch(10, empty)).toEqual(["shop is down: it has no instance"]);
+  });
+
+  test.each<[string, number, ServiceProvider]>([
+    ["an unknown result", 600, sees(undefined)],
+    ["an outdated list", 600, { ...web(), outdated: "timeout" }],
+    ["maintenance", 600, web({ maintenance: "" })],
+  ])("a posted outage outlasts a restart and %s", (_, seconds, between) => {
+    const observer = havingSeen(sees(fails));
+    observer.restart();
+    expect([...observer.watch(seconds, between), ...observer.watch(120, sees(fails))]).toEqual([]);
+    expect(observer.watch(30, sees(works))).toEqual([expect.stringMatching(/^shop is up again after \d+ minutes$/)]);
+  });
+
+  test("after the correction of a mistyped URL, the next outage is posted", () => {
+    const observer = havingSeen(web({ url: `${url}typo`, urlResult: fails }));
+    expect(observer.watch(30, sees(works))).toEqual([expect.stringContaining("shop is up again")]);
+    expect(observer.watch(30, sees(fails))).toEqual([expect.stringContaining("shop is down")]);
+  });
+
+  test("a receiver that was away gets the last outage and its end", () => {
+    const observer = havingSeen(web());
+    observer.isReceiverAway = true;
+    for (const state of [web({ verdict: "down" }), web(), empty, web()]) observer.watch(60, state);
+    observer.isReceiverAway = false;
+    expect(observer.watch(60, web())).toEqual(["shop is down: it has no instance", "shop is up again after 1 minute"]);
+  });
+
+  test.each<[string, ServiceProvider, number]>([
+    ["is down", sees(fails), 3],
+    ["is starting", web({ verdict: "starting" }), 0],
+    ["has vanished", empty, 0],
+    ["has left", { ...web(), status: "left" }, 0],
+    ["is in maintenance", web({ maintenance: "" }), 0],
+  ])("the number of repeats is right for a service that %s", (_, state, count) => {
+    const observer = havingSeen(sees(fails));
+    observer.repeatMs = 600_000;
+    expect(observer.watch(1_800, state)).toHaveLength(count);
+  });
+
+  test("an outage ends if the operator removes the URL", () => {
+    expect(havingSeen(sees(fails)).watch(130, web())).toEqual(["shop is up again after 1 minute"]);
+  });
+
+  test.each([
+    [40_000, "40 seconds"],
+    [3 * 3_600_000, "3 hours"],
+    [3 * day * 1000, "3 days"],
+  ])("%d ms are written as %s", (downMs, text) => {
+    expect(renderSentence({ kind: "service-up", service: "shop", downMs })).toBe(`shop is up again after ${text}`);
+  });
+});
+
+describe("certificates", () => {
+  const until = (days: number) => ({ ...works, certificate: { fromMs: 0, untilMs: days * day * 1000 } });
+  const post = (date: string) => `shop needs a new certificate: that of ${url} expires on ${date} at 00:00 UTC`;
+
+  test("time alone posts a certificate, once, and later its successor", () => {
+    const observer = new Observer();
+    expect(observer.watch(60, sees(until(90)))).toEqual([]);
+    observer.skip(76 * day);
+    expect(observer.watch(60, sees(until(90)))).toEqual([post("1970-04-01")]);
+    observer.restart();
+    expect([undefined, until(90), until(170)].flatMap((result) => observer.watch(60, sees(result)))).toEqual([]);
+    observer.skip(80 * day);
+    expect(observer.watch(60, sees(until(170)))).toEqual([post("1970-06-20")]);
+  });
+
+  test("a warning is repeated until the certificate is renewed", () => {
+    const observer = new Observer();
+    observer.repeatMs = 600_000;
+    observer.skip(80 * day);
+    expect(observer.watch(700, sees(until(90)))).toEqual([post("1970-04-01"), post("1970-04-01")]);
+    expect(observer.watch(700, sees(until(170)))).toEqual([]);
+  });
+
+  test.each([
+    [90, 1],
+    [170, 0],
+  ])("a receiver that was away gets a warning only if it still holds: day %d", (days, count) => {
+    const observer = new Observer();
+    observer.skip(80 * day);
+    observer.isReceiverAway = true;
+    observer.watch(60, sees(until(90)));
+    observer.isReceiverAway = false;
+    expect(observer.watch(60, sees(until(days)))).toHaveLength(count);
+  });
+
+  test("a certificate is not posted during maintenance, or when it has expired", () => {
+    const observer = new Observer();
+    observer.skip(80 * day);
+    expect(observer.watch(60, web({ url, urlResult: until(90), maintenance: "" }))).toEqual([]);
+    expect(observer.watch(60, sees(until(79)))).toEqual([]);
+  });
+});

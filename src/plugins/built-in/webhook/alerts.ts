@@ -1,0 +1,131 @@
+/** What receivers must know now: the tracker's outages, and expiring certificates. No I/O. Times are since 1970. */
+
+import * as v from "valibot";
+import type { ObservedService } from "../../../services/status/observed-service.ts";
+import { isWithdrawn, OutageTracker, type Review } from "../../../services/status/outage-tracker.ts";
+import { hasNoInstance } from "../../../services/status/status.ts";
+import { judgeSites, type Site } from "../../../services/view/sites.ts";
+
+const rules = { confirmMs: 20_000, expectMs: 0, goneMsMax: 7 * 86_400_000, tracksPlanned: false };
+
+export const noticeSchema = v.variant("kind", [
+  v.object({ kind: v.literal("service-down"), service: v.string(), cause: v.string() }),
+  v.object({ kind: v.literal("service-up"), service: v.string(), downMs: v.number() }),
+  v.object({ kind: v.literal("certificate-expiring"), service: v.string(), url: v.string(), untilMs: v.number() }),
+]);
+
+/** The format of version 0.8.0, which must be able to read it. `isPosted` means that the outage is confirmed. */
+export const memorySchema = v.object({
+  services: v.array(
+    v.object({
+      name: v.string(),
+      inMaintenance: v.boolean(),
+      goneSinceMs: v.optional(v.number()),
+      outage: v.optional(v.object({ sinceMs: v.number(), isPosted: v.boolean() })),
+    }),
+  ),
+  certificates: v.array(v.object({ host: v.string(), untilMs: v.number() })),
+});
+
+export type OutageNotice = v.InferOutput<typeof noticeSchema>;
+export type Memory = v.InferOutput<typeof memorySchema>;
+
+export interface Alert {
+  /** A service or a certificate. It has at most one open alert. */
+  readonly subject: string;
+  /** Absent while the trouble is not seen, as during maintenance. The alert stays open, but is not sent. */
+  readonly notice?: OutageNotice | undefined;
+  readonly repeats?: boolean;
+  /** The certificate has been renewed, so a receiver that lacks the warning does not need it. */
+  readonly isObsolete?: boolean;
+}
+
+export interface AlertState {
+  readonly open: readonly Alert[];
+  /** The outages that have just ended. */
+  readonly recovered: readonly OutageNotice[];
+}
+
+export class Alerts {
+  readonly tracker: OutageTracker;
+  private certificates: Memory["certificates"];
+
+  constructor({ certificates, services }: Memory = { services: [], certificates: [] }) {
+    const saved = services.map(({ inMaintenance, outage, ...known }) => ({
+      ...known,
+      isWithdrawn: inMaintenance,
+      outage: outage && { sinceMs: outage.sinceMs, isConfirmed: outage.isPosted, isPlanned: false },
+    }));
+    this.tracker = new OutageTracker(rules, saved);
+    this.certificates = certificates;
+  }
+
+  /** The state to save, and to pass to the constructor after a restart. */
+  get memory(): Memory {
+    const services = [...this.tracker.services.values()].map(({ goneSinceMs, name, outage, previous }) => ({
+      name,
+      inMaintenance: isWithdrawn(previous),
+      goneSinceMs,
+      outage: outage && { sinceMs: outage.sinceMs, isPosted: outage.isConfirmed },
+    }));
+    return { services, certificates: this.certificates };
+  }
+
+  /** The services whose outage has not ended, unless they are retired. */
+  get down(): string[] {
+    return this.withOutage.filter((name) => this.tracker.services.get(name)!.previous !== "retired");
+  }
+
+  /** The subjects of the open alerts. */
+  get subjects(): string[] {
+    return [...this.withOutage, ...this.certificates.map(subjectOf)];
+  }
+
+  review(services: readonly ObservedService[], review: Review): AlertState {
+    const recovered = this.tracker.review(services, review).flatMap((change): OutageNotice[] => {
+      if (change.kind !== "ended" || !change.hasRecovered) return [];
+      const { outage, service, untilMs } = change;
+      return [{ kind: "service-up", service, downMs: Math.max(0, untilMs - outage.sinceMs) }];
+    });
+    const outages = this.withOutage.map((service): Alert => {
+      const status = this.tracker.statuses.get(service);
+      if (status?.status !== "down") return { subject: service };
+      const notice = { kind: "service-down", service, cause: status.cause } as const;
+      const mayRecover = status.code === "starting" || review.isOnHold;
+      return { subject: service, notice, repeats: !hasNoInstance(status) && !mayRecover };
+    });
+    const sites = services.flatMap(({ instances }) => judgeSites(instances, review.nowMs));
+    return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };
+  }
+
+  private get withOutage(): string[] {
+    return [...this.tracker.services.values()].flatMap(({ name, outage }) => (outage?.isConfirmed ? name : []));
+  }
+
+  /** A certificate's alert stays open until it has expired. From then on, it causes an outage. */
+  private reviewCertificates(sites: readonly Site[], nowMs: number): Alert[] {
+    const seen = sites.flatMap(({ certificate, isResting, service, url }) =>
+      certificate && !isResting ? { ...certificate, host: new URL(url).host, service, url } : [],
+    );
+    const hosts = new Set(seen.map(({ host }) => host));
+    // If services share a certificate, the first one names it.
+    const expiring = new Map(
+      seen
+        .filter((one) => one.isExpiring)
+        .map((one) => [subjectOf(one), one] as const)
+        .reverse(),
+    );
+    const known = new Map([...this.certificates.map((one) => [subjectOf(one), one] as const), ...expiring]);
+    this.certificates = [...known.values()].flatMap(({ host, untilMs }) => (untilMs > nowMs ? { host, untilMs } : []));
+    return this.certificates.map((one) => {
+      const subject = subjectOf(one);
+      if (!expiring.has(subject)) return { subject, isObsolete: hosts.has(one.host) };
+      const { service, untilMs, url } = expiring.get(subject)!;
+      return { subject, notice: { kind: "certificate-expiring", service, url, untilMs }, repeats: true };
+    });
+  }
+}
+
+function subjectOf({ host, untilMs }: Memory["certificates"][number]): string {
+  return `${host} ${untilMs}`;
+}

@@ -1,0 +1,187 @@
+import { describe, expect, test } from "vitest";
+import { resolveOptions } from "../../../base/options/options.ts";
+import { BenchTimers } from "../../runtime/bench-timers.ts";
+import { Scheduler } from "../../runtime/scheduler.ts";
+import { Delivery } from "./delivery.ts";
+import { type TargetOptions, targetOptions } from "./options.ts";
+import type { PostAnswer, PostRequest } from "./post.ts";
+import { sign } from "./signature.ts";
+
+type Behaviour = (request: PostRequest) => PostAnswer | Promise<PostAnswer>;
+
+/** Creates a delivery in virtual time, with answers that the test chooses. */
+function deliveryTo(behaviour: Behaviour, options: Partial<TargetOptions> = {}) {
+  const timers = new BenchTimers();
+  const scheduler = new Scheduler(timers, (error) => {
+    throw error;
+  });
+  const seen: { readonly atMs: number; readonly request: PostRequest }[] = [];
+  const warnings: string[] = [];
+  const delivery = new Delivery(resolveOptions(targetOptions, { url: "http://hooks.example/x?key=hush", ...options }), {
+    scheduler,
+    post: async (request) => {
+      seen.push({ atMs: timers.nowMs(), request });
+      return behaviour(request);
+    },
+    random: () => 0,
+    wallClockMs: () => 1_700_000_000_999,
+    changed: () => undefined,
+    warn: (message) => warnings.push(message),
+  });
+  const settle = () => new Promise((resolve) => setImmediate(resolve));
+  const advance = async (ms: number) => {
+    const untilMs = timers.nowMs() + ms;
+    do await settle();
+    while (timers.fireNext(untilMs));
+    await settle();
+  };
+  const push = (...bodies: string[]) => {
+    for (const body of bodies) delivery.push("user", () => body);
+  };
+  return { delivery, seen, warnings, advance, push };
+}
+
+describe("webhook delivery", () => {
+  test("failed webhook posts are retried with a backoff and keep their order", async () => {
+    let failures = 4;
+    const { delivery, seen, advance, push } = deliveryTo(() => ({ status: failures-- > 0 ? 503 : 200 }), {
+      retryMaxMs: 3000,
+    });
+    push("a", "b");
+    await advance(60_000);
+    expect(seen.map(({ atMs, request }) => `${atMs} ${request.body}`)).toEqual([
+      "0 a",
+      "1000 a",
+      "3000 a",
+      "6000 a",
+      "9000 a",
+      "9000 b",
+    ]);
+    expect([delivery.counts, delivery.waiting, delivery.problem]).toEqual([{ sent: 2, dropped: 0 }, 0, undefined]);
+    expect(seen.map(({ request }) => request.headers["Serf-Attempt"])).toEqual(["1", "2", "3", "4", "5", "1"]);
+    expect(new Set(seen.map(({ request }) => request.headers["Serf-Delivery"])).size).toBe(2);
+  });
+
+  test("a webhook retry waits as long as Retry-After asks", async () => {
+    const { seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 20_000 }));
+    push("a");
+    await advance(20_000);
+    expect(seen.map(({ atMs }) => atMs)).toEqual([0, 20_000]);
+  });
+
+  test.each([
+    [400, "HTTP 400"],
+    [302, "HTTP 302, a redirect, which is not followed"],
+  ])("a webhook post is dropped without a retry after HTTP %i", async (status, why) => {
+    const { delivery, seen, warnings, advance, push } = deliveryTo(() => ({ status }));
+    push("a");
+    await advance(60_000);
+    expect([seen.length, delivery.counts, delivery.problem]).toEqual([1, { sent: 0, dropped: 1 }, why]);
+    // The warning shows only the host of the URL, because the rest may contain a password.
+    expect(warnings).toEqual([`hooks.example: a post is dropped: ${why}`]);
+  });
+
+  test("a webhook post is dropped after the maximum number of attempts, and the next one is sent", async () => {
+    const { delivery, seen, advance, push } = deliveryTo(
+      ({ body }) => {
+        if (body === "a") throw new Error("ECONNREFUSED");
+        return { status: 204 };
+      },
+      { attemptsMax: 3 },
+    );
+    push("a", "b");
+    await advance(60_000);
+    expect(seen.map(({ request }) => request.body)).toEqual(["a", "a", "a", "b"]);
+    expect(delivery.counts).toEqual({ sent: 1, dropped: 1 });
+  });
+
+  test("a full webhook queue drops the oldest waiting post", async () => {
+    let answer = (): void => undefined;
+    const { delivery, seen, advance, push } = deliveryTo(
+      () => new Promise((resolve) => (answer = () => resolve({ status: 200 }))),
+      { queueMax: 2 },
+    );
+    push("a");
+    await advance(0);
+    push("b", "c", "d");
+    expect([delivery.counts.dropped, delivery.waiting]).toEqual([1, 3]);
+    for (let n = 0; n < 3; n++) {
+      answer();
+      await advance(0);
+    }
+    expect(seen.map(({ request }) => request.body)).toEqual(["a", "c", "d"]);
+  });
+
+  test("a stopping webhook plugin retries once, and drops all waiting posts if that fails", async () => {
+    const { delivery, seen, push, advance } = deliveryTo(() => ({ status: 503 }));
+    push("a", "b", "c");
+    await advance(0);
+    await delivery.close(1000);
+    expect(seen.map(({ request }) => request.body)).toEqual(["a", "a"]);
+    expect(delivery.counts).toEqual({ sent: 0, dropped: 3 });
+  });
+
+  test("a hanging webhook post is aborted when the time limit for shutdown expires", async () => {
+    const { delivery, push, advance } = deliveryTo(
+      ({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("cut off")))),
+    );
+    push("a", "b");
+    await advance(0);
+    await delivery.close(10);
+    expect([delivery.counts, delivery.problem]).toEqual([{ sent: 0, dropped: 2 }, "cut off"]);
+  });
+
+  test("a webhook post carries a signature of its timestamp and body", async () => {
+    const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), {
+      secret: "key",
+      headers: { "X-Team": "ops" },
+    });
+    push('{"a":1}');
+    await advance(0);
+    expect(seen[0]?.request.headers).toMatchObject({
+      "X-Team": "ops",
+      "Content-Type": "application/json",
+      "Serf-Event": "user",
+      // printf '%s' '1700000000.{"a":1}' | openssl dgst -sha256 -hmac key
+      "Serf-Signature": "t=1700000000,v1=a438e398bfafc57e4396bb7fc2304422f0f768e965d073ca313cb52e22e6ad03",
+    });
+    expect(sign("other", 1_700_000_000, '{"a":1}')).not.toContain(
+      "a438e398bfafc57e4396bb7fc2304422f0f768e965d073ca313cb52e22e6ad03",
+    );
+  });
+});
+
+test("Retry-After overrides retry_max, and also delays the next webhook post after a dropped one", async () => {
+  const answer = { status: 429, retryAfterMs: 30_000, reason: "rate_limited" };
+  const { seen, warnings, advance, push } = deliveryTo(() => answer, { retryMaxMs: 2000, attemptsMax: 2 });
+  push("a", "b");
+  await advance(60_000);
+  expect(seen.map(({ atMs, request }) => `${atMs} ${request.body}`)).toEqual(["0 a", "30000 a", "60000 b"]);
+  expect(warnings).toEqual(["hooks.example: a post is dropped: HTTP 429: rate_limited, after 2 attempts"]);
+});
+
+test("a stopping webhook plugin does not post before Retry-After has passed", async () => {
+  const { delivery, seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 30_000 }));
+  push("a");
+  await advance(1);
+  await delivery.close(1);
+  expect([seen.length, delivery.counts]).toEqual([1, { sent: 0, dropped: 1 }]);
+});
+
+test("Slack gets one post a second, and a burst is merged without losing a line", async () => {
+  const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "slack" });
+  push("first");
+  await advance(100);
+  const burst = Array.from({ length: 300 }, (_, index) => `web-${index} failed`);
+  push(...burst);
+  await advance(60_000);
+  expect(seen.map(({ atMs }) => atMs)).toEqual([0, 1000, 2000, 3000]);
+  expect(seen.flatMap(({ request }) => JSON.parse(request.body).text.split("\n"))).toEqual(["first", ...burst]);
+});
+
+test("the webhook format chat has no rate limit, so each message gets its own post", async () => {
+  const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "chat" });
+  push(..."abcdef");
+  await advance(1);
+  expect(seen.map(({ request }) => JSON.parse(request.body).text)).toEqual([..."abcdef"]);
+});

@@ -1,0 +1,224 @@
+/** Delivers posts to one URL, one after another. Each is retried until it is accepted or dropped. */
+
+import { randomUUID } from "node:crypto";
+import { messageOf } from "../../../base/errors.ts";
+import { backoffMs } from "../../../base/limits/backoff.ts";
+import type { PluginScheduler } from "../../plugin.ts";
+import { sleepUnlessAborted } from "../../system.ts";
+import { chats, renderMessage } from "./chat-message.ts";
+import type { TargetOptions } from "./options.ts";
+import type { Post, PostAnswer } from "./post.ts";
+import { sign } from "./signature.ts";
+
+export interface DeliveryDeps {
+  readonly scheduler: PluginScheduler;
+  readonly post: Post;
+  /** Returns a number that is at least 0 and less than 1. */
+  readonly random: () => number;
+  /** Milliseconds since 1970. */
+  readonly wallClockMs: () => number;
+  /** Called after each change of `counts` or `problem`. */
+  readonly changed: () => void;
+  readonly warn: (message: string) => void;
+}
+
+/** A post whose sender keeps it, and pushes it again until it has got a final answer. */
+export interface KeptPost {
+  readonly id: string;
+  /** The number of earlier attempts. */
+  readonly attempts: number;
+  /** Called when the post leaves the queue. `isFinal`: the server has accepted it, or refused it for good. */
+  settled(isFinal: boolean, attempts: number): void;
+}
+
+interface Waiting {
+  readonly id: string;
+  readonly kind: string;
+  readonly body: string;
+  attempts: number;
+  /** One entry for each merged post. It is undefined if no sender keeps that post. */
+  readonly parts: (KeptPost | undefined)[];
+}
+
+/** The result of one attempt. */
+type Verdict =
+  | { readonly kind: "taken" }
+  | { readonly kind: "again"; readonly why: string; readonly afterMs: number }
+  | { readonly kind: "refused" | "exhausted"; readonly why: string };
+
+/** The HTTP statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
+const passingStatuses: readonly number[] = [408, 425, 429];
+/** If more posts than this wait for a chat, they are merged. Otherwise its rate limit could delay them for minutes. */
+const unmergedMax = 3;
+
+export class Delivery {
+  readonly name: string;
+  readonly counts = { sent: 0, dropped: 0 };
+  /** The reason why the last attempt failed, or undefined. */
+  problem: string | undefined;
+  /** The end of the last pause that the server has demanded with Retry-After, in milliseconds since 1970. */
+  retryAtMs = 0;
+  private readonly target: TargetOptions;
+  private readonly deps: DeliveryDeps;
+  private readonly queue: Waiting[] = [];
+  /** The post that is being delivered. */
+  private current: Waiting | undefined;
+  private working: Promise<void> | undefined;
+  private cancelWait: (() => void) | undefined;
+  /** The pause that the server wants after the last attempt, and when that attempt ended. */
+  private pause = { ms: 0, sinceMs: 0 };
+  private closing = false;
+  private readonly ended = new AbortController();
+
+  constructor(target: TargetOptions, deps: DeliveryDeps) {
+    this.name = target.name === "" ? new URL(target.url).host : target.name;
+    this.target = target;
+    this.deps = deps;
+  }
+
+  /** The number of posts that are not delivered yet. */
+  get waiting(): number {
+    return this.queue.length + (this.current === undefined ? 0 : 1);
+  }
+
+  /** Adds a post. `render` gets the post's id, and returns the request body, or the sentence for a chat. */
+  push(kind: string, render: (id: string) => string, kept?: KeptPost): void {
+    if (this.closing) return;
+    if (this.queue.length >= this.target.queueMax)
+      this.release(this.queue.shift()!, {
+        kind: "exhausted",
+        why: `more than ${this.target.queueMax} wait, the oldest is dropped`,
+      });
+    const { attempts = 0, id = randomUUID() } = kept ?? {};
+    this.queue.push({ id, kind, body: render(id), attempts, parts: [kept] });
+    if (this.working === undefined && this.cancelWait === undefined) this.workAfter(0);
+  }
+
+  /** Tries each waiting post once more, within the given time. */
+  async close(waitMaxMs: number): Promise<void> {
+    this.closing = true;
+    this.cancelWait?.();
+    const timer = setTimeout(() => this.ended.abort(), waitMaxMs);
+    await (this.working ?? this.work());
+    clearTimeout(timer);
+  }
+
+  private workAfter(delayMs: number): void {
+    this.cancelWait = this.deps.scheduler.after(delayMs, () => {
+      this.cancelWait = undefined;
+      this.working = this.work().finally(() => {
+        this.working = undefined;
+      });
+      return this.working;
+    });
+  }
+
+  private async work(): Promise<void> {
+    for (;;) {
+      this.current ??= this.takeNext();
+      if (this.current === undefined) return;
+      const verdict = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
+      this.settle(verdict);
+      const waitMs = Math.max(this.pause.ms, verdict.kind === "again" ? verdict.afterMs : 0);
+      if (waitMs > 0 && !this.closing) return this.workAfter(waitMs);
+    }
+  }
+
+  private takeNext(): Waiting | undefined {
+    const { format } = this.target;
+    const first = this.queue.shift();
+    if (first === undefined || format === "json") return first;
+    let text = first.body;
+    const merges = chats[format].pauseMs > 0 && (this.closing || this.queue.length >= unmergedMax);
+    while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax) {
+      const next = this.queue.shift()!;
+      text += `\n${next.body}`;
+      first.parts.push(...next.parts);
+      first.attempts = Math.min(first.attempts, next.attempts);
+    }
+    return { ...first, body: renderMessage(text, format) };
+  }
+
+  private settle(verdict: Verdict): void {
+    this.problem = verdict.kind === "taken" ? undefined : verdict.why;
+    if (verdict.kind !== "again" || this.closing) {
+      this.release(this.current!, verdict);
+      this.current = undefined;
+      // The plugin is stopping, so drop the other posts too. The server will hardly recover before the agent ends.
+      if (verdict.kind === "again") for (const post of this.queue.splice(0)) this.release(post, verdict);
+    }
+    this.deps.changed();
+  }
+
+  /**
+   * Makes a post's last attempt while the plugin stops. First waits out the pause that the server wants, with a real
+   * timer, because the plugin's scheduler has stopped.
+   */
+  private async attemptLast(post: Waiting): Promise<Verdict> {
+    const leftMs = this.pause.sinceMs + this.pause.ms - this.deps.wallClockMs();
+    if (leftMs <= 0 || (await sleepUnlessAborted(leftMs, this.ended.signal))) return this.attempt(post);
+    return { kind: "again", why: "the plugin stopped while the server wanted a pause", afterMs: 0 };
+  }
+
+  private async attempt(post: Waiting): Promise<Verdict> {
+    post.attempts += 1;
+    this.pause = { ms: 0, sinceMs: 0 };
+    const { url, format, headers, secret, timeoutMs, attemptsMax } = this.target;
+    const verdict = await this.deps
+      .post({
+        url,
+        headers: {
+          // Header names are case-insensitive, and the last value counts. So the operator can change the first two
+          // headers.
+          "Content-Type": format === "ntfy" ? "text/plain; charset=utf-8" : "application/json",
+          "User-Agent": "serf-ts",
+          ...headers,
+          "Serf-Event": post.kind,
+          "Serf-Delivery": post.id,
+          "Serf-Attempt": String(post.attempts),
+          ...(secret !== "" && {
+            "Serf-Signature": sign(secret, Math.floor(this.deps.wallClockMs() / 1000), post.body),
+          }),
+        },
+        body: post.body,
+        timeoutMs,
+        signal: this.ended.signal,
+      })
+      .then((answer) => this.judge(answer, post))
+      .catch((error: unknown): Verdict => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }));
+    if (verdict.kind === "again" && post.attempts >= attemptsMax)
+      return { kind: "exhausted", why: `${verdict.why}, after ${post.attempts} attempts` };
+    return verdict;
+  }
+
+  private judge({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): Verdict {
+    const { format } = this.target;
+    const isTaken = status >= 200 && status < 300;
+    const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
+    this.pause = { ms, sinceMs: this.deps.wallClockMs() };
+    if (isTaken) return { kind: "taken" };
+    if (retryAfterMs > 0) this.retryAtMs = this.pause.sinceMs + retryAfterMs;
+    const why = reason === undefined ? `HTTP ${status}` : `HTTP ${status}: ${reason}`;
+    if (status >= 300 && status < 400)
+      return { kind: "refused", why: `HTTP ${status}, a redirect, which is not followed` };
+    if (status < 500 && !passingStatuses.includes(status)) return { kind: "refused", why };
+    return { kind: "again", why, afterMs: this.backOffMs(post) };
+  }
+
+  private backOffMs({ attempts }: Waiting): number {
+    const fullMs = backoffMs(attempts - 1, this.target.retryMinMs, this.target.retryMaxMs);
+    return fullMs * (1 - this.deps.random() / 2);
+  }
+
+  private release({ attempts, parts }: Waiting, verdict: Verdict): void {
+    const isFinal = verdict.kind === "taken" || verdict.kind === "refused";
+    if (verdict.kind === "taken") this.counts.sent += 1;
+    else if (isFinal || parts.includes(undefined)) this.drop(verdict.why);
+    for (const kept of parts) kept?.settled(isFinal, attempts);
+  }
+
+  private drop(why: string): void {
+    this.counts.dropped += 1;
+    this.deps.warn(`${this.name}: a post is dropped: ${why}`);
+  }
+}

@@ -1,0 +1,111 @@
+/** Posts events of the cluster to URLs, and accepts events and queries over HTTP. */
+
+import { plural } from "../../../base/text/plural.ts";
+import { definePlugin, type PluginContext, type PluginQueryResult } from "../../plugin.ts";
+import { readEndpoint } from "../../text/endpoint.ts";
+import type { Delivery } from "./delivery.ts";
+import { Heartbeat } from "./heartbeat.ts";
+import { type HttpListener, listenByHttp } from "./listener.ts";
+import type { Notice } from "./notices.ts";
+import { checkWebhookOptions, type WebhookOptions, webhookOptions } from "./options.ts";
+import { OutageWatch } from "./outage-watch.ts";
+import { Receiver } from "./receiver.ts";
+import { closeMsMax, WebhookTarget } from "./target.ts";
+
+export const plugin = definePlugin({
+  name: "webhook",
+  description: "Posts events to URLs and chats, and receives events and queries by HTTP",
+  options: webhookOptions,
+  checkOptions: checkWebhookOptions,
+  actions: {
+    test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it.", open: true },
+  },
+  async start(context) {
+    const targets = context.options.urls.map((options) => new WebhookTarget(options, context, () => report()));
+    const publish = (notice: Notice): void => {
+      for (const target of targets) target.offer(notice);
+    };
+    const heartbeat = context.options.heartbeat === "" ? undefined : new Heartbeat(context, () => report());
+    const alerted = targets.filter((target) => target.wantsOutages);
+    const outages = alerted.length > 0 || heartbeat ? await OutageWatch.open(context, alerted) : undefined;
+    const listener = await startReceiving(context, publish);
+    const report = (): void => reportState(context, { targets, listener, outages, heartbeat });
+    outages?.start({ changed: report, reviewed: () => heartbeat?.sendIfDue() });
+    context.events.onMembers("*", (members, kind) => publish({ kind, members }));
+    context.events.onUser("*", (event) => publish({ kind: "user", name: event.name, event }));
+    for (const { query, payload, everyMs } of context.options.ask) {
+      context.scheduler.every(everyMs, async () => {
+        const result = await context.queries.ask(query, payload);
+        publish({ kind: "query", name: query, payload: Buffer.from(payload), result });
+      });
+    }
+    report();
+    return {
+      actions: { test: () => testUrls(targets, heartbeat) },
+      stop: async (ending) => {
+        const closing = targets.map((target) => target.delivery.close(closeMsMax));
+        await Promise.all([listener?.close(), ...closing]);
+        await outages?.stop(ending);
+      },
+    };
+  },
+});
+
+async function testUrls(targets: readonly WebhookTarget[], heartbeat: Heartbeat | undefined): Promise<string> {
+  const results = await Promise.all([
+    ...targets.map((target) => target.test()),
+    ...(heartbeat ? [heartbeat.send()] : []),
+  ]);
+  if (results.length === 0) throw new Error("there is no URL to test. Set the option urls");
+  const lines = results.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
+  if (results.some(({ problem }) => problem !== undefined)) throw new Error(lines.join("; "));
+  return lines.join("\n");
+}
+
+async function startReceiving(
+  { options, events, queries, logger }: PluginContext<WebhookOptions>,
+  publish: (notice: Notice) => void,
+): Promise<HttpListener | undefined> {
+  if (options.listen === "") return undefined;
+  const endpoint = readEndpoint(options.listen);
+  if ("problem" in endpoint) throw new Error(endpoint.problem);
+  const receiver = new Receiver(options, {
+    events,
+    queries,
+    nowMs: () => performance.now(),
+    answered: (name: string, payload: Uint8Array, result: PluginQueryResult) =>
+      publish({ kind: "query", name, payload, result }),
+  });
+  const log = (line: string): void => (options.trace ? logger.info(line) : logger.debug(line));
+  return listenByHttp(endpoint, receiver, options, log);
+}
+
+interface Parts {
+  readonly targets: readonly WebhookTarget[];
+  readonly listener: HttpListener | undefined;
+  readonly outages: OutageWatch | undefined;
+  readonly heartbeat: Heartbeat | undefined;
+}
+
+function reportState({ setStatus, setProblem }: PluginContext, { targets, listener, outages, heartbeat }: Parts): void {
+  const { down = [], postponed = 0 } = outages ?? {};
+  const deliveries = targets.map(({ delivery }) => delivery);
+  const sum = (count: (delivery: Delivery) => number): number =>
+    deliveries.reduce((total, delivery) => total + count(delivery), 0);
+  const parts = [
+    ...(listener === undefined ? [] : [`listens at ${listener.address}`]),
+    ...(deliveries.length === 0
+      ? []
+      : [
+          `${plural(deliveries.length, "URL")}: ${sum(({ counts }) => counts.sent)} sent, ` +
+            `${sum(({ waiting }) => waiting) + postponed} waiting, ${sum(({ counts }) => counts.dropped)} dropped`,
+        ]),
+    ...(heartbeat === undefined ? [] : [plural(heartbeat.sent, "heartbeat")]),
+    ...(down.length === 0 ? [] : [`down: ${down.join(", ")}`]),
+  ];
+  setStatus(parts.join("; "));
+  const problems = [...deliveries, ...(heartbeat ? [heartbeat] : [])].flatMap(({ name, problem }) =>
+    problem === undefined ? [] : [`${name}: ${problem}`],
+  );
+  setProblem(problems.length === 0 ? undefined : problems.join("; "));
+}

@@ -1,0 +1,121 @@
+/** Reviews the cluster's services regularly, and saves the alerts and what each receiver has of them. */
+
+import * as v from "valibot";
+import { announcedBalancers, surveyOf } from "../../../services/consumers/outages.ts";
+import { servicesOf } from "../../../services/instances.ts";
+import { PoolSurvey, surveyEveryMs } from "../../../services/status/pool-survey.ts";
+import { readPluginState, savePluginState } from "../../files/plugin-state.ts";
+import type { PluginContext, PluginEnding, PluginMember } from "../../plugin.ts";
+import { Alerts, memorySchema } from "./alerts.ts";
+import type { WebhookOptions } from "./options.ts";
+import { Outbox, outboxSchema } from "./outbox.ts";
+import type { WebhookTarget } from "./target.ts";
+
+const stateFile = "outages.json";
+const intervalMs = 2_000;
+/** How long after the plugin's start no new outage is posted. After a boot, joining and starting services take time. */
+const startMs = 60_000;
+
+const stateSchema = v.object({ ...memorySchema.entries, receivers: v.optional(v.record(v.string(), outboxSchema)) });
+
+type Context = PluginContext<WebhookOptions>;
+
+export class OutageWatch {
+  private readonly context: Context;
+  private readonly alerts: Alerts;
+  private readonly outboxes: ReadonlyMap<string, Outbox>;
+  private readonly pools = new PoolSurvey();
+  private isStarting = true;
+  private isSurveying = false;
+  private savedText = "";
+  private saving = Promise.resolve();
+
+  /** `targets` are those that want outages. */
+  static async open(context: Context, targets: readonly WebhookTarget[]): Promise<OutageWatch> {
+    await context.pools!.readInstances();
+    return new OutageWatch(context, targets, await readPluginState(context, stateFile, stateSchema));
+  }
+
+  private constructor(context: Context, targets: readonly WebhookTarget[], saved?: v.InferOutput<typeof stateSchema>) {
+    this.context = context;
+    this.alerts = new Alerts(saved);
+    // Version 0.8.0 saves no receivers. What it has posted counts as accepted.
+    const raised = this.alerts.subjects.map((subject): [string, number] => [subject, Date.now()]);
+    const savedFor = (key: string) => (saved?.receivers ? saved.receivers[key] : { raised, lacks: [], retryAtMs: 0 });
+    this.outboxes = new Map(targets.map((target) => [target.key, new Outbox(target, savedFor(target.key))]));
+  }
+
+  get down(): readonly string[] {
+    return this.alerts.down;
+  }
+
+  /** See `Outbox`. */
+  get postponed(): number {
+    return [...this.outboxes.values()].reduce((sum, { postponed }) => sum + postponed, 0);
+  }
+
+  /** `changed` is called if `down` or `postponed` may have changed. */
+  start({ changed, reviewed }: Readonly<Record<"changed" | "reviewed", () => void>>): void {
+    const { scheduler } = this.context;
+    scheduler.after(startMs, () => {
+      this.isStarting = false;
+    });
+    scheduler.after(0, () => this.survey());
+    scheduler.every(surveyEveryMs, () => this.survey());
+    scheduler.every(intervalMs, async () => {
+      const before = this.savedText;
+      await this.review();
+      if (this.savedText !== before) changed();
+      reviewed();
+    });
+  }
+
+  /** Call it when the deliveries have ended, so that their last answers are saved. */
+  async stop(ending: PluginEnding): Promise<void> {
+    await this.save();
+    if (ending === "removed") await savePluginState(this.context, stateFile, undefined);
+  }
+
+  private async review(): Promise<void> {
+    const { alerts, context, outboxes, pools } = this;
+    const services = alerts.tracker.observe(await this.readMembers());
+    if (context.signal.aborted) return;
+    if (pools.isOutdated(services)) context.scheduler.after(0, () => this.survey());
+    const nowMs = Date.now();
+    const state = alerts.review(services, { pools: pools.health, nowMs, isOnHold: this.isStarting });
+    for (const outbox of outboxes.values()) outbox.update(state, context.options.repeatMs, nowMs);
+    // A post is saved before it is sent, so that it keeps its ID after a crash.
+    await this.save();
+    for (const outbox of outboxes.values()) outbox.send(nowMs, () => void this.save());
+  }
+
+  /** Asks this node's balancers and those with a tag, if a receiver wants outages. */
+  private async survey(): Promise<void> {
+    if (this.isSurveying) return;
+    this.isSurveying = true;
+    const members = await this.readMembers();
+    const names = [...new Set([this.context.members.self().name, ...announcedBalancers(members)])];
+    const question = surveyOf(members.flatMap(servicesOf));
+    this.pools.record(this.outboxes.size > 0 ? await this.context.pools!.askForRoutes(question, names) : [], members);
+    this.isSurveying = false;
+  }
+
+  /** Returns the members as the other readers get them. The agent sends only those that `inPools` does not match. */
+  private async readMembers(): Promise<PluginMember[]> {
+    const { members, pools } = this.context;
+    const described = new Map((await pools!.describeMembers()).map((one) => [one.name, one]));
+    return members.list().map((member) => described.get(member.name) ?? member.inPools ?? member);
+  }
+
+  /** Saves the state if it has changed. Changes during a write share the next write. */
+  private save(): Promise<void> {
+    this.saving = this.saving.then(async () => {
+      const receivers = Object.fromEntries([...this.outboxes].map(([key, { saved }]) => [key, saved]));
+      const text = JSON.stringify({ ...this.alerts.memory, receivers });
+      if (text === this.savedText) return;
+      this.savedText = text;
+      await savePluginState(this.context, stateFile, JSON.parse(text));
+    });
+    return this.saving;
+  }
+}

@@ -175,12 +175,13 @@ test("a member whose agent restarts keeps its instances for a minute", async () 
   await bench.stop();
 });
 
-test("the option repeat posts again with a new ID", async () => {
-  const { ids, start } = await setUp(outages);
+test("the option repeat posts a reminder with a new ID", async () => {
+  const { ids, received, start } = await setUp(outages);
   const bench = await start(web("down"), { repeat: "1m" });
   await pass(bench, 200);
   await bench.stop();
   expect(new Set(ids).size).toBe(3);
+  expect(received.map(({ text }) => JSON.parse(text).reminder)).toEqual([undefined, true, true]);
 });
 
 test("the heartbeat is requested once a minute, and its failure is shown without the URL", async () => {

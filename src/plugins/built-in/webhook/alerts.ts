@@ -9,7 +9,12 @@ import { judgeSites, type Site } from "../../../services/view/sites.ts";
 const rules = { confirmMs: 20_000, expectMs: 0, goneMsMax: 7 * 86_400_000, tracksPlanned: false };
 
 export const noticeSchema = v.variant("kind", [
-  v.object({ kind: v.literal("service-down"), service: v.string(), cause: v.string() }),
+  v.object({
+    kind: v.literal("service-down"),
+    service: v.string(),
+    cause: v.string(),
+    isReminder: v.optional(v.boolean()),
+  }),
   v.object({ kind: v.literal("service-up"), service: v.string(), downMs: v.number() }),
   v.object({ kind: v.literal("certificate-expiring"), service: v.string(), url: v.string(), untilMs: v.number() }),
 ]);

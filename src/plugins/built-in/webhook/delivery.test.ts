@@ -179,6 +179,16 @@ test("Slack gets one post a second, and a burst is merged without losing a line"
   expect(seen.flatMap(({ request }) => JSON.parse(request.body).text.split("\n"))).toEqual(["first", ...burst]);
 });
 
+test("merged alerts keep their ID when they are sent again, and other alerts never get it", async () => {
+  const { advance, delivery, seen } = deliveryTo(() => ({ status: 503 }), { format: "slack", attemptsMax: 1 });
+  for (const ids of ["abcd", "abcd", "abcde", "a"]) {
+    for (const id of ids) delivery.push("service-down", () => id, { id, attempts: 0, settled: () => undefined });
+    await advance(60_000);
+  }
+  const [first, again, ...others] = seen.map(({ request }) => request.headers["Serf-Delivery"]);
+  expect([again, others]).toEqual([first, [expect.not.stringContaining(first!), "a"]]);
+});
+
 test("the webhook format chat has no rate limit, so each message gets its own post", async () => {
   const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "chat" });
   push(..."abcdef");

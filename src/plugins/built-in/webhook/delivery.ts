@@ -1,6 +1,6 @@
 /** Delivers posts to one URL, one after another. Each is retried until it is accepted or dropped. */
 
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { messageOf } from "../../../base/errors.ts";
 import { backoffMs } from "../../../base/limits/backoff.ts";
 import type { PluginScheduler } from "../../plugin.ts";
@@ -136,7 +136,7 @@ export class Delivery {
       first.parts.push(...next.parts);
       first.attempts = Math.min(first.attempts, next.attempts);
     }
-    return { ...first, body: renderMessage(text, format) };
+    return { ...first, id: mergedId(first), body: renderMessage(text, format) };
   }
 
   private settle(verdict: Verdict): void {
@@ -221,4 +221,15 @@ export class Delivery {
     this.counts.dropped += 1;
     this.deps.warn(`${this.name}: a post is dropped: ${why}`);
   }
+}
+
+/**
+ * A kept post can be merged with other posts when it is pushed again. Its ID then changes, because a receiver that drops
+ * known IDs would lose those others.
+ */
+function mergedId({ id, parts }: Waiting): string {
+  if (parts.length === 1 || parts[0] === undefined) return id;
+  const ids = parts.map((kept) => kept?.id ?? randomUUID());
+  const digest = createHash("sha256").update(ids.join()).digest("hex");
+  return digest.replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, "$1-$2-4$3-8$4-$5");
 }

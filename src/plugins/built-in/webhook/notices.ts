@@ -54,7 +54,7 @@ function contentOf(notice: Notice): object {
     case "test":
       return {};
     case "service-down":
-      return { service: notice.service, cause: notice.cause };
+      return { service: notice.service, cause: notice.cause, ...(notice.isReminder && { reminder: true }) };
     case "service-up":
       return { service: notice.service, down_seconds: Math.round(notice.downMs / 1000) };
     case "certificate-expiring":
@@ -89,7 +89,7 @@ export function renderSentence(notice: Notice): string {
     case "test":
       return `test from ${oneLine(notice.node)}: posts of serf-ts arrive here`;
     case "service-down":
-      return oneLine(`${notice.service} is down: ${notice.cause}`);
+      return oneLine(`${notice.service} is ${notice.isReminder ? "still " : ""}down: ${notice.cause}`);
     case "service-up":
       return oneLine(`${notice.service} is up again after ${describeSpan(notice.downMs)}`);
     case "certificate-expiring": {

@@ -71,7 +71,8 @@ export class Outbox {
     // Only the last outage of a service is kept.
     this.withdraw(subject);
     this.raised.set(subject, nowMs);
-    this.add(subject, notice, nowMs);
+    const isReminder = raisedMs !== undefined && notice.kind === "service-down";
+    this.add(subject, isReminder ? { ...notice, isReminder } : notice, nowMs);
   }
 
   private add(subject: string, notice: OutageNotice, atMs: number): void {

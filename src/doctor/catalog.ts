@@ -153,7 +153,7 @@ export const catalog = {
   ),
   "instance-unreachable": problem(
     "A load balancer cannot reach an instance that passes its check",
-    "Open the instance's port for the balancer's machine, and check the route between them. With check_path, ask the instance for that path. Deploys do not count this instance.",
+    "Open the instance's port for the balancer's machine, and check the route between them. If the instance has no health check, see whether it runs. With check_path, ask the instance for that path. Deploys do not count this instance.",
   ),
   "pool-kept": problem(
     "Failed members stay in pools, because their services answer",

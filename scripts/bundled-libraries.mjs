@@ -15,7 +15,8 @@ const permitted = {
     "source-map",
     "valibot",
   ],
-  "serf-plugins": ["jsonc-parser"],
+  "serf-plugins": ["jsonc-parser", "valibot"],
+  "serf-client": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-simulate": ["echarts", "jsonc-parser", "re2js", "simple-ascii-chart", "tslib", "valibot", "zrender"],
   "serf-dashboard": [
     "@hono/node-server",
@@ -36,7 +37,7 @@ const permitted = {
   "src/index.ts": ["jsonc-parser", "re2js"],
   "src/agent/index.ts": ["jsonc-parser", "msgpackr", "re2js", "valibot"],
   "src/client/index.ts": ["jsonc-parser", "msgpackr", "valibot"],
-  "src/plugins/index.ts": ["jsonc-parser"],
+  "src/plugins/index.ts": ["jsonc-parser", "valibot"],
   "src/simulator/index.ts": ["re2js", "valibot"],
   "src/testing/index.ts": ["jsonc-parser", "re2js", "valibot"],
 };

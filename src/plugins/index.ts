@@ -1,5 +1,5 @@
 /**
- * `serf-ts/plugins`: the parts to write a plugin with, and a bench to test it on. See docs/guides/PLUGINS.md.
+ * `serf-ts/plugins`: the parts to write a plugin with, and a bench to test it on. See docs/guides/WRITING-PLUGINS.md.
  *
  * ```ts
  * import { definePlugin, text } from "serf-ts/plugins";
@@ -59,6 +59,14 @@ export type {
   RpcAccess,
   StartedProcess,
 } from "./context/machine.ts";
+export {
+  type BalancerServer,
+  type PluginBalancer,
+  type PoolInstance,
+  serveBalancer,
+  type WatchedService,
+  watchService,
+} from "./context/pools.ts";
 export { type CheckedFile, type FileOutcome, writeFileChecked } from "./files/checked-file.ts";
 export { definePlugin, type Plugin, type PluginAction, type PluginEnding, type RunningPlugin } from "./plugin.ts";
 export { createPluginBench, type PluginBench } from "./runtime/bench.ts";

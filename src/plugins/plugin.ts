@@ -27,6 +27,7 @@ export type { ProcessResult, RunOptions, StartOptions } from "../base/program-op
 export type * from "./context/cluster.ts";
 export type * from "./context/context.ts";
 export type * from "./context/machine.ts";
+export type { BalancerServer, PluginBalancer, PoolInstance, WatchedService } from "./context/pools.ts";
 
 /** A plugin: its name, its options and its code. */
 export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
@@ -34,6 +35,11 @@ export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
   readonly name: string;
   /** One line with at most 100 characters, for `serf plugin list`. */
   readonly description: string;
+  /**
+   * Declares that the plugin controls a load balancer, so that drains and deploys ask it. `start` must then call
+   * `serveBalancer`. The plugin gets the actions `routes` and `reach`.
+   */
+  readonly balancer?: boolean;
   /** The options. Files and commands use the names in snake_case: `checkCommand` becomes `check_command`. */
   readonly options: D;
   /**

@@ -9,9 +9,10 @@ import { checkDeclaration } from "../../src/plugins/runtime/declaration.ts";
 const pages = new URL("../../docs/plugins/", import.meta.url);
 
 test("every built-in plugin matches its registry entry, and has an up-to-date page", async () => {
-  for (const [name, { description, load }] of Object.entries(builtInPlugins)) {
+  for (const [name, { consumer, description, load }] of Object.entries(builtInPlugins)) {
     const plugin = checkDeclaration((await load()).plugin);
     expect(plugin).toMatchObject({ name, description });
+    expect(consumer === "balancer").toBe(plugin.balancer === true);
     const guide = new URL(`../../src/plugins/built-in/${name}/guide.md`, import.meta.url);
     const written = existsSync(guide) ? readFileSync(guide, "utf8") : "";
     expect(readFileSync(new URL(`${name}.md`, pages), "utf8"), "run: npm run docs").toBe(

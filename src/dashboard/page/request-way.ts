@@ -77,7 +77,7 @@ function answersOf(site: Site): string {
 }
 
 /**
- * Returns a stop for each consumer's pool. `pools` has the pools of HAProxy and nginx, even pools that are down. The
+ * Returns a stop for each consumer's pool. `pools` has the load balancers' pools, even pools that are down. The
  * pools of templates and programs are only in `details`.
  */
 export function balancerStops(

@@ -44,7 +44,7 @@ export const listOutages = defineRoute({
 export const listBalancers = defineRoute({
   method: "GET",
   path: "/v1/balancers",
-  summary: "List the pools of HAProxy and nginx",
+  summary: "List the pools of the load balancers",
   description: "The server asks the balancers every ten seconds. One that does not answer has an entry without a name.",
   answers: [
     {

@@ -10,21 +10,19 @@ import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
 import { readConfigFile } from "./config-file.ts";
-import { ownerOf, poolsOf, readsTag, serverName } from "./pools.ts";
+import { ownerOf, type PoolModel, poolsOf, readsTag, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures, RunningServer } from "./program.ts";
 import {
   announcementOf,
   asIfServing,
   endpointsIn,
-  needsProbes,
   routesOf,
   routesReport,
-  summarizePools,
-  withOwnChecks,
+  testRoutes,
   withReachability,
-  withSettings,
 } from "./routes.ts";
 import { type Report, Updater } from "./updater.ts";
+import { readWrittenServers } from "./written-servers.ts";
 
 /** How often to check for outside changes: a renewed certificate, or a load balancer that was stopped or restarted. */
 const watchMs = 2_000;
@@ -77,7 +75,7 @@ export class Balancer<O extends CommonOptions> {
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     const { scheduler, signal, options, pools } = this.context;
     const { renderer } = this.updater;
-    if (pools!.cause === "restart") await renderer.last.awaitFirstChecks(() => renderer.model(options), signal);
+    if (pools!.cause === "restart") await this.awaitFirstChecks();
     await this.inTurn(() => this.update(pools!.cause));
     signal.throwIfAborted();
     await this.inTurn(() => this.updater.setRetired(false));
@@ -126,6 +124,16 @@ export class Balancer<O extends CommonOptions> {
     if (ending === "removed" && this.kind.program.process.isChild) this.context.pools!.announce(undefined);
     if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.updater.setRetired(true)]);
     await this.known.stop(ending);
+  }
+
+  private async awaitFirstChecks(): Promise<void> {
+    const { context, kind, known } = this;
+    const { renderer } = this.updater;
+    const written = readWrittenServers((await readConfigFile(kind)) ?? "");
+    const self = new Map([[serverName(known.self().name), known.self()]]);
+    const hadOwn = ({ name }: PoolModel) => written?.get(name)?.some((server) => ownerOf(server.name, self));
+    const ownPools = () => renderer.model(context.options).pools.filter(hadOwn);
+    await renderer.last.awaitFirstChecks(kind.config, ownPools, context.signal);
   }
 
   private async update(cause?: StartCause): Promise<void> {
@@ -191,11 +199,8 @@ export class Balancer<O extends CommonOptions> {
     );
     if (found.state === "blind")
       return { ...found, files: isSurvey ? [] : await withReachability(found.files ?? [], context) };
-    const probed = new Set(wanted.pools.filter(needsProbes).map(({ name }) => name));
-    const tested = await withReachability(found.routes, context, (pool) => !isSurvey || probed.has(pool));
-    const routes = withOwnChecks(tested, servers);
-    const pools = summarizePools(routes, wanted, kind.model(known.list().map(asIfServing), options));
-    return { ...found, routes: withSettings(routes, wanted), pools };
+    const ifHealthy = kind.model(known.list().map(asIfServing), options);
+    return testRoutes(found, { wanted, ifHealthy, isSurvey, servers }, context);
   }
 
   private async findRoutes(

@@ -11,24 +11,22 @@ import { instancesOf } from "../../services/instances.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginMember } from "../plugin.ts";
-import { readConfigFile } from "./config-file.ts";
-import { ownerOf, type PoolModel, type PoolsModel, serverName } from "./pools.ts";
-import type { BalancerKind, CommonOptions } from "./program.ts";
-import { readWrittenServers } from "./written-servers.ts";
+import type { PoolModel } from "./pools.ts";
 
 /** The longest wait for the first health checks. On a busy machine, Docker and a check can each take seconds. */
 const firstCheckMsMax = 10_000;
 const pollMs = 100;
 const systemdMsMax = 1_000;
 
-export class LastServers<O extends CommonOptions> {
-  private readonly kind: BalancerKind<O>;
+export class LastServers {
   private readonly known: KnownMembers;
+  private readonly isChild: () => boolean;
   private isShutdown: boolean | undefined;
 
-  constructor(kind: BalancerKind<O>, known: KnownMembers) {
-    this.kind = kind;
+  /** `isChild` tells whether the balancer ends with its plugin. */
+  constructor(known: KnownMembers, isChild: () => boolean) {
     this.known = known;
+    this.isChild = isChild;
   }
 
   /**
@@ -37,27 +35,28 @@ export class LastServers<O extends CommonOptions> {
    */
   leavingSelf(): PluginMember | undefined {
     const self = this.known.self();
-    if (self.status === "alive" || this.kind.program.process.isChild) return undefined;
+    if (self.status === "alive" || this.isChild()) return undefined;
     this.isShutdown ??= isSystemStopping();
     return this.isShutdown ? undefined : { ...(self.inPools ?? self), status: "alive" };
   }
 
-  /** Delays the first update until this machine's instances are checked, if a pool would otherwise become empty. */
-  async awaitFirstChecks(model: () => PoolsModel, signal: AbortSignal): Promise<void> {
-    const { kind, known } = this;
-    const writtenMs = (await stat(kind.config).catch(() => undefined))?.mtimeMs ?? 0;
+  /**
+   * Delays the first update until this machine's instances are checked, if a pool would otherwise become empty.
+   * `ownPools` returns the pools that had such instances. The file at `path` has the time of the last update.
+   */
+  async awaitFirstChecks(path: string, ownPools: () => readonly PoolModel[], signal: AbortSignal): Promise<void> {
+    const { known } = this;
+    const writtenMs = (await stat(path).catch(() => undefined))?.mtimeMs ?? 0;
     const bootMs = Date.now() - uptime() * 1_000;
-    if (kind.program.process.isChild || writtenMs < bootMs) return;
-    const written = readWrittenServers((await readConfigFile(kind)) ?? "");
-    const isAwaited = ({ name, servers, service }: PoolModel): boolean => {
-      const self = known.self().inPools ?? known.self();
-      const byName = new Map([[serverName(self.name), self]]);
-      const hadOwn = written?.get(name)?.some((server) => ownerOf(server.name, byName));
-      if (!hadOwn || service === "" || servers.length > 0) return false;
-      return instancesOf(self, service).every((one) => one.health === "starting" || isPlaceholder(one));
+    if (this.isChild() || writtenMs < bootMs) return;
+    const isAwaited = ({ servers, service }: PoolModel): boolean => {
+      const own = instancesOf(known.self().inPools ?? known.self(), service);
+      return (
+        service !== "" && servers.length === 0 && own.every((one) => one.health === "starting" || isPlaceholder(one))
+      );
     };
     const endMs = performance.now() + firstCheckMsMax;
-    while (!signal.aborted && performance.now() < endMs && model().pools.some(isAwaited)) await sleep(pollMs);
+    while (!signal.aborted && performance.now() < endMs && ownPools().some(isAwaited)) await sleep(pollMs);
   }
 }
 

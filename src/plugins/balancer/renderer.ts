@@ -40,7 +40,7 @@ const templateNeeds = [
 
 export class Renderer<O extends CommonOptions> {
   readonly silent: SilentMembers;
-  readonly last: LastServers<O>;
+  readonly last: LastServers;
   /** The servers read from the existing file. Set until the agent joins, if the saved members may be incomplete. */
   written: WrittenServers | undefined;
   /** The options that the program runs with. Undefined if they equal the current options, or are unknown. */
@@ -55,7 +55,7 @@ export class Renderer<O extends CommonOptions> {
     this.kind = kind;
     this.context = context;
     this.known = known;
-    this.last = new LastServers(kind, known);
+    this.last = new LastServers(known, () => kind.program.process.isChild);
     const membershipsOf = (member: PluginMember, options: O, mark = "") =>
       kind
         .model([member], options)

@@ -84,10 +84,30 @@ export function routesOf(
   return [...routes.values()];
 }
 
+interface RouteFacts {
+  readonly wanted: PoolsModel;
+  /** The same pools as `wanted`, as if all members were healthy. */
+  readonly ifHealthy: PoolsModel;
+  readonly isSurvey: boolean;
+  readonly servers: readonly RunningServer[];
+}
+
+/** Completes the answer to `reach`: tests connections to the servers, and summarizes the pools. */
+export async function testRoutes(
+  found: PluginRoutes,
+  { ifHealthy, isSurvey, servers, wanted }: RouteFacts,
+  context: Pick<PluginContext, "pools">,
+): Promise<PluginRoutes> {
+  const probed = new Set(wanted.pools.filter(needsProbes).map(({ name }) => name));
+  const tested = await withReachability(found.routes, context, (pool) => !isSurvey || probed.has(pool));
+  const routes = withOwnChecks(tested, servers);
+  return { ...found, routes: withSettings(routes, wanted), pools: summarizePools(routes, wanted, ifHealthy) };
+}
+
 /** Sets `isReachable` by connecting from the balancer's machine. Tests only servers that the balancer routes to. */
 export async function withReachability(
   routes: readonly Route[],
-  { pools }: PluginContext<object>,
+  { pools }: Pick<PluginContext, "pools">,
   isTested = (_pool: string) => true,
 ): Promise<Route[]> {
   const isUntested = ({ pool, state, isReachable }: Route) =>
@@ -110,7 +130,7 @@ export async function withReachability(
  * If a test connection has failed, uses the balancer's own health check instead: a firewall may block all but the
  * balancer. The route then has `checkMs`, so that an in-place deploy waits for the check's next result.
  */
-export function withOwnChecks(routes: readonly Route[], running: readonly RunningServer[]): Route[] {
+function withOwnChecks(routes: readonly Route[], running: readonly RunningServer[]): Route[] {
   const checks = new Map(running.map(({ endpoint, ownCheck, pool }) => [`${pool} ${endpoint}`, ownCheck]));
   return routes.map((route) => {
     const { isReachable, ...rest } = route;
@@ -129,12 +149,12 @@ export function withOwnChecks(routes: readonly Route[], running: readonly Runnin
  * have the option `check`, need no tests: HAProxy checks them itself, unless the operator wants no checks. A pool for
  * ACME challenges gets none either, because certbot listens only during a renewal.
  */
-export function needsProbes(pool: PoolChoice): boolean {
+function needsProbes(pool: PoolChoice): boolean {
   return !("check" in pool) && !pool.path.startsWith("/.well-known/acme-challenge");
 }
 
 /** Adds to each route the listening port and the host names of its pool, and the weight of its server. */
-export function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
+function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
   const frontends = new Map<string, Pick<Route, "front" | "host">>();
   const weights = new Map<string, number>();
   for (const { bind, host: hosts, name, servers } of pools) {
@@ -154,7 +174,7 @@ export function withSettings(routes: readonly Route[], { pools }: PoolsModel): R
  * Counts each pool's members, and the pool's servers that `routes` does not list. `ifHealthy` has the same pools as
  * `wanted`, as if all members were healthy. Servers also count as unlisted if the operator's template renames the pool.
  */
-export function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
+function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
   const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
   return wanted.pools.map(({ name, servers, service }, index) => ({
     name,

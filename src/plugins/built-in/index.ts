@@ -1,6 +1,6 @@
 import type { Plugin } from "../plugin.ts";
 
-interface BuiltInPlugin {
+export interface BuiltInPlugin {
   /** A copy of the plugin's own description, so that plugins can be listed without being loaded. */
   readonly description: string;
   /** The plugin controls programs by signals, which Windows lacks. */
@@ -10,6 +10,8 @@ interface BuiltInPlugin {
    * calls gets its thread at the first call.
    */
   readonly startsOnDemand?: true;
+  /** How drains ask the plugin. "balancer" is a copy of its declaration, for the time before it is loaded. */
+  readonly consumer?: "balancer" | "dns" | "template";
   load(): Promise<{ readonly plugin: Plugin }>;
 }
 
@@ -26,6 +28,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   template: {
     description: "Writes files from Handlebars templates each time the members change",
     startsOnDemand: true,
+    consumer: "template",
     load: () => import("./template/index.ts"),
   },
   dashboard: {
@@ -34,6 +37,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   },
   dns: {
     description: "Answers DNS queries for members by node name, role and tag",
+    consumer: "dns",
     load: () => import("./dns/index.ts"),
   },
   webhook: {
@@ -43,6 +47,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   haproxy: {
     description: "Balances connections between members with HAProxy",
     needsUnix: true,
+    consumer: "balancer",
     load: () => import("./haproxy/index.ts"),
   },
   process: {
@@ -61,6 +66,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   nginx: {
     description: "Balances requests between members with nginx",
     needsUnix: true,
+    consumer: "balancer",
     load: () => import("./nginx/index.ts"),
   },
 };

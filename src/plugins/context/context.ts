@@ -12,6 +12,7 @@ import type {
   PluginTags,
 } from "./cluster.ts";
 import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from "./machine.ts";
+import type { PoolFunctions } from "./pools.ts";
 
 /**
  * @internal Why a plugin starts.
@@ -60,7 +61,7 @@ export interface PluginContext<O = unknown> {
   readonly scheduler: PluginScheduler;
   readonly processes: PluginProcesses;
   /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
-  readonly pools?: {
+  readonly pools?: PoolFunctions & {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;

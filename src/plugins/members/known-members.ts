@@ -85,6 +85,11 @@ export class KnownMembers {
     return !this.isOver;
   }
 
+  /** The file with the saved members. Empty if the agent has no folder for plugins. */
+  get path(): string {
+    return this.file?.path ?? "";
+  }
+
   self(): PluginMember {
     return this.context.members.self();
   }

@@ -52,7 +52,7 @@ const lineSchema = v.pipe(
 );
 
 export class MembersFile {
-  private readonly path: string;
+  readonly path: string;
   private readonly journalPath: string;
   /** Undefined unless the last write to either file has succeeded. */
   private journal: { readonly digest: string; readonly lines: number } | undefined;

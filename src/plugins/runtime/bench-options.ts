@@ -9,13 +9,18 @@ import type {
   PluginMember,
   PluginQueryOptions,
   PluginQueryResult,
+  PluginServiceOptions,
   ProcessResult,
   RpcAccess,
   RunOptions,
 } from "../plugin.ts";
 
 /** A member in a test. Omitted fields get defaults. */
-export type BenchMember = Partial<PluginMember> & { readonly name: string };
+export type BenchMember = Partial<PluginMember> & {
+  readonly name: string;
+  /** All instances of the member, such as `{ name: "shop", port: 8000 }`. They are up, unless `health` differs. */
+  readonly services?: readonly PluginServiceOptions[];
+};
 
 /** The setup of a bench. */
 export interface PluginBenchOptions<D extends OptionDeclarations> {
@@ -64,6 +69,9 @@ function readFileOptions(plugin: Plugin, fileOptions: Readonly<Record<string, un
   return read.value as ResolvedOptions<OptionDeclarations>;
 }
 
-export function completeMember(member: BenchMember): PluginMember {
-  return { address: "10.0.0.1", port: 7946, status: "alive", tags: {}, ...member };
+export function completeMember({ services, ...member }: BenchMember): PluginMember {
+  const instances = services?.map(({ address, health = "up", id, name, port, tags, weight }) => {
+    return { service: name, id: id ?? name, port, verdict: health, address, weight, tags };
+  });
+  return { address: "10.0.0.1", port: 7946, status: "alive", tags: {}, ...member, ...(instances && { instances }) };
 }

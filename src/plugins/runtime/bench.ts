@@ -8,6 +8,7 @@ import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options/options.ts";
 import { Restarts } from "../../services/view/restarts.ts";
 import type {
+  BalancerServer,
   Plugin,
   PluginEnding,
   PluginMember,
@@ -163,6 +164,13 @@ export class PluginBench {
   /** Runs an action, as `serf plugin NAME ACTION` does. */
   action(name: string, ...words: string[]): Promise<unknown> {
     return this.runtime.callAction(name, words);
+  }
+
+  /** Asks the plugin's load balancer for its servers, and checks the answer as an agent does. */
+  async servers(): Promise<readonly BalancerServer[] | "stopped"> {
+    const { served } = this.runtime.pools;
+    if (served === undefined) throw new SerfError("PLUGIN_INVALID", "the plugin has not called serveBalancer");
+    return served.report();
   }
 
   /** Advances virtual time. Fires the due timers in order and waits for the work that they start. */

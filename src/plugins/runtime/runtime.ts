@@ -15,6 +15,7 @@ import type {
   RunningPlugin,
   StartCause,
 } from "../plugin.ts";
+import { PluginPools } from "../pools/plugin-pools.ts";
 import { ChildProcesses } from "./child-processes.ts";
 import { cut, type PluginLink, type PluginLogLevel, type PluginUpdate, textLengthMax } from "./link.ts";
 import { Listeners } from "./listeners.ts";
@@ -36,6 +37,14 @@ export interface RuntimeOptions<D extends OptionDeclarations = OptionDeclaration
 export class PluginRuntime {
   readonly scheduler: Scheduler;
   readonly processes: ChildProcesses;
+  /** @internal */
+  readonly pools: PluginPools;
+  private readonly context: PluginContext<ResolvedOptions<OptionDeclarations>>;
+  /** The status and the problem that the plugin has set, and those of its load balancer. */
+  private readonly shown: Record<"status" | "problem", { own?: string | undefined; balancer?: string | undefined }> = {
+    status: {},
+    problem: {},
+  };
   private readonly plugin: Plugin;
   private readonly options: RuntimeOptions;
   private readonly link: PluginLink;
@@ -59,14 +68,25 @@ export class PluginRuntime {
       (line) => this.log("INFO", line),
       (error) => this.fail(error),
     );
+    this.context = this.createContext();
+    this.pools = new PluginPools({
+      plugin: options.plugin,
+      context: this.context,
+      scheduler: this.scheduler,
+      show: (status, problem) => {
+        this.show("status", { balancer: status });
+        this.show("problem", { balancer: problem });
+      },
+    });
   }
 
   /** Starts the plugin. Rejects with its error. */
   async start(): Promise<void> {
-    const running: unknown = await this.plugin.start(this.createContext());
+    const running: unknown = await this.plugin.start(this.context);
     if (typeof running !== "object" || running === null)
       throw new SerfError("PLUGIN_INVALID", "start() must return an object, {} at least");
     this.running = running as RunningPlugin;
+    await this.pools.start(this.running);
     const early = this.early ?? [];
     this.early = undefined;
     for (const update of early) this.deliver(update, true);
@@ -76,6 +96,7 @@ export class PluginRuntime {
   async stop(ending: PluginEnding): Promise<void> {
     this.stopping.abort();
     this.scheduler.stop();
+    await this.pools.stop(ending);
     await this.running?.stop?.(ending);
   }
 
@@ -112,18 +133,18 @@ export class PluginRuntime {
 
   /** Runs an action for an operator. Rejects as `callApi` does. */
   async callAction(action: string, words: readonly string[]): Promise<unknown> {
-    const actions = this.running?.actions ?? {};
-    if (!Object.hasOwn(actions, action))
-      throw new SerfError("PLUGIN_INVALID", `${this.plugin.name} has no action "${action}"`);
+    const offered: readonly RunningPlugin["actions"][] = [this.pools.served?.actions, this.running?.actions];
+    const actions = offered.find((one) => one !== undefined && Object.hasOwn(one, action));
+    if (actions === undefined) throw new SerfError("PLUGIN_INVALID", `${this.plugin.name} has no action "${action}"`);
     return actions[action]?.(words);
   }
 
   /** Reports a failure. Only the first failure is reported, because it usually causes the later ones. */
-  fail(error: unknown): void {
+  fail(error: unknown, reason = messageOf(error)): void {
     if (this.hasFailed) return;
     this.hasFailed = true;
     if (error instanceof Error && error.stack !== undefined) this.log("DEBUG", error.stack);
-    this.link.notify({ kind: "failed", reason: cut(messageOf(error), textLengthMax.reason) });
+    this.link.notify({ kind: "failed", reason: cut(reason, textLengthMax.reason) });
   }
 
   private guard(call: () => unknown): void {
@@ -176,17 +197,25 @@ export class PluginRuntime {
         announce: (balancer) => link.notify({ kind: "balancer", balancer }),
         reportServing: (serving) => link.notify({ kind: "serving", serving }),
         rivals: () => link.request("rivals", undefined),
+        watchService: (name) => this.pools.watchService(name),
+        serveBalancer: (balancer) => this.pools.serveBalancer(balancer),
       },
       signal: this.stopping.signal,
-      setStatus: (text) => link.notify({ kind: "status", text: cut(text, textLengthMax.status) }),
-      setProblem: (text) =>
-        link.notify({ kind: "problem", text: text === undefined ? text : cut(text, textLengthMax.problem) }),
+      setStatus: (own) => this.show("status", { own }),
+      setProblem: (own) => this.show("problem", { own }),
       fail: (error) => this.fail(error),
       use: (name) => {
         if (plugin.buildsOn?.includes(name)) return remoteApi(link, name);
         throw new SerfError("PLUGIN_INVALID", `${plugin.name} does not name ${name} in buildsOn`);
       },
     } satisfies PluginContext<ResolvedOptions<OptionDeclarations>>);
+  }
+
+  private show(kind: "status" | "problem", news: PluginRuntime["shown"]["status"]): void {
+    const { balancer, own } = Object.assign(this.shown[kind], news);
+    const text = balancer && own ? `${balancer}; ${own}` : (balancer ?? own);
+    if (text === undefined) this.link.notify(kind === "status" ? { kind, text: "" } : { kind, text });
+    else this.link.notify({ kind, text: cut(text, textLengthMax[kind]) });
   }
 
   private createLogger(): PluginLogger {

@@ -95,7 +95,8 @@ export class Scheduler implements PluginScheduler {
     return cancel;
   }
 
-  private async perform(work: Work): Promise<void> {
+  /** Starts work now. Never rejects. */
+  async perform(work: Work): Promise<void> {
     this.workingCount += 1;
     try {
       await work();

@@ -48,7 +48,7 @@ export function announcedBalancers(members: readonly Tagged[]): string[] {
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
 }
 
-/** Returns the pools of HAProxy and nginx, except removed pools that only an old worker process still has. */
+/** Returns the pools of the load balancers, except removed pools that only an old worker process still has. */
 export function balancerPools({ pools }: PoolsView): Pool[] {
   const isInUse = ({ isConfigured, servers }: Pool) => isConfigured || servers.some(({ use }) => use !== "idle");
   return pools.filter((pool) => pool.kind === "balancer" && isInUse(pool));

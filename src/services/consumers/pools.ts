@@ -72,7 +72,7 @@ export interface ConsumerNote {
  */
 export interface UnknownConsumer extends ConsumerNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
-  /** The consumer is known to be HAProxy or nginx. */
+  /** The consumer is known to be a load balancer. */
   readonly isBalancer?: boolean;
   /** The kind of the problem that the consumer has reported, if it is a known one. */
   readonly code?: ProblemCode | undefined;

@@ -10,7 +10,7 @@ export const endpointsMax = 16_384;
 export const questionBytesMax = 1024 * 1024;
 export const answerBytesMax = 8 * 1024 * 1024;
 const consumersMax = 256;
-const routesMax = 65_536;
+export const routesMax = 65_536;
 export const textLengthMax = 500;
 /** The argument that makes a balancer's action `reach` list all its servers. See `RouteQuestion.isSurvey`. */
 export const surveyWord = "*";
@@ -112,7 +112,7 @@ export interface Consumer {
   readonly files?: readonly Route[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
-  /** Whether a plugin is `haproxy` or `nginx`. Absent before 0.7.0. */
+  /** Whether a plugin declares that it is a load balancer. Absent before 0.7.0. */
   readonly isBalancer?: boolean;
   /** The balancer's announced address and port. Set only while its machine lacks that IP, and not before 0.8.0. */
   readonly standbyAt?: string;
@@ -189,7 +189,7 @@ export function isEndpoint(text: unknown): text is string {
   return endpoint !== undefined && formatEndpoint(endpoint) === text;
 }
 
-function isConsumer(json: unknown): json is Consumer {
+export function isConsumer(json: unknown): json is Consumer {
   const { name, state, problem, routes, pools = [], files = [] } = Object(json);
   const hasLists =
     isListOf(routes, routesMax, isRoute) &&

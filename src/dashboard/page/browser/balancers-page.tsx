@@ -21,7 +21,7 @@ export function usePools(): Answer<{ readonly pools: readonly PoolRow[] }> {
   return useAnswer("/v1/balancers", { againMs: () => 2_000 });
 }
 
-/** The pools of HAProxy and nginx, those in trouble first. */
+/** The pools of the load balancers, those in trouble first. */
 export function BalancersPage(): JSX.Element {
   return (
     <div>

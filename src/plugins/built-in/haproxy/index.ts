@@ -31,6 +31,7 @@ const socketPathBytesMax = 90;
 export const plugin = definePlugin({
   name: "haproxy",
   description: "Balances connections between members with HAProxy",
+  balancer: true,
   buildsOn: ["template"],
   options: haproxyOptions,
   actions: {

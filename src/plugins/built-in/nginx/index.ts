@@ -26,6 +26,7 @@ import { NginxService } from "./service.ts";
 export const plugin = definePlugin({
   name: "nginx",
   description: "Balances requests between members with nginx",
+  balancer: true,
   buildsOn: ["template"],
   options: nginxOptions,
   actions: {

@@ -1,0 +1,186 @@
+/** Keeps the load balancer of another author's plugin up to date, and answers the questions of drains about it. */
+
+import { messageOf } from "../../base/errors.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
+import { plural } from "../../base/text/plural.ts";
+import { type PluginRoutes, surveyWord } from "../../services/consumers/routes.ts";
+import type { PoolsModel } from "../balancer/pools.ts";
+import type { RunningServer } from "../balancer/program.ts";
+import { announcementOf, asIfServing, endpointsIn, routesOf, routesReport, testRoutes } from "../balancer/routes.ts";
+import type { BalancerServer, PluginBalancer, PluginContext, PoolInstance, WatchedService } from "../plugin.ts";
+import type { Scheduler } from "../runtime/scheduler.ts";
+import { keyOf, readServerReport, toRunningServers } from "./server-report.ts";
+import type { ServicePools } from "./service-pools.ts";
+
+/** How often the running balancer is compared with the instances, and a failed update is repeated. */
+const watchMs = 2_000;
+/** If an update leaves a difference, the next one follows after this many comparisons. Each may reload the balancer. */
+const comparisonsPerUpdate = 15;
+/** Shorter than the agent's wait for an answer, so that the agent gets the cause. */
+const answerMsMax = 3_000;
+const stopMsMax = 2_000;
+const stopped = "the load balancer does not run";
+
+export interface BalancerDeps {
+  readonly context: PluginContext;
+  readonly scheduler: Scheduler;
+  readonly pools: ServicePools;
+  /** Shows these beside the plugin's own status and problem. */
+  show(status: string, problem: string | undefined): void;
+}
+
+export class ServedBalancer {
+  readonly actions = {
+    routes: async (words: readonly string[]) => routesReport(await this.findRoutes(words, true)),
+    reach: async (words: readonly string[]) => routesReport(await this.testRoutes(words)),
+  };
+  private readonly balancer: PluginBalancer;
+  private readonly services: readonly string[];
+  private readonly deps: BalancerDeps;
+  private watched: readonly WatchedService[] = [];
+  /** Settles when the last call of the plugin has ended. */
+  private turn: Promise<unknown> = Promise.resolve();
+  private queuedUpdate: Promise<void> | undefined;
+  private queuedReport: Promise<readonly BalancerServer[] | "stopped"> | undefined;
+  /** The instances of the last update that has succeeded. */
+  private applied: readonly PoolInstance[] = [];
+  /** Why the last update has failed. */
+  private failure: Error | undefined;
+  /** What the last comparison has found wrong. */
+  private finding: string | undefined;
+  /** The number of comparisons in a row that have found other servers than `applied`. */
+  private differences = 0;
+  /** Whether the last report that had servers counted their requests. */
+  private isCounting = false;
+
+  constructor(balancer: PluginBalancer, services: readonly string[], deps: BalancerDeps) {
+    this.balancer = balancer;
+    this.services = services;
+    this.deps = deps;
+  }
+
+  /** Makes the first update. If an operator waits for the start, rejects unless the update and the report succeed. */
+  async start(): Promise<void> {
+    const { context, pools, scheduler } = this.deps;
+    this.watched = await pools.watch(this.services);
+    for (const service of this.watched) service.onChange(() => void scheduler.perform(() => this.update()));
+    await this.update();
+    if (context.pools!.cause !== "restart") {
+      if (this.failure !== undefined) throw this.failure;
+      await this.report();
+    }
+    context.pools!.announce(announcementOf(this.wanted().pools, { hasOwnTemplate: false, isChild: false }));
+    scheduler.every(watchMs, () => this.compare());
+  }
+
+  /** Waits briefly for a call under way, so that the plugin's `stop` comes last. */
+  async stop(): Promise<void> {
+    await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, stopMsMax).unref())]);
+  }
+
+  /** Resolves to the checked result of the plugin's `servers`, after any update that is under way. */
+  report(): Promise<readonly BalancerServer[] | "stopped"> {
+    this.queuedReport ??= this.inTurn(async () => {
+      this.queuedReport = undefined;
+      return readServerReport(await this.balancer.servers(), this.services);
+    });
+    return new Promise((resolve, reject) => {
+      const late = () => reject(new Error(`update() or servers() has not ended within ${answerMsMax / 1000} s`));
+      const cancel = this.deps.scheduler.after(answerMsMax, late);
+      void this.queuedReport!.then(resolve, reject).finally(cancel);
+    });
+  }
+
+  /** Changes during an update share the next one. Never rejects. */
+  private update(): Promise<void> {
+    this.queuedUpdate ??= this.inTurn(async () => {
+      this.queuedUpdate = undefined;
+      const instances = this.watched.flatMap((service) => service.instances());
+      await this.balancer.update([...instances]);
+      this.applied = instances;
+    }).then(
+      () => this.conclude(undefined),
+      (cause) => this.conclude(new Error(`the update has failed: ${messageOf(cause)}`, { cause })),
+    );
+    return this.queuedUpdate;
+  }
+
+  private conclude(failure: Error | undefined): void {
+    this.failure = failure;
+    this.show();
+  }
+
+  /** Repairs a balancer that has missed an update, or has lost its servers in a restart. */
+  private async compare(): Promise<void> {
+    const report = await this.report().catch((error: unknown) => ({ problem: messageOf(error) }));
+    const difference = Array.isArray(report) ? this.findDifference(toRunningServers(report)) : undefined;
+    this.differences = difference === undefined ? 0 : this.differences + 1;
+    if (report === "stopped") this.finding = stopped;
+    else if ("problem" in report) this.finding = report.problem;
+    else this.finding = this.differences > 1 ? difference : undefined;
+    this.show();
+    if (this.failure !== undefined || report === "stopped" || this.differences % comparisonsPerUpdate === 1)
+      void this.deps.scheduler.perform(() => this.update());
+  }
+
+  /** A listed server that takes no requests is not a difference, because the balancer's own check may hold it back. */
+  private findDifference(servers: readonly RunningServer[]): string | undefined {
+    const listed = new Set(servers.map(keyOf));
+    const wanted = new Set(this.applied.map(({ endpoint, service }) => keyOf({ endpoint, pool: service })));
+    const lacking = [...wanted].filter((key) => !listed.has(key));
+    const surplus = servers.filter((one) => one.state === "routed" && !wanted.has(keyOf(one))).map(keyOf);
+    if (lacking.length > 0) return `the load balancer lacks ${listAbridged(lacking, 3)}`;
+    return surplus.length > 0 ? `the load balancer still has ${listAbridged(surplus, 3)}` : undefined;
+  }
+
+  private async findRoutes(words: readonly string[], isDrain: boolean): Promise<PluginRoutes> {
+    const { deps, services } = this;
+    const report = await this.report();
+    if (report === "stopped") return { state: "known", problem: stopped, routes: [], isStopped: true };
+    if (report.length > 0) this.isCounting = report.every(({ inFlight }) => inFlight !== undefined);
+    const endpoints = endpointsIn(words, deps.pools.known.list(), (members) => deps.pools.modelOf(members, services));
+    // A plugin that counts no requests has no reason to report a removed server, which may still have some.
+    const uncounted = (isDrain && !this.isCounting ? this.ifHealthy().pools : []).flatMap(({ name, servers }) =>
+      servers.map(({ endpoint }): RunningServer => ({ pool: name, endpoint, state: "out" })),
+    );
+    const running = [...uncounted, ...toRunningServers(report)].filter(({ endpoint }) => endpoints.has(endpoint));
+    const routes = routesOf(endpoints, running, this.wanted(), false);
+    return { state: "known", problem: this.failure?.message ?? "", routes };
+  }
+
+  private async testRoutes(words: readonly string[]): Promise<PluginRoutes> {
+    const isSurvey = words.includes(surveyWord);
+    const wanted = this.wanted();
+    const found = await this.findRoutes(isSurvey ? [...words, ...wanted.servers.values()] : words, false);
+    return testRoutes(found, { wanted, ifHealthy: this.ifHealthy(), isSurvey, servers: [] }, this.deps.context);
+  }
+
+  private wanted(): PoolsModel {
+    const model = this.deps.pools.model(this.services);
+    return { ...model, pools: model.pools.map((pool) => ({ ...pool, bind: [this.balancer.listen] })) };
+  }
+
+  private ifHealthy(): PoolsModel {
+    const { pools } = this.deps;
+    return pools.modelOf(pools.known.list().map(asIfServing), this.services);
+  }
+
+  private show(): void {
+    const { context, pools, show } = this.deps;
+    if (context.signal.aborted) return;
+    const isStopped = this.finding === stopped;
+    const count = `${plural(this.applied.length, "server")} in ${plural(this.services.length, "pool")}`;
+    const status = isStopped ? stopped : [count, pools.note].filter((part) => part !== "").join(", ");
+    show(status, this.failure?.message ?? (isStopped ? undefined : this.finding));
+    context.pools!.reportServing(isStopped ? "none" : this.failure === undefined ? "current" : "former");
+  }
+
+  private inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.turn.then(() => {
+      this.deps.context.signal.throwIfAborted();
+      return work();
+    });
+    this.turn = done.catch(() => undefined);
+    return done;
+  }
+}

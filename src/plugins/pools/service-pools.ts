@@ -1,0 +1,134 @@
+/** The pools of the services that a plugin follows. They have the same servers as the pools of `haproxy`. */
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { isServiceName } from "../../base/cluster/services.ts";
+import { SerfError } from "../../base/errors.ts";
+import { resolveOptions } from "../../base/options/options.ts";
+import { instancesOf } from "../../services/instances.ts";
+import { SilentMembers } from "../../services/view/silent-members.ts";
+import { LastServers } from "../balancer/last-servers.ts";
+import { type FurtherServers, modelOf, type PoolChoice, type PoolsModel, poolOptions } from "../balancer/pools.ts";
+import { KnownMembers, saveTimes } from "../members/known-members.ts";
+import type { PluginContext, PluginEnding, PluginMember, PoolInstance, WatchedService } from "../plugin.ts";
+
+/** The folder for the saved members. The rest of the data directory belongs to the plugin. */
+const folderName = "serf-members";
+
+type Listener = Parameters<WatchedService["onChange"]>[0];
+
+interface Followed {
+  readonly pool: PoolChoice;
+  readonly listeners: Set<Listener>;
+  /** The instances that the listeners have got last. */
+  told: readonly PoolInstance[];
+}
+
+export class ServicePools {
+  readonly known: KnownMembers;
+  private readonly context: PluginContext;
+  private readonly silent: SilentMembers;
+  private readonly last: LastServers;
+  private readonly followed = new Map<string, Followed>();
+  private readonly saveLater: () => void;
+
+  static async load(context: PluginContext): Promise<ServicePools> {
+    const dataDirectory = async () => {
+      const folder = join(await context.dataDirectory(), folderName);
+      await mkdir(folder, { recursive: true, mode: 0o700 });
+      return folder;
+    };
+    const known = await KnownMembers.load({ ...context, dataDirectory }, undefined);
+    await known.readInstances();
+    return new ServicePools(context, known);
+  }
+
+  private constructor(context: PluginContext, known: KnownMembers) {
+    this.context = context;
+    this.known = known;
+    this.last = new LastServers(known, () => false);
+    this.silent = new SilentMembers({ ...context, options: { keepSilent: true } }, known, (member) =>
+      this.modelOf([member]).pools.flatMap(({ name, servers }) => servers.map((server) => [name, server] as const)),
+    );
+    this.saveLater = context.scheduler.debounce(() => known.save(), saveTimes);
+    known.followsTag = (key) => key === poolOptions.weightTag.default;
+    known.onChange(() => this.tell());
+    this.silent.onChange(() => this.tell());
+  }
+
+  /** A remark for the plugin's status if the pools keep saved or failed members. Otherwise empty. */
+  get note(): string {
+    return this.silent.note || this.known.note;
+  }
+
+  /** Resolves when the lists of these services are fit for use. The names must come from `readServiceName`. */
+  async watch(services: readonly string[]): Promise<WatchedService[]> {
+    const { context, followed, known } = this;
+    const added = services.filter((service) => !followed.has(service));
+    for (const service of added) {
+      const pool = { ...resolveOptions(poolOptions, {}), name: service, service };
+      followed.set(service, { pool, listeners: new Set(), told: [] });
+    }
+    await this.silent.settle();
+    const isOwn = (service: string) => instancesOf(known.self().inPools ?? known.self(), service).length > 0;
+    const ownPools = () => this.model(services).pools.filter(({ service }) => isOwn(service));
+    if (context.pools!.cause === "restart") await this.last.awaitFirstChecks(known.path, ownPools, context.signal);
+    for (const service of added) followed.get(service)!.told = this.instances(service);
+    this.saveLater();
+    return services.map((service) => this.viewOf(service));
+  }
+
+  /** Returns a pool for each service, which is also the pool's name. */
+  model(services: readonly string[]): PoolsModel {
+    const further = { failOpen: (pool: string) => this.silent.failOpenIn(pool), lastResort: this.last.leavingSelf() };
+    return this.modelOf(this.known.list(), services, further);
+  }
+
+  modelOf(
+    members: readonly PluginMember[],
+    services: readonly string[] = [...this.followed.keys()],
+    further?: FurtherServers,
+  ): PoolsModel {
+    const pools = services.map((service) => this.followed.get(service)!.pool);
+    return modelOf(members, pools, () => "", further);
+  }
+
+  stop(ending: PluginEnding): Promise<void> {
+    return this.known.stop(ending);
+  }
+
+  private viewOf(service: string): WatchedService {
+    const { listeners } = this.followed.get(service)!;
+    return {
+      instances: () => this.instances(service),
+      onChange: (listener) => {
+        listeners.add(listener);
+        return () => void listeners.delete(listener);
+      },
+    };
+  }
+
+  /** Leaves out the weight 0, so that a balancer without weights does the right thing. */
+  private instances(service: string): PoolInstance[] {
+    return this.model([service]).pools[0]!.servers.flatMap(({ address, endpoint, id, member, port, tags, weight }) =>
+      weight > 0 ? { service, node: member.name, id: id!, address, port, endpoint, weight, tags: tags! } : [],
+    );
+  }
+
+  private tell(): void {
+    this.saveLater();
+    for (const [service, one] of this.followed) {
+      const instances = this.instances(service);
+      if (isDeepStrictEqual(instances, one.told)) continue;
+      one.told = instances;
+      for (const listener of [...one.listeners]) listener([...instances]);
+    }
+  }
+}
+
+/** Returns the name in lower case. Throws PLUGIN_INVALID. */
+export function readServiceName(given: unknown): string {
+  if (typeof given === "string" && isServiceName(given.toLowerCase())) return given.toLowerCase();
+  throw new SerfError("PLUGIN_INVALID", `${JSON.stringify(given)} is not the name of a service, such as "shop"`);
+}

@@ -21,6 +21,7 @@ const bundles = [
   "serf-dashboard",
   "serf-plugin-thread",
   "serf-plugins",
+  "serf-client",
   "serf-re2js",
   "serf-dns-packet",
 ];

@@ -5,7 +5,7 @@
 // - serf-simulate.cjs and serf-dashboard.cjs: `serf simulate` and `serf dashboard`, separate for the same reason.
 // - serf-plugin-thread.cjs: the code of a plugin's thread, with the built-in plugins.
 // - serf-re2js.cjs and serf-dns-packet.cjs: regular expressions and multicast DNS for the agent.
-// - serf-plugins.cjs: `serf-ts/plugins`, for plugins without their own copy.
+// - serf-plugins.cjs and serf-client.cjs: `serf-ts/plugins` and `serf-ts/client`, for plugins without their own copy.
 // - the library, see build-library.mjs.
 // - man: the manual pages.
 // - THIRD-PARTY-LICENSES.txt: the licenses of the bundled packages, which require a copy.
@@ -85,6 +85,7 @@ const lateFunctions = {
   "node:child_process": ["execFile", "spawn", "spawnSync"],
   "node:fs/promises": [
     "access",
+    "cp",
     "mkdtemp",
     "open",
     "readdir",
@@ -150,6 +151,7 @@ const plugins = [agentApart, simulatorApart, dashboardApart, pluginsApart, built
 const bundles = [
   "serf-plugin-thread",
   "serf-plugins",
+  "serf-client",
   "serf-re2js",
   "serf-dns-packet",
   "serf-agent",
@@ -180,6 +182,7 @@ await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
   plugins: [dashboardApart],
 });
 await bundle("src/plugins/index.ts", "serf-plugins");
+await bundle("src/client/index.ts", "serf-client");
 await bundle("src/cli/simulate/simulate.ts", "serf-simulate");
 await bundle("src/dashboard/index.ts", "serf-dashboard");
 await bundle("src/cli/start.ts", "serf");

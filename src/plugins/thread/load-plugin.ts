@@ -1,12 +1,13 @@
 import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
-import { messageOf, SerfError } from "../../base/errors.ts";
+import { SerfError } from "../../base/errors.ts";
 import { builtInPlugins } from "../built-in/index.ts";
 import type { Plugin } from "../plugin.ts";
 import { checkDeclaration } from "../runtime/declaration.ts";
 import { system } from "../system.ts";
+import { describeWithPlace } from "./error-place.ts";
 import type { PluginSource } from "./messages.ts";
-import { offerPluginModule } from "./offer-module.ts";
+import { offerModules } from "./offer-module.ts";
 
 /** Imports the module of a plugin. Throws PLUGIN_UNKNOWN or PLUGIN_INVALID. */
 export async function loadPlugin(source: PluginSource): Promise<Plugin> {
@@ -22,14 +23,18 @@ export async function loadPlugin(source: PluginSource): Promise<Plugin> {
 }
 
 async function importPlugin(path: string): Promise<unknown> {
-  offerPluginModule(dirname(path));
-  let loaded: { readonly plugin?: unknown; readonly default?: unknown };
+  offerModules(dirname(path));
+  let loaded: unknown;
   try {
     loaded = await import(pathToFileURL(path).href);
   } catch (error) {
-    throw new SerfError("PLUGIN_INVALID", `cannot load ${path}: ${messageOf(error)}`, { cause: error });
+    throw new SerfError("PLUGIN_INVALID", `cannot load ${path}: ${describeWithPlace(error)}`, { cause: error });
   }
-  // The exports of a CommonJS module may only be available as `default`.
-  const whole = loaded.default;
-  return loaded.plugin ?? (typeof whole === "object" && whole !== null && "plugin" in whole ? whole.plugin : undefined);
+  // The exports of a CommonJS module may only be available as `default`, and compilers add another `default`.
+  const { default: whole } = Object(loaded);
+  const levels = [loaded, whole, whole?.default].map((one) => Object(one));
+  return (
+    levels.find(({ plugin }) => plugin !== undefined)?.plugin ??
+    levels.slice(1).find(({ start }) => start !== undefined)
+  );
 }

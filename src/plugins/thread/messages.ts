@@ -28,6 +28,7 @@ export interface ThreadSetup {
 export interface PluginDescription {
   readonly name: string;
   readonly description: string;
+  readonly balancer?: true;
   readonly buildsOn: readonly string[];
   readonly actions: Readonly<Record<string, PluginAction>>;
   /** The plugin's options with their configured values. Secrets are masked. */

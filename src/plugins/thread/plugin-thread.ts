@@ -1,10 +1,12 @@
 import { SerfError, unreachable } from "../../base/errors.ts";
 import { readByKeys, viewOptions, withTexts } from "../../base/options/keyed-options.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
+import { routeActions } from "../balancer/routes.ts";
 import type { Plugin, PluginEnding } from "../plugin.ts";
 import { PluginRuntime } from "../runtime/runtime.ts";
 import type { TimerSource } from "../runtime/scheduler.ts";
 import { AgentLink } from "./agent-link.ts";
+import { describeWithPlace } from "./error-place.ts";
 import { loadPlugin } from "./load-plugin.ts";
 import { type FromThread, plainError, type ThreadSetup, type ToThread } from "./messages.ts";
 
@@ -29,10 +31,12 @@ export class PluginThread {
       const plugin = await loadPlugin(this.setup.source);
       const options = withTexts(plugin.options, this.setup.options, this.setup.texts ?? []);
       if (this.setup.describeOnly !== true) this.loaded = { plugin, options: resolveFor(plugin, options) };
-      const { name, description, buildsOn = [], actions = {} } = plugin;
+      const { name, description, buildsOn = [] } = plugin;
+      const balancer = plugin.balancer === true || undefined;
+      const actions = { ...plugin.actions, ...(balancer && routeActions) };
       const views = viewOptions(plugin.options, options);
       // Remove undeclared fields and values that cannot be cloned.
-      const shown = JSON.parse(JSON.stringify({ name, description, buildsOn, actions, options: views }));
+      const shown = JSON.parse(JSON.stringify({ name, description, balancer, buildsOn, actions, options: views }));
       this.post({ kind: "loaded", description: shown, options });
     } catch (error) {
       this.fail(error);
@@ -96,7 +100,8 @@ export class PluginThread {
       this.link.flush();
       this.post({ kind: "started" });
     } catch (error) {
-      this.fail(error);
+      if (this.setup.source.kind === "built-in") this.fail(error);
+      else this.runtime.fail(error, describeWithPlace(error));
     }
   }
 

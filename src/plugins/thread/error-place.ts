@@ -1,0 +1,28 @@
+/** Finds the place in a plugin's code where an error has occurred. */
+
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { runInNewContext } from "node:vm";
+import { messageOf } from "../../base/errors.ts";
+
+/** A file and a line: alone above the message of a syntax error, or in a frame of the stack. */
+const placePattern = /^(?: +at (?:async )?(?:.*? \()?)?(file:\/\/.+?|\/.+?|[A-Za-z]:\\.+?):(\d+)(?::\d+\)?)?$/gm;
+
+/** Returns the error's message, followed by the first file and line outside of Node and serf-ts, if there is one. */
+export function describeWithPlace(error: unknown): string {
+  const places = [...`${stackOf(error)}\n${stackOf(Object(error).cause)}`.matchAll(placePattern)].map(
+    ([, file = "", line]) => {
+      return { path: file.startsWith("file:") ? fileURLToPath(file) : file, line };
+    },
+  );
+  const place = places.find(({ path }) => dirname(path) !== import.meta.dirname);
+  return place === undefined ? messageOf(error) : `${messageOf(error)} (at ${place.path}:${place.line})`;
+}
+
+/** Node keeps the place of a syntax error in an ES module hidden. It adds it to the stack if a script throws the error. */
+function stackOf(error: unknown): string {
+  try {
+    if (error instanceof SyntaxError) runInNewContext("throw error", { error });
+  } catch {}
+  return error instanceof Error ? String(error.stack) : "";
+}

@@ -2,6 +2,9 @@ import { SerfError } from "../base/errors.ts";
 import type { KeyedOptions } from "../base/options/keyed-options.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { FromThread, PluginDescription, ThreadSetup } from "../plugins/thread/messages.ts";
+import type { InstanceConfig } from "./instance-config.ts";
+import type { PluginHostOptions } from "./plugin-host.ts";
+import { sourceOf } from "./sources.ts";
 import type { SpawnThread } from "./worker-thread.ts";
 
 const inspectTimeoutMs = 30_000;
@@ -10,6 +13,21 @@ export interface Inspection {
   readonly description: PluginDescription;
   /** The plugin's options, including the `key=value` arguments of a command (`setup.texts`). */
   readonly options: KeyedOptions;
+}
+
+export interface InspectOptions extends Pick<ThreadSetup, "texts" | "describeOnly"> {
+  /** Default: the folder that the plugin instance uses. */
+  readonly packagesFolder?: string | undefined;
+}
+
+/** Like `inspectPlugin`, for the configuration of a plugin instance. */
+export async function inspectConfig(
+  { files, spawn, timers }: Pick<PluginHostOptions, "files" | "spawn" | "timers">,
+  config: InstanceConfig,
+  { packagesFolder = files?.packagesFolder(config.name), ...more }: InspectOptions = {},
+): Promise<Inspection> {
+  const setup = { source: sourceOf(config, packagesFolder), instance: config.name, options: config.options, ...more };
+  return inspectPlugin(setup, spawn, timers);
 }
 
 /**

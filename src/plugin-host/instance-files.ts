@@ -58,14 +58,9 @@ export class InstanceFiles {
   }
 
   /** Writes the file of a plugin instance. On failure, throws PLUGIN_FILE_FAILED and keeps the former content. */
-  write({ name, plugin, origin, enabled, options }: InstanceConfig): void {
-    const from =
-      origin.kind === "built-in"
-        ? {}
-        : origin.kind === "folder"
-          ? { folder: origin.folder }
-          : { package: origin.package };
-    const text = `${JSON.stringify({ plugin, ...from, enabled, options }, undefined, 2)}\n`;
+  write(config: InstanceConfig): void {
+    const { name, enabled, options } = config;
+    const text = `${JSON.stringify({ ...codeOf(config), enabled, options }, undefined, 2)}\n`;
     try {
       makePrivateDirectory(this.folderOf(name));
     } catch (error) {
@@ -86,7 +81,7 @@ export class InstanceFiles {
     const path = this.servedPathOf(name);
     try {
       if (config === undefined) removeFile(path);
-      else writeFileWhole(path, JSON.stringify({ plugin: config.plugin, options: config.options }), fileMode);
+      else writeFileWhole(path, JSON.stringify({ ...codeOf(config), options: config.options }), fileMode);
     } catch {}
   }
 
@@ -128,6 +123,10 @@ export class InstanceFiles {
   /** Returns the folder with a plugin instance's npm package or, without a name, the folder for new packages. */
   packagesFolder(name?: string): string {
     return join(name === undefined ? this.home : this.folderOf(name), "packages");
+  }
+
+  get allPackagesFolders(): string[] {
+    return this.folders.map((folder) => join(folder, "packages"));
   }
 
   pathOf(name: string): string {
@@ -178,6 +177,11 @@ export class InstanceFiles {
     const config = readConfig(name, json.value);
     return typeof config === "string" ? broken(config) : config;
   }
+}
+
+/** Returns the keys of a file that name the plugin's code. */
+function codeOf({ plugin, origin: { kind: _, ...from } }: InstanceConfig) {
+  return { plugin, ...from };
 }
 
 const knownKeys = ["plugin", "folder", "package", "enabled", "options"];

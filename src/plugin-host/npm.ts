@@ -1,12 +1,12 @@
 /** Installs plugins from the package registry with the npm command that comes with Node. */
 
-import { mkdirSync, readFileSync } from "node:fs";
-import { basename, isAbsolute, join } from "node:path";
+import { isAbsolute } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import { Programs } from "../host/processes/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
+import { findByTarball, provideSerf } from "./package-records.ts";
 
 const installTimeoutMs = 5 * 60_000;
 const searchTimeoutMs = 30_000;
@@ -36,9 +36,9 @@ function isTarball(text: string): boolean {
  * PLUGIN_FAILED and npm's own message, for instance if there is no such package or no network.
  */
 export async function installPackage(spec: string, folder: string): Promise<string> {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  provideSerf(folder);
   await npm(["install", "--prefix", folder, "--omit=dev", "--ignore-scripts", "--", spec], installTimeoutMs);
-  const name = isTarball(spec) ? findByFile(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
+  const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
   if (name === undefined)
     throw new SerfError("PLUGIN_FAILED", `npm installed ${spec}, but its package name is unknown`);
   return name;
@@ -75,15 +75,4 @@ async function npm(args: readonly string[], timeoutMs: number): Promise<ProcessR
     .filter((line) => line !== "" && !line.startsWith("A complete log"));
   const why = result.timedOut ? `it took longer than ${timeoutMs / 60_000} minutes` : words.slice(0, 4).join("; ");
   throw new SerfError("PLUGIN_FAILED", `npm ${args[0]} failed: ${why}`);
-}
-
-/** Finds the package that npm installed from a tarball. package.json lists such a package as "file:…". */
-function findByFile(folder: string, path: string): string | undefined {
-  const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
-    readonly dependencies?: Readonly<Record<string, string>>;
-  };
-  const found = Object.entries(manifest.dependencies ?? {}).find(
-    ([, from]) => from.startsWith("file:") && from.endsWith(basename(path)),
-  );
-  return found?.[0];
 }

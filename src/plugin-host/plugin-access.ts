@@ -18,6 +18,7 @@ export const actionRules: Readonly<Record<PluginActionName, ActionRule>> = {
   // Any client may read a plugin's log, because `serf monitor` shows the same lines.
   logs: { needsOwner: false, changes: false },
   install: { needsOwner: true, changes: true },
+  upgrade: { needsOwner: true, changes: true },
   configure: { needsOwner: true, changes: true },
   enable: { needsOwner: false, changes: true },
   disable: { needsOwner: false, changes: true },

@@ -1,16 +1,18 @@
-/** Installs, configures and removes plugins. Each change is checked before it is applied, and reverted if it fails. */
+/** Carries out the operator's changes of plugins. Each is checked before it is applied, and reverted if it fails. */
 
 import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../base/errors.ts";
 import { suggestWord } from "../base/text/nearest-word.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
-import { type Inspection, inspectPlugin } from "./inspect-plugin.ts";
+import { type Inspection, type InspectOptions, inspectConfig } from "./inspect-plugin.ts";
 import { builtInConfig, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
-import { installPackage, readPackage, removePackage } from "./npm.ts";
+import { readPackage } from "./npm.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
-import { findEntry, sourceOf } from "./sources.ts";
+import { PluginPackages } from "./plugin-packages.ts";
+import { restartInstances } from "./restart-instances.ts";
+import { findEntry } from "./sources.ts";
 
 /** The longest wait for a plugin instance to finish starting, before it is disabled or removed. */
 const retireWaitMs = 5_000;
@@ -19,16 +21,19 @@ type Texts = readonly (readonly [key: string, text: string])[];
 
 export class PluginAdmin {
   private readonly host: PluginHost;
+  private readonly packages: PluginPackages;
   /** Settles when the last change is complete. Changes run one after another. */
   private turn: Promise<unknown> = Promise.resolve();
 
   constructor(host: PluginHost) {
     this.host = host;
+    this.packages = new PluginPackages(host, (config, description) => this.checkBases(config, description, []));
   }
 
   /** Starts the plugin instances of the plugin directory. An invalid file does not affect the others. */
   start(): void {
     const { files, logger } = this.host.options;
+    this.packages.recover();
     try {
       const { configs, broken } = files?.read() ?? { configs: [], broken: [] };
       for (const config of configs) this.host.add(config);
@@ -52,7 +57,7 @@ export class PluginAdmin {
       return { description, instance };
     }
     if (!Object.hasOwn(this.host.options.builtIn, name)) throw this.unknownPlugin(name);
-    const { description } = await this.inspect(builtInConfig(name), [], true);
+    const { description } = await this.inspect(builtInConfig(name), { describeOnly: true });
     return { description };
   }
 
@@ -63,22 +68,32 @@ export class PluginAdmin {
   install(what: string, as: string, texts: Texts): Promise<PluginInstance> {
     return this.inTurn(async () => {
       if (as !== "") this.checkFree(as);
-      const origin = await this.findOrigin(what);
-      const draft: InstanceConfig = {
-        ...builtInConfig(origin.kind === "built-in" ? what : "unnamed"),
-        origin,
-      };
-      const { description, options } = await this.inspect(draft, texts);
-      const name = as === "" ? description.name : as;
-      this.checkFree(name);
-      const config = { ...draft, name, plugin: description.name, options };
-      await this.checkBases(config, description, []);
-      const automatic = this.host.instances.get(name);
-      if (automatic !== undefined) {
-        await this.replace(automatic, config, true);
-        return automatic;
+      const isBuiltIn = Object.hasOwn(this.host.options.builtIn, what);
+      const spec = isBuiltIn ? undefined : readPackage(what);
+      if (spec === undefined) {
+        const origin = isBuiltIn ? ({ kind: "built-in" } as const) : this.findFolder(what);
+        return this.addOrReplace(
+          await this.draft({ ...builtInConfig(isBuiltIn ? what : "unnamed"), origin }, as, { texts }),
+        );
       }
-      return this.addNew(config);
+      return this.packages.prepare(spec, undefined, async ({ activate, folder, origin }) => {
+        const config = await this.draft({ ...builtInConfig("unnamed"), origin }, as, { texts, packagesFolder: folder });
+        await activate(async () => void (await this.addOrReplace(config)));
+        return this.find(config.name);
+      });
+    });
+  }
+
+  /**
+   * Changes a plugin instance to another version of its package, and keeps its options and data. An empty `source`
+   * means the registry's latest version. On failure, keeps the previous code and rejects as `install` does.
+   */
+  upgrade(name: string, source: string): Promise<PluginInstance> {
+    return this.inTurn(async () => {
+      const instance = this.find(name);
+      await this.packages.upgrade(instance, this.savedConfigOf(instance), source, (config) => this.save(config));
+      this.setFileProblem(instance, "");
+      return instance;
     });
   }
 
@@ -87,7 +102,7 @@ export class PluginAdmin {
     return this.inTurn(async () => {
       const instance = this.find(name);
       const saved = this.savedConfigOf(instance);
-      const { options } = await this.inspect(saved, texts);
+      const { options } = await this.inspect(saved, { texts });
       await this.replace(instance, { ...saved, options }, true);
       this.setFileProblem(instance, "");
       return instance;
@@ -129,7 +144,7 @@ export class PluginAdmin {
       files?.remove(name);
       await this.retire(instance);
       this.host.delete(name);
-      await this.removeUnusedPackage(instance.config, packagesFolder);
+      await this.packages.removeUnused(instance.config.origin, packagesFolder);
     });
   }
 
@@ -170,8 +185,11 @@ export class PluginAdmin {
     const { config } = instance;
     const served = this.host.options.files?.readServed(config.name);
     instance.served = served;
+    const balancer = this.host.options.files?.readBalancer(config.name);
+    if (!config.enabled) instance.announceDisabled(balancer);
+    // The code of another author may not load any more, while its balancer still runs.
+    else if (balancer && config.origin.kind !== "built-in") instance.announceBalancer(balancer);
     if (config.enabled) instance.begin();
-    else instance.announceDisabled(this.host.options.files?.readBalancer(config.name));
     if (instance.state === "disabled") return instance.setServed(undefined);
     const problem = instance.fileProblem || (await instance.settled());
     if (!served || !problem || instance.description !== undefined || instance.config !== config) return;
@@ -210,6 +228,23 @@ export class PluginAdmin {
     this.setFileProblem(instance, problem);
   }
 
+  /** Resolves to the checked configuration of a new plugin instance. */
+  private async draft(given: InstanceConfig, as: string, how: InspectOptions): Promise<InstanceConfig> {
+    const { description, options } = await this.inspect(given, how);
+    const name = as === "" ? description.name : as;
+    this.checkFree(name);
+    const config = { ...given, name, plugin: description.name, options };
+    await this.checkBases(config, description, []);
+    return config;
+  }
+
+  private async addOrReplace(config: InstanceConfig): Promise<PluginInstance> {
+    const automatic = this.host.instances.get(config.name);
+    if (automatic === undefined) return this.addNew(config);
+    await this.replace(automatic, config, true);
+    return automatic;
+  }
+
   private async addNew(config: InstanceConfig): Promise<PluginInstance> {
     const instance = this.host.add(config);
     instance.begin("addition");
@@ -227,45 +262,18 @@ export class PluginAdmin {
     }
   }
 
-  /**
-   * Restarts the plugin instance with a new configuration, and returns to the former one if that fails. On success, a
-   * plugin instance that was started automatically counts as installed.
-   */
   private async replace(instance: PluginInstance, config: InstanceConfig, saves: boolean): Promise<void> {
-    const { config: before, cause } = instance;
-    let { automatic } = instance;
-    const dependants = this.host.dependantsOf(instance);
-    // Clear `automatic` for the restart. Otherwise the host would remove the plugin instance once its dependants stop.
-    instance.automatic = false;
-    // Dependants stop first and start again when the plugin instance runs.
-    await Promise.all(dependants.map((dependant) => dependant.halt()));
-    await instance.halt(config.enabled ? "stopped" : "removed");
-    instance.config = config;
     try {
-      const isChange = before.enabled && JSON.stringify(before.options) !== JSON.stringify(config.options);
-      if (config.enabled) instance.begin(isChange ? "change" : "addition");
-      const problem = await instance.settled();
-      if (problem !== undefined) throw new SerfError("PLUGIN_FAILED", problem);
-      if (saves) this.save(config);
-      automatic = false;
+      const confirm = () => (saves ? this.save(config) : undefined);
+      await restartInstances(this.host, { configs: new Map([[instance, config]]), confirm });
     } catch (error) {
-      await instance.halt();
-      instance.config = before;
-      if (before.enabled) instance.begin(cause);
-      await instance.settled();
       const problem = `Cannot change ${config.name}: ${messageOf(error)}. It keeps its former options`;
       throw new SerfError("PLUGIN_FAILED", problem, { cause: error });
-    } finally {
-      for (const dependant of dependants) dependant.begin();
-      instance.automatic = automatic;
     }
   }
 
-  private async inspect(config: InstanceConfig, texts: Texts = [], describeOnly = false): Promise<Inspection> {
-    const { spawn, timers, files } = this.host.options;
-    const source = sourceOf(config, files?.packagesFolder(config.name));
-    const setup = { source, instance: config.name, options: config.options, texts, describeOnly };
-    return inspectPlugin(setup, spawn, timers);
+  private inspect(config: InstanceConfig, how?: InspectOptions): Promise<Inspection> {
+    return inspectConfig(this.host.options, config, how);
   }
 
   /** Checks that all dependencies of a plugin are available, and that none of them is circular. */
@@ -283,31 +291,10 @@ export class PluginAdmin {
     }
   }
 
-  private async findOrigin(what: string): Promise<InstanceOrigin> {
-    if (Object.hasOwn(this.host.options.builtIn, what)) return { kind: "built-in" };
-    const wanted = readPackage(what);
-    if (wanted === undefined) {
-      if (!isAbsolute(what)) throw this.unknownPlugin(what);
-      findEntry(what);
-      return { kind: "folder", folder: what };
-    }
-    const { files, logger } = this.host.options;
-    if (files === undefined)
-      throw new SerfError("PLUGIN_FAILED", "This agent has no directory for packages. Start it with -plugin-dir");
-    logger.log("INFO", `plugins: installing the package ${wanted}`);
-    return { kind: "package", package: await installPackage(wanted, files.packagesFolder()) };
-  }
-
-  private async removeUnusedPackage({ origin }: InstanceConfig, packagesFolder: string | undefined): Promise<void> {
-    const { logger } = this.host.options;
-    if (origin.kind !== "package" || packagesFolder === undefined) return;
-    const others = [...this.host.instances.values()].map(({ config }) => config.origin);
-    if (others.some((other) => other.kind === "package" && other.package === origin.package)) return;
-    try {
-      await removePackage(origin.package, packagesFolder);
-    } catch (error) {
-      logger.log("WARN", `plugins: the package ${origin.package} stays: ${messageOf(error)}`);
-    }
+  private findFolder(what: string): InstanceOrigin {
+    if (!isAbsolute(what)) throw this.unknownPlugin(what);
+    findEntry(what);
+    return { kind: "folder", folder: what };
   }
 
   /**
@@ -357,8 +344,10 @@ export class PluginAdmin {
         `Invalid instance name "${name}": use 1 to 32 lower-case letters, digits and dashes`,
       );
     const taken = this.host.instances.get(name);
-    if (taken !== undefined && !taken.automatic)
-      throw new SerfError("PLUGIN_IN_USE", `${name} is already installed. To install another instance, add -as NAME`);
+    if (taken === undefined || taken.automatic) return;
+    const upgrade = taken.config.origin.kind === "package" ? `. To change its version, use "serf plugin upgrade"` : "";
+    const problem = `${name} is already installed. To install another instance, add -as NAME${upgrade}`;
+    throw new SerfError("PLUGIN_IN_USE", problem);
   }
 
   private save(config: InstanceConfig): void {

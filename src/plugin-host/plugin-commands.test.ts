@@ -18,7 +18,7 @@ function setUp(access: PluginAccess, client: "the owner" | "another user") {
   const act = async (what: unknown) => void performed.push(what);
   const description = { options, actions: { status: { open: true }, render: {} } };
   const instance = { description, state: "running", session: { call: act }, logs: { lines: () => [] } };
-  const changes = { install: act, configure: act, enable: act, disable: act, remove: act };
+  const changes = { install: act, upgrade: act, configure: act, enable: act, disable: act, remove: act };
   const admin = { ...changes, find: () => instance, describe: async () => ({ description, instance }) };
   const host = { instances: new Map(), options: { builtIn: {} }, view: () => ({}) };
   const commands = new PluginCommands(host as never, admin as never, access);
@@ -26,17 +26,27 @@ function setUp(access: PluginAccess, client: "the owner" | "another user") {
     whyNotOwner: async () => (client === "the owner" ? undefined : "it runs as user 1000"),
     refused: (message: string) => void logged.push(message),
   };
-  const input = { name: "web", what: "web", as: "", options: [], word: "", npm: false, action: "render", words: [] };
+  const input = {
+    name: "web",
+    what: "web",
+    as: "",
+    source: "",
+    options: [],
+    word: "",
+    npm: false,
+    action: "render",
+    words: [],
+  };
   const perform = (action: string, more = {}) => commands.perform(action, { ...input, ...more }, caller);
   return { logged, perform, performed };
 }
 
 test.each([
   ["owner", "the owner", []],
-  ["owner", "another user", ["install", "configure", "call"]],
+  ["owner", "another user", ["install", "upgrade", "configure", "call"]],
   ["anyone", "another user", []],
-  ["files", "the owner", ["install", "configure", "enable", "disable", "remove"]],
-  ["files", "another user", ["install", "configure", "enable", "disable", "remove", "call"]],
+  ["files", "the owner", ["install", "upgrade", "configure", "enable", "disable", "remove"]],
+  ["files", "another user", ["install", "upgrade", "configure", "enable", "disable", "remove", "call"]],
 ] as const)("with plugin_access=%s, %s is refused exactly the plugin actions %j", async (access, client, expected) => {
   const refused: string[] = [];
   for (const action of Object.keys(actionRules)) {

@@ -28,6 +28,7 @@ const inputs: { readonly [A in PluginActionName]: v.GenericSchema<unknown, Plugi
   search: v.object({ word: text, npm: v.boolean() }),
   info: name,
   install: v.object({ what: text, as: text, options: texts }),
+  upgrade: v.object({ name: text, source: text }),
   configure: v.object({ name: text, options: texts }),
   enable: name,
   disable: name,
@@ -65,6 +66,7 @@ export class PluginCommands {
         return { plugin, ...rest, options, instance: host.view(instance) };
       },
       install: async ({ what, as, options }) => this.changed(await admin.install(what, as, options)),
+      upgrade: async (input) => this.changed(await admin.upgrade(input.name, input.source)),
       configure: async (input) => this.changed(await admin.configure(input.name, input.options)),
       enable: async (input) => this.changed(await admin.enable(input.name)),
       disable: async (input) => this.changed(await admin.disable(input.name)),

@@ -3,6 +3,7 @@
 import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import { Programs } from "../host/processes/programs.ts";
+import type { BuiltInPlugin } from "../plugins/built-in/index.ts";
 import type { PluginMember, PluginSignal, RpcAccess, StartCause } from "../plugins/plugin.ts";
 import type { PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
@@ -12,10 +13,11 @@ import { AgentServices } from "./agent-services.ts";
 import { type HostedAgent, toPluginMember } from "./hosted-agent.ts";
 import { builtInConfig, describeOrigin, type InstanceConfig } from "./instance-config.ts";
 import type { InstanceFiles } from "./instance-files.ts";
+import { readVersion } from "./package-records.ts";
 import { PluginInstance } from "./plugin-instance.ts";
 import type { PluginServices } from "./plugin-services.ts";
 import { PluginSession, type SessionListener } from "./plugin-session.ts";
-import { sourceOf } from "./sources.ts";
+import { placeOf, sourceOf } from "./sources.ts";
 import type { SpawnThread } from "./worker-thread.ts";
 
 export interface PluginHostOptions {
@@ -27,7 +29,7 @@ export interface PluginHostOptions {
   readonly timers: TimerSource;
   readonly logger: Logger;
   /** The built-in plugins by name. */
-  readonly builtIn: Readonly<Record<string, { readonly description: string; readonly startsOnDemand?: true }>>;
+  readonly builtIn: Readonly<Record<string, Omit<BuiltInPlugin, "load">>>;
   /** The plugin directory. Without it, the agent forgets its plugins when it exits. */
   readonly files: InstanceFiles | undefined;
 }
@@ -55,6 +57,7 @@ export class PluginHost {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
       createSession: (current, listener, cause) => this.createSession(current, listener, cause),
+      readVersion: (current) => this.versionOf(current),
       changed: () => this.review(),
       removeServices: () => void this.options.services.set(config.name, []),
       announceBalancer: (balancer) => this.options.agent.announceBalancer(config.name, balancer),
@@ -123,6 +126,8 @@ export class PluginHost {
 
   view(instance: PluginInstance): PluginInstanceView {
     const { name, config, state, status, kept, problem, fileProblem, restarts, automatic } = instance;
+    const consumer = this.consumerOf(instance);
+    const version = instance.session ? instance.version : this.versionOf(config);
     return {
       instance: name,
       plugin: config.plugin,
@@ -133,7 +138,22 @@ export class PluginHost {
       restarts,
       startedFor: automatic ? this.dependantsOf(instance).map((dependant) => dependant.name) : [],
       from: describeOrigin(config.origin),
+      ...(version && { version }),
+      ...(consumer && { consumer }),
     };
+  }
+
+  private versionOf(config: InstanceConfig): string | undefined {
+    return config.origin.kind === "built-in"
+      ? undefined
+      : readVersion(placeOf(config.origin, this.options.files?.packagesFolder(config.name)));
+  }
+
+  /** Until a plugin is loaded, the balancer that it has announced before shows its declaration. */
+  private consumerOf({ balancer, config, description }: PluginInstance): PluginInstanceView["consumer"] {
+    if (description?.balancer) return "balancer";
+    if (config.origin.kind === "built-in") return this.options.builtIn[config.plugin]?.consumer;
+    return balancer && "balancer";
   }
 
   private receiveEvent(event: SerfEvent): void {

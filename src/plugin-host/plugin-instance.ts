@@ -25,6 +25,7 @@ export interface InstanceDeps {
   readonly timers: TimerSource;
   /** Starts a thread for the plugin instance. Throws if there is no such plugin or the agent is stopping. */
   createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession;
+  readVersion(config: InstanceConfig): string | undefined;
   /** Called after each change of state. */
   changed(): void;
   removeServices(): void;
@@ -42,6 +43,8 @@ export class PluginInstance {
   state: PluginState = "disabled";
   /** The plugin's description, from the last session in which the plugin loaded. */
   description: PluginDescription | undefined;
+  /** The version of the code that the session has loaded. A folder can have newer code by now. */
+  version: string | undefined;
   status = "";
   /** The names of the failed members that the plugin keeps in its pools. */
   kept: readonly string[] = [];
@@ -50,6 +53,8 @@ export class PluginInstance {
   isServing = true;
   /** The last configuration with which the plugin's load balancer served its pools. It survives agent restarts. */
   served: InstanceConfig | undefined;
+  /** The balancer that this node announces for the plugin instance. */
+  balancer: AnnouncedBalancer | undefined;
   problem = "";
   restarts = 0;
   /** Why the plugin is being started. Retries keep the same cause until a start succeeds. */
@@ -68,7 +73,6 @@ export class PluginInstance {
 
   private readonly deps: InstanceDeps;
   private wanted = false;
-  private balancer: AnnouncedBalancer | undefined;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private runningSinceMs: number | undefined;
   private cancelRetry: (() => void) | undefined;
@@ -111,6 +115,7 @@ export class PluginInstance {
     this.kept = [];
     this.isServing = true;
     this.problem = "";
+    this.version = this.deps.readVersion(this.config);
     this.enter("loading");
     try {
       this.session = this.deps.createSession(this.config, this.createListener(), cause);
@@ -199,6 +204,9 @@ export class PluginInstance {
       },
       started: () => {
         this.cause = "restart";
+        // An upgrade can end a plugin's role as a balancer.
+        if (this.config.origin.kind !== "built-in" && !this.description?.balancer && this.balancer)
+          this.announceBalancer(undefined);
         this.isOnStandby = false;
         this.runningSinceMs = this.deps.timers.nowMs();
         this.enter("running");

@@ -23,6 +23,10 @@ export interface PluginInstanceView {
   readonly startedFor: readonly string[];
   /** The folder or package of the plugin. Empty for a built-in plugin. */
   readonly from: string;
+  /** The version of the plugin's package. Absent for a built-in plugin, and if no package.json gives one. */
+  readonly version?: string;
+  /** @internal How drains ask the plugin. Absent if it sends no requests to instances. */
+  readonly consumer?: "balancer" | "dns" | "template";
 }
 
 /** One option, as in `serf plugin info`. */
@@ -39,6 +43,8 @@ export interface PluginOptionView {
 export interface PluginInfo {
   readonly plugin: string;
   readonly description: string;
+  /** Present if the plugin declares that it controls a load balancer. */
+  readonly balancer?: true;
   readonly buildsOn: readonly string[];
   readonly actions: Readonly<Record<string, { readonly usage: string; readonly doc: string }>>;
   readonly options: readonly PluginOptionView[];
@@ -79,6 +85,11 @@ export interface PluginActions {
   readonly install: {
     /** `what` is the name of a built-in plugin, an absolute path or a package. */
     readonly input: { readonly what: string; readonly as: string; readonly options: Texts };
+    readonly output: PluginChange;
+  };
+  readonly upgrade: {
+    /** `source` is a package, the absolute path of a tarball, or "" for the latest version in the registry. */
+    readonly input: { readonly name: string; readonly source: string };
     readonly output: PluginChange;
   };
   readonly configure: {

@@ -127,7 +127,7 @@ test.each([
 test("a disabled plugin counts while its balancer runs, unless another plugin has that address", async () => {
   const web = await WebServer.start("balancer");
   onTestFinished(() => web.close());
-  const view = { instance: "haproxy", plugin: "haproxy", from: "", startedFor: [], state: "disabled" };
+  const view = { instance: "haproxy", consumer: "balancer", startedFor: [], state: "disabled" };
   const statesWith = async (port: number, stateOfOther?: string) => {
     const views = [view, ...(stateOfOther ? [{ ...view, instance: "other", state: stateOfOther }] : [])];
     const balancers = new Map(views.map(({ instance }) => [instance, { frontend: `:${port}`, services: [] }]));

@@ -11,6 +11,7 @@ import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
 import {
   type Consumer,
   dnsProblem,
+  isConsumer,
   type PluginRoutes,
   type RouteQuestion,
   surveyWord,
@@ -19,9 +20,6 @@ import {
 import { isLocalAddress } from "../../services/instance-list.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
-
-const balancerPlugins = ["haproxy", "nginx"];
-const consumingPlugins = [...balancerPlugins, "dns", "template"];
 
 interface OwnBalancers {
   readonly self: Endpoint;
@@ -38,7 +36,7 @@ export async function findPluginConsumers(
   question: RouteQuestion,
 ) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
-  const all = listed?.plugins.filter(isConsumer) ?? [];
+  const all = listed?.plugins.filter(isAsked) ?? [];
   const running = all.flatMap(({ instance, state }) => (state === "disabled" || state === "failed" ? [] : instance));
   const own = { ...given, running };
   const consumers: PluginInstanceView[] = [];
@@ -48,7 +46,7 @@ export async function findPluginConsumers(
   const ask = async (one: PluginInstanceView): Promise<Consumer[]> => {
     const { staleFile, ...answer } = await askPlugin(plugins!, own, one, question);
     const { frontend = "" } = own.balancers.get(one.instance) ?? {};
-    const identity = { name: one.instance, isBalancer: balancerPlugins.includes(one.plugin) };
+    const identity = { name: one.instance, isBalancer: one.consumer === "balancer" };
     const consumer = { ...answer, ...identity, ...(isElsewhere(frontend) && { standbyAt: frontend }) };
     // A balancer's file may list other servers than the running balancer uses. A reload would bring those servers back,
     // so the file counts as a second consumer, like a template's file.
@@ -66,9 +64,8 @@ function isElsewhere(frontend: string): boolean {
 }
 
 /** Whether a plugin instance is a consumer. A `template` that a balancer starts is not, because it writes no file. */
-function isConsumer({ from, plugin, startedFor }: PluginInstanceView): boolean {
-  const isBuiltInConsumer = from === "" && consumingPlugins.includes(plugin);
-  return isBuiltInConsumer && startedFor.length === 0;
+function isAsked({ consumer, startedFor }: PluginInstanceView): boolean {
+  return consumer !== undefined && startedFor.length === 0;
 }
 
 /** Whether a stopped plugin's balancer may still accept clients. False if a running plugin uses the same frontend. */
@@ -104,9 +101,9 @@ async function askPlugin(
 ): Promise<PluginRoutes> {
   const { instance: name } = view;
   const without = (state: Consumer["state"], problem: string) => ({ state, problem: cut(problem), routes: [] });
-  if (view.plugin === "dns") return without("blind", dnsProblem);
+  if (view.consumer === "dns") return without("blind", dnsProblem);
   const announced = own.balancers.get(name);
-  const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
+  const isRelated = announced ? mayHaveService(announced, question.services) : view.consumer === "balancer";
   if (view.state === "disabled" && announced && (await seemsUnused(own, announced)))
     return without("blind", `${problemTexts.disabled}, and no program has the ports of its files`);
   if (view.state === "disabled")
@@ -123,7 +120,10 @@ async function askPlugin(
   const limit = AbortSignal.timeout(consumerAnswerMsMax);
   try {
     const { result } = (await untilAborted(limit, call)) as { result: { json: PluginRoutes } };
-    return { ...result.json, problem: cut(result.json.problem) };
+    const answer = { ...result.json, problem: cut(result.json.problem) };
+    // One invalid answer would make other members discard the answers of all consumers on this node.
+    if (!isConsumer({ ...answer, name })) throw new Error("its answer is invalid");
+    return answer;
   } catch (error) {
     return without(isRelated ? "silent" : "blind", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));
   }

@@ -83,6 +83,16 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
       return changeReport("Installed", change);
     },
   },
+  upgrade: {
+    usage: "NAME [PACKAGE]",
+    wordsMin: 1,
+    wordsMax: 2,
+    run: async (client, { words: [name = "", source = ""] }, terminal) => {
+      terminal.printError(`Upgrading ${name} ...`);
+      const change = await client.plugin("upgrade", { name, source: asPath(source) });
+      return changeReport(`Now at version ${change.instance?.version ?? "unknown"}`, change);
+    },
+  },
   configure: {
     usage: "NAME KEY=VALUE ...",
     wordsMin: 2,
@@ -119,14 +129,14 @@ export const pluginCommand = defineCommand({
   synopsis: "Manage the plugins of an agent",
   description: [
     "Install, configure and inspect the plugins of a running agent.",
-    "list: show all instances with their state.\nsearch [WORD]: list the built-in plugins, and with -npm also those in the npm registry.\ninfo NAME: explain a plugin and its options.\ninstall NAME|FOLDER|PACKAGE [-as INSTANCE] [KEY=VALUE ...]: install and start a built-in plugin, or one from a folder or from npm.\nconfigure NAME KEY=VALUE ...: change options. KEY= restores the default. Repeat a key to set a list. In a list of objects with names, KEY.NAME='{...}' adds or changes one, and KEY.NAME= removes it.\nenable NAME, disable NAME, remove NAME: change an instance, unless another plugin needs it.\nlogs NAME [-follow]: show the log of an instance.\nNAME ACTION [WORD ...]: run an action of the plugin. `serf plugin info NAME` lists them.",
+    "list: show all instances with their state.\nsearch [WORD]: list the built-in plugins, and with -npm also those in the npm registry.\ninfo NAME: explain a plugin and its options.\ninstall NAME|FOLDER|PACKAGE [-as INSTANCE] [KEY=VALUE ...]: install and start a built-in plugin, or one from a folder or from npm.\nupgrade NAME [PACKAGE]: change to a newer or older package, and keep options and data. Without PACKAGE, use the latest version in the registry that it came from.\nconfigure NAME KEY=VALUE ...: change options. KEY= restores the default. Repeat a key to set a list. In a list of objects with names, KEY.NAME='{...}' adds or changes one, and KEY.NAME= removes it.\nenable NAME, disable NAME, remove NAME: change an instance, unless another plugin needs it.\nlogs NAME [-follow]: show the log of an instance.\nNAME ACTION [WORD ...]: run an action of the plugin. `serf plugin info NAME` lists them.",
     "Changes take effect at once, and the agent keeps them for its next start. It checks each change first. If the check fails, the plugin keeps its old options. Put -- before words that begin with a dash.",
   ],
   example: "plugin install haproxy -as web bind=:8080 tag=role=web",
   options,
   argument: Object.keys(subcommands),
   secondArgument: {
-    ...{ install: "plugins", info: "plugins", configure: "instances", call: "instances" },
+    ...{ install: "plugins", info: "plugins", upgrade: "instances", configure: "instances", call: "instances" },
     ...{ enable: "instances", disable: "instances", remove: "instances", logs: "instances" },
   },
   run: runPlugin,
@@ -200,7 +210,7 @@ function notKnown(name: string): string {
 
 /** Resolves a relative path here, because the agent has another working directory. */
 function asPath(what: string): string {
-  return /^\.{0,2}[/\\]/.test(what) || what === "." || what === ".." ? resolve(what) : what;
+  return /^\.{0,2}[/\\]|^[^:]+\.(tgz|tar\.gz)$/.test(what) || what === "." || what === ".." ? resolve(what) : what;
 }
 
 function readTexts(words: readonly string[]): [key: string, text: string][] {
@@ -254,6 +264,10 @@ function explained(error: unknown, instance: string | undefined): unknown {
   const isMissing = instance !== undefined && /^No plugin instance named .* shows all instances$/.test(error.message);
   if (isMissing && nearestWord(instance, Object.keys(subcommands)) !== undefined)
     return new SerfError("PLUGIN_UNKNOWN", notKnown(instance), { cause: error });
+  if (error.message === 'Unknown plugin action "upgrade"')
+    return new SerfError("NOT_SUPPORTED", "This agent cannot upgrade plugins. It needs serf-ts 0.9.0", {
+      cause: error,
+    });
   if (error.message !== "Unsupported command") return error;
   return new SerfError("NOT_SUPPORTED", "This agent has no plugins, because it is not a serf-ts agent", {
     cause: error,

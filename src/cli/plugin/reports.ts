@@ -39,7 +39,7 @@ export function describeInstance({ instance, state, status, problem }: PluginIns
 }
 
 /** Converts a plugin instance for JSON output, which has its keys in snake_case. */
-export function instanceJson({ startedFor, ...view }: PluginInstanceView) {
+export function instanceJson({ consumer: _, startedFor, ...view }: PluginInstanceView) {
   return { ...view, started_for: startedFor };
 }
 
@@ -78,7 +78,11 @@ function infoText(info: PluginInfo): string {
   const { plugin, description, buildsOn, options, instance } = info;
   const parts = [`${plugin}: ${description}`];
   if (instance === undefined) parts.push(`Not installed. To install it, run "serf plugin install ${plugin}".`);
-  else parts.push(`${describeInstance(instance)}${instance.from === "" ? "" : `\nFrom: ${instance.from}`}`);
+  else {
+    const { from, version } = instance;
+    const lines = [describeInstance(instance), from && `From: ${from}`, version && `Version: ${version}`];
+    parts.push(lines.filter(Boolean).join("\n"));
+  }
   if (buildsOn.length > 0) parts.push(`Needs: ${buildsOn.join(", ")}`);
   parts.push(...actionTexts(info));
   parts.push(

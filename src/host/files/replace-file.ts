@@ -3,7 +3,7 @@
  * is synced and renamed, and then its directory is synced. A symbolic link stays, and its target is replaced.
  */
 
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, cpSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { describeFileFailure } from "./file-failure.ts";
@@ -75,6 +75,23 @@ export function writeFileWhole(path: string, text: string, mode: number): string
   } catch (error) {
     return describeFileFailure(error);
   }
+}
+
+/**
+ * Renames a folder. In a container, a folder from the image cannot be renamed, so it is copied. Even then, `to` appears
+ * only when it is complete. Throws errors of the system.
+ */
+export function moveFolder(from: string, to: string): void {
+  try {
+    renameSync(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+    rmSync(`${to}.tmp`, { recursive: true, force: true });
+    cpSync(from, `${to}.tmp`, { recursive: true, verbatimSymlinks: true });
+    renameSync(`${to}.tmp`, to);
+    rmSync(from, { recursive: true });
+  }
+  syncDirectory(dirname(to));
 }
 
 /** Does nothing if the file does not exist. Throws errors of the system. */

@@ -1,0 +1,74 @@
+/** Reads and prepares what npm records in the folder of packages. */
+
+import { createHash } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { version } from "../base/version.ts";
+import { readJsonFile } from "../host/files/json-file.ts";
+
+/** The entry of a package in npm's lock file. */
+interface Locked {
+  /** The address of the download. npm can be set to omit it. */
+  readonly resolved?: string;
+  readonly integrity?: string;
+}
+
+interface Manifest {
+  readonly version?: unknown;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly overrides?: object;
+  readonly packages?: Readonly<Record<string, Locked>>;
+}
+
+/**
+ * Makes npm resolve every dependency on serf-ts to a package without modules. Imports of it then fail, and the plugin's
+ * thread supplies the agent's own modules.
+ */
+export function provideSerf(folder: string): void {
+  const write = (path: string, json: object) => writeFileSync(join(folder, path), `${JSON.stringify(json, null, 2)}\n`);
+  const manifest = readManifest(folder);
+  mkdirSync(join(folder, "serf-ts"), { recursive: true });
+  write("serf-ts/package.json", { name: "serf-ts", version, exports: {} });
+  write("package.json", {
+    ...manifest,
+    dependencies: { ...manifest.dependencies, "serf-ts": "file:serf-ts" },
+    overrides: { ...manifest.overrides, "serf-ts": "$serf-ts" },
+  });
+}
+
+/** Finds the package that npm has installed from a tarball. package.json lists such a package as "file:…". */
+export function findByTarball(folder: string, tarball: string): string | undefined {
+  const named = Object.entries(readManifest(folder).dependencies ?? {}).flatMap(([name, from]) =>
+    from.startsWith("file:") && from.endsWith(basename(tarball)) ? name : [],
+  );
+  if (named.length <= 1) return named[0];
+  const integrity = `sha512-${createHash("sha512").update(readFileSync(tarball)).digest("base64")}`;
+  return named.find((name) => readLocked(folder, name).integrity === integrity);
+}
+
+/** Whether package.json has a range of versions for the package. Paths, URLs and aliases have a colon or a slash. */
+export function isFromRegistry(folder: string, name: string): boolean {
+  const from = readManifest(folder).dependencies?.[name];
+  return typeof from === "string" && /^[\^~=]?\d[^:/\\]*$/.test(from) && !/\.t(ar\.)?gz$/.test(from);
+}
+
+/** Reads the lock file in node_modules, which npm writes even if package-lock.json is turned off. */
+export function readLocked(folder: string, name: string): Locked {
+  return readManifest(folder, "node_modules/.package-lock.json").packages?.[`node_modules/${name}`] ?? {};
+}
+
+/** Returns the version in the package.json of a folder, if there is one. */
+export function readVersion(folder: string): string | undefined {
+  const { version: found } = readManifest(folder);
+  return typeof found === "string" && /^[\w.+-]{1,256}$/.test(found) ? found : undefined;
+}
+
+/** Returns an empty object if the file is missing or invalid. */
+function readManifest(folder: string, name = "package.json"): Manifest {
+  try {
+    const json = readJsonFile(join(folder, name));
+    return "value" in json ? Object(json.value) : {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,164 @@
+/** Installs, upgrades and removes the npm packages of plugins. A change that fails leaves the previous code running. */
+
+import { isAbsolute } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { messageOf, SerfError } from "../base/errors.ts";
+import { type Inspection, inspectConfig } from "./inspect-plugin.ts";
+import { describeOrigin, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
+import { readPackage, removePackage } from "./npm.ts";
+import { PackageChange } from "./package-change.ts";
+import { isFromRegistry, readLocked } from "./package-records.ts";
+import type { PluginHost } from "./plugin-host.ts";
+import type { PluginInstance } from "./plugin-instance.ts";
+import { restartInstances } from "./restart-instances.ts";
+
+/** A package that npm has installed beside the packages in use. */
+export interface PreparedPackage {
+  readonly origin: Extract<InstanceOrigin, { kind: "package" }>;
+  /** The folder of packages that has the new code. */
+  readonly folder: string;
+  /**
+   * Puts the new code in place, restarts the plugin instances that it changes and those in `configs`, and calls
+   * `confirm`. Takes all that back if a step fails.
+   */
+  activate(confirm: () => void | Promise<void>, configs?: ReadonlyMap<PluginInstance, InstanceConfig>): Promise<void>;
+}
+
+type CheckBases = (config: InstanceConfig, description: Inspection["description"]) => Promise<void>;
+
+export class PluginPackages {
+  private readonly host: PluginHost;
+  private readonly checkBases: CheckBases;
+
+  constructor(host: PluginHost, checkBases: CheckBases) {
+    this.host = host;
+    this.checkBases = checkBases;
+  }
+
+  /** Takes back the changes that the agent's last run has not completed. */
+  recover(): void {
+    const { files, logger } = this.host.options;
+    for (const folder of files?.allPackagesFolders ?? []) {
+      try {
+        if (new PackageChange(folder).undo())
+          logger.log("WARN", `plugins: took back an unfinished change of ${folder}`);
+      } catch (error) {
+        logger.log("ERR", `plugins: cannot take back an unfinished change of ${folder}: ${messageOf(error)}`);
+      }
+    }
+  }
+
+  /** Installs a package for `use`, which can activate it. `owner` is the plugin instance that gets it, if that exists. */
+  async prepare<T>(spec: string, owner: string | undefined, use: (prepared: PreparedPackage) => Promise<T>) {
+    const folder = this.folderOf(owner);
+    const change = new PackageChange(folder);
+    this.host.options.logger.log("INFO", `plugins: installing the package ${spec}`);
+    try {
+      const origin = { kind: "package", package: await change.prepare(spec) } as const;
+      const activate: PreparedPackage["activate"] = (confirm, configs = new Map()) => {
+        const [before, now] = [folder, change.next].map((one) => readLocked(one, origin.package).integrity);
+        const isSame = before !== undefined && before === now;
+        const users = isSame ? [] : this.usersOf(origin.package, folder);
+        return this.activate(change, new Map([...users.map((one) => [one, one.config] as const), ...configs]), confirm);
+      };
+      return await use({ origin, folder: change.next, activate });
+    } finally {
+      await change.cleanUp();
+    }
+  }
+
+  /** Changes a plugin instance, and all others of the same package, to the package `source`. */
+  async upgrade(
+    instance: PluginInstance,
+    before: InstanceConfig,
+    source: string,
+    save: (config: InstanceConfig) => void,
+  ): Promise<void> {
+    const { name } = instance;
+    const spec = this.chooseSpec(before, source);
+    const folder = this.folderOf(name);
+    try {
+      await this.prepare(spec, name, async ({ activate, folder: next, origin }) => {
+        if (source === "") checkSameRegistry(origin.package, folder, next);
+        const config = { ...before, origin };
+        await activate(
+          () => (isDeepStrictEqual(config, before) ? undefined : save(config)),
+          new Map([[instance, config]]),
+        );
+      });
+    } catch (error) {
+      const problem = `Cannot upgrade ${name}: ${messageOf(error)}. It keeps its previous code`;
+      throw new SerfError(error instanceof SerfError ? error.code : "PLUGIN_FAILED", problem, { cause: error });
+    }
+    await this.removeUnused(before.origin, folder);
+  }
+
+  /** Removes a package that no plugin instance has any more. Only logs a failure. */
+  async removeUnused(origin: InstanceOrigin, folder: string | undefined): Promise<void> {
+    if (origin.kind !== "package" || folder === undefined || this.usersOf(origin.package, folder).length > 0) return;
+    try {
+      await removePackage(origin.package, folder);
+    } catch (error) {
+      this.host.options.logger.log("WARN", `plugins: the package ${origin.package} stays: ${messageOf(error)}`);
+    }
+  }
+
+  private chooseSpec({ name, origin }: InstanceConfig, source: string): string {
+    const refuse = (problem: string) => new SerfError("PLUGIN_INVALID", `Cannot upgrade ${name}: ${problem}`);
+    if (origin.kind === "built-in") throw refuse("it is built in. Upgrade serf-ts instead");
+    const spec = readPackage(source);
+    // Without a version, npm would keep the installed package.
+    if (spec !== undefined) return isAbsolute(spec) || spec.lastIndexOf("@") > 0 ? spec : `${spec}@latest`;
+    if (source !== "")
+      throw refuse(`"${source}" is not a package. Give a file from "npm pack", or a name such as npm:NAME@1.2.0`);
+    if (origin.kind === "package" && isFromRegistry(this.folderOf(name), origin.package))
+      return `${origin.package}@latest`;
+    const example = `serf plugin upgrade ${name} ./FILE.tgz`;
+    throw refuse(`${describeOrigin(origin)} is not known to come from a registry. Name the new package: ${example}`);
+  }
+
+  private async activate(
+    change: PackageChange,
+    configs: ReadonlyMap<PluginInstance, InstanceConfig>,
+    confirm: () => void | Promise<void>,
+  ): Promise<void> {
+    for (const config of configs.values()) {
+      const { description } = await inspectConfig(this.host.options, config, { packagesFolder: change.next });
+      if (description.name !== config.plugin)
+        throw new SerfError("PLUGIN_INVALID", `the package has the plugin ${description.name}, not ${config.plugin}`);
+      await this.checkBases(config, description);
+    }
+    await restartInstances(this.host, {
+      configs,
+      apply: () => change.apply(),
+      confirm: async () => {
+        await confirm();
+        change.confirm();
+      },
+      undo: () => void change.undo(),
+    });
+  }
+
+  private usersOf(name: string, folder: string): PluginInstance[] {
+    return [...this.host.instances.values()].filter(
+      ({ config: { origin }, name: instance }) =>
+        origin.kind === "package" && origin.package === name && this.folderOf(instance) === folder,
+    );
+  }
+
+  private folderOf(instance: string | undefined): string {
+    const { files } = this.host.options;
+    if (files !== undefined) return files.packagesFolder(instance);
+    throw new SerfError("PLUGIN_FAILED", "This agent has no directory for packages. Start it with -plugin-dir");
+  }
+}
+
+/** npm's settings may have changed since the installation. Another registry can have a stranger's package of that name. */
+function checkSameRegistry(name: string, folder: string, next: string): void {
+  const [before, now] = [folder, next].map(
+    (one) => /^https?:\/\/(?:[^/@]*@)?([^/]+)/.exec(readLocked(one, name).resolved ?? "")?.[1],
+  );
+  if (before === undefined || before === now) return;
+  const problem = `it came from ${before}, but npm now uses ${now ?? "another registry"}. If that is right, add npm:${name}`;
+  throw new SerfError("PLUGIN_INVALID", problem);
+}

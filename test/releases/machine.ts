@@ -70,6 +70,11 @@ export class Machine implements Witness {
     return command.stdout;
   }
 
+  /** Starts a command of the installed build. */
+  launch(name: string, ...words: readonly string[]): RunningProcess {
+    return this.spawn([name, this.rpcFlag, ...words]);
+  }
+
   /** Runs a command of the build in `folder`, which may fail. */
   async attempt(folder: string, name: string, ...words: readonly string[]): Promise<string> {
     const command = this.spawn([name, this.rpcFlag, ...words], join(folder, "dist/serf.cjs"));

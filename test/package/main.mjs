@@ -25,7 +25,7 @@ const folder = mkdtempSync(join(tmpdir(), "serf-ts-package-"));
 const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] };
 
 const expectedFiles =
-  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|examples\/([\w-]+\/)?README\.md|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
+  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|Dockerfile|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
 
 /** A sample program that uses each entry point as its documentation shows. */
 const sampleProgram = `
@@ -123,14 +123,16 @@ try {
 
 function checkFiles(files) {
   const paths = files.map((file) => file.path);
-  const strays = paths.filter((path) => !expectedFiles.test(path) || path.includes(".test."));
+  const isSource = (path) => /^(examples|deploy)\/(?!.*\b(node_modules|dist)\/)/.test(path);
+  const strays = paths.filter((path) => !isSource(path) && (!expectedFiles.test(path) || path.includes(".test.")));
   if (strays.length > 0) throw new Error(`files that do not belong in the package: ${strays.join(", ")}`);
 
-  const places = new Set(paths.flatMap((path) => [path, dirname(path)]));
-  for (const page of ["README.md", "CHANGELOG.md"]) {
+  const has = (place) => paths.some((path) => path === place || path.startsWith(join(place, "/")));
+  // The pages for contributors are about the clone.
+  for (const page of paths.filter((path) => path.endsWith(".md") && !path.startsWith("docs/dev/"))) {
     const text = readFileSync(join(root, page), "utf8").replace(/^```.*?^```/gms, "");
     const targets = [...text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)].map(([, target]) => target);
-    const dead = targets.filter((target) => !/^[a-z]+:/.test(target) && !places.has(join(target)));
+    const dead = targets.filter((target) => !/^[a-z]+:/.test(target) && !has(join(dirname(page), target)));
     if (dead.length > 0) throw new Error(`${page} links to what the package does not have: ${dead.join(", ")}`);
   }
 }

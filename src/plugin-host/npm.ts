@@ -1,7 +1,9 @@
 /** Installs plugins from the package registry with the npm command that comes with Node. */
 
-import { isAbsolute } from "node:path";
+import { accessSync, constants, lstatSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
+import { explainFileFailure } from "../host/files/file-failure.ts";
 import { Programs } from "../host/processes/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
@@ -36,12 +38,26 @@ function isTarball(text: string): boolean {
  * PLUGIN_FAILED and npm's own message, for instance if there is no such package or no network.
  */
 export async function installPackage(spec: string, folder: string): Promise<string> {
+  if (isTarball(spec)) checkReadable(spec);
+  const install = ["install", "--prefix", folder, "--omit=dev", "--ignore-scripts"];
+  // npm crashes if one run replaces both a package and the real serf-ts that is its peer.
+  const hasRealSerf = lstatSync(join(folder, "node_modules/serf-ts"), { throwIfNoEntry: false })?.isDirectory();
   provideSerf(folder);
-  await npm(["install", "--prefix", folder, "--omit=dev", "--ignore-scripts", "--", spec], installTimeoutMs);
+  if (hasRealSerf) await npm(install, installTimeoutMs);
+  await npm([...install, "--", spec], installTimeoutMs);
   const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
   if (name === undefined)
     throw new SerfError("PLUGIN_FAILED", `npm installed ${spec}, but its package name is unknown`);
   return name;
+}
+
+function checkReadable(path: string): void {
+  try {
+    accessSync(path, constants.R_OK);
+  } catch (error) {
+    const problem = explainFileFailure("read", path, error as NodeJS.ErrnoException);
+    throw new SerfError("PLUGIN_FAILED", `${problem}. The agent's user must be able to read it`, { cause: error });
+  }
 }
 
 /** Removes a package, if it is installed. Rejects as `installPackage` does. */

@@ -6,7 +6,7 @@ import { suggestWord } from "../base/text/nearest-word.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
 import { type Inspection, type InspectOptions, inspectConfig } from "./inspect-plugin.ts";
-import { builtInConfig, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
+import { builtInConfig, describeOrigin, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
 import { readPackage } from "./npm.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
@@ -360,6 +360,9 @@ export class PluginAdmin {
   }
 
   private unknownPlugin(name: string): SerfError {
+    const origin = this.host.instances.get(name)?.config.origin;
+    const from = origin && describeOrigin(origin);
+    if (from) return new SerfError("PLUGIN_UNKNOWN", `No plugin named "${name}". That instance is from ${from}`);
     const advice = suggestWord(
       name,
       [...this.host.instances.keys(), ...Object.keys(this.host.options.builtIn)],

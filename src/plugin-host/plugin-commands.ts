@@ -23,7 +23,7 @@ const text = v.pipe(v.string(), v.maxLength(4096));
 const name = v.object({ name: text });
 const texts = v.array(v.tuple([text, v.pipe(v.string(), v.maxLength(256 * 1024))]));
 
-const inputs: { readonly [A in PluginActionName]: v.GenericSchema<unknown, PluginActionInput<A>> } = {
+const inputs: { readonly [A in PluginActionName]-?: v.GenericSchema<unknown, PluginActionInput<A>> } = {
   list: v.object({}),
   search: v.object({ word: text, npm: v.boolean() }),
   info: name,
@@ -40,12 +40,14 @@ const inputs: { readonly [A in PluginActionName]: v.GenericSchema<unknown, Plugi
 const notSaved =
   "This agent forgets its plugins when it restarts. To keep them, start it with -plugin-dir or -config-dir";
 
+const balancerStays = "If its load balancer still runs, stop it. It keeps its servers, and deploys do not wait for it";
+
 export class PluginCommands {
   private readonly host: PluginHost;
   private readonly admin: PluginAdmin;
   private readonly access: PluginAccess;
   private readonly performers: {
-    readonly [A in PluginActionName]: (
+    readonly [A in PluginActionName]-?: (
       input: PluginActionInput<A>,
       caller: PluginCaller | undefined,
     ) => Promise<PluginActionOutput<A>>;
@@ -71,8 +73,10 @@ export class PluginCommands {
       enable: async (input) => this.changed(await admin.enable(input.name)),
       disable: async (input) => this.changed(await admin.disable(input.name)),
       remove: async (input) => {
+        const { balancer, config } = admin.find(input.name);
         await admin.remove(input.name);
-        return this.changed(undefined);
+        const change = this.changed(undefined);
+        return balancer && config.origin.kind !== "built-in" ? { ...change, notice: balancerStays } : change;
       },
       call: async (input) => ({ result: await this.call(input) }),
       logs: async (input) => ({ lines: admin.find(input.name).logs.lines() }),

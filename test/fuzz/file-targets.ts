@@ -32,6 +32,7 @@ import {
 } from "../../src/plugins/built-in/nginx/config-text.ts";
 import { readHttpSection } from "../../src/plugins/built-in/nginx/http-section.ts";
 import { readRetryAfter } from "../../src/plugins/built-in/webhook/post.ts";
+import { describeWithPlace } from "../../src/plugins/thread/error-place.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
 import { servicesOf } from "../../src/services/instances.ts";
@@ -134,6 +135,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: ["fe80::1%2       STREAM shop.example\n192.0.2.1       DGRAM  \n"].map(utf8Encode),
     decode: (input) => parseAhosts(utf8Decode(input)),
     isRefusal: (result) => (result as readonly object[]).length === 0,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  "error-place": {
+    ...shortText,
+    seeds: ["file:///a%20b.mjs:3\nconst = 1\n    at async start (/srv/a.js:2:6)\n    at C:\\a.js:1:1"].map(utf8Encode),
+    decode: (input) => describeWithPlace(Object.assign(new Error(""), { stack: utf8Decode(input) })),
+    isRefusal: (result) => !String(result).includes("(at "),
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   sites: {

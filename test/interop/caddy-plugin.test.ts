@@ -94,5 +94,6 @@ describe.skipIf(requirePeer("caddy") === undefined)("a plugin that declares a ba
     await askAgent(lb, "plugin", "disable", "caddy");
     await restart("disabled");
     await expect.poll(askLb).toMatchObject([{ ...known, problem: expect.stringContaining("the plugin is disabled") }]);
+    expect((await askAgent(lb, "plugin", "remove", "caddy")).stdout).toContain("deploys do not wait for it");
   });
 });

@@ -1,7 +1,9 @@
 /** Plugins from npm packages, with the real npm and a registry on loopback. */
 
+import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import type { Agent } from "../support/agents/agent.ts";
 import { pack, packPool, startRegistry } from "../support/agents/plugin-package.ts";
@@ -63,6 +65,18 @@ describe("serf plugin upgrade", () => {
     await crash();
     await cutOff;
     await expect.poll(statuses).toEqual(previous);
+  });
+
+  test("a package for which npm has installed a real serf-ts is upgraded", async () => {
+    const { crash, folder, plugin, registry } = await setUp();
+    registry.publish(await pack(sandbox, { name: "serf-ts", version: "0.8.0", exports: {} }, {}));
+    registry.publish(await pack(sandbox, { name: "plain", version: "1.0.0" }, {}));
+    const needs = { dependencies: { plain: "1" }, peerDependencies: { "serf-ts": ">=0.8.0" } };
+    const words = ["install", "--no-audit", `--prefix=${folder}/packages`, await packPool(sandbox, "1.0.0", "", needs)];
+    await promisify(execFile)("npm", words, { env: { ...process.env, ...registry.env } });
+    writeFileSync(join(folder, "pool.json"), JSON.stringify({ plugin: "pool", package: "serf-ts-plugin-pool" }));
+    await crash();
+    expect(await plugin("upgrade", "pool", await packPool(sandbox, "2.0.0", "", needs))).toMatch(/^0 Now at version 2/);
   });
 
   test("without a source, only a package from the same registry is upgraded", async () => {

@@ -65,6 +65,7 @@ async function setUp(context: TestContext) {
 test("a removed instance gets no new request, and is reported until its last one has ended", async (context) => {
   const { bench, front, held, web } = await setUp(context);
   const server = { service: "shop", address: "127.0.0.1", port: web.port };
+  assert.deepEqual([bench.status, bench.problem], ["1 server in 1 pool", undefined]);
   const slow = ask(front, "/slow");
   await once(web.server, "request");
   assert.deepEqual(await bench.servers(), [{ ...server, takesRequests: true, inFlight: 1 }]);

@@ -61,7 +61,7 @@ export interface PluginContext<O = unknown> {
   readonly scheduler: PluginScheduler;
   readonly processes: PluginProcesses;
   /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
-  readonly pools?: PoolFunctions & {
+  readonly pools?: Partial<PoolFunctions> & {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
@@ -71,9 +71,9 @@ export interface PluginContext<O = unknown> {
      */
     readInstances(): Promise<void>;
     /** Returns members as `serf services` sees them, but only those that this node's pools see differently. */
-    describeMembers(): Promise<readonly PluginMember[]>;
+    describeMembers?(): Promise<readonly PluginMember[]>;
     /** Asks the consumers on the named members for their routes. */
-    askForRoutes(question: RouteQuestion, names: readonly string[]): Promise<readonly SurveyAnswer[]>;
+    askForRoutes?(question: RouteQuestion, names: readonly string[]): Promise<readonly SurveyAnswer[]>;
     /**
      * Reports the failed members that the plugin keeps in its pools, and their endpoints. Listings, `serf doctor` and
      * the metrics show them.

@@ -1,8 +1,9 @@
 /** Carries out `watchService` and `serveBalancer` for one running plugin. */
 
+import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Plugin, PluginBalancer, PluginEnding, RunningPlugin, WatchedService } from "../plugin.ts";
-import { type BalancerDeps, ServedBalancer } from "./served-balancer.ts";
+import { type BalancerDeps, type OfferedBalancer, ServedBalancer } from "./served-balancer.ts";
 import { readServiceName, ServicePools } from "./service-pools.ts";
 
 interface Deps extends Omit<BalancerDeps, "pools"> {
@@ -14,7 +15,7 @@ export class PluginPools {
   served: ServedBalancer | undefined;
   private readonly deps: Deps;
   private loading: Promise<ServicePools> | undefined;
-  private offered: { readonly balancer: PluginBalancer; readonly services: readonly string[] } | undefined;
+  private offered: OfferedBalancer | undefined;
   private resolveStarted: () => void = () => undefined;
   private readonly started = new Promise<void>((resolve) => {
     this.resolveStarted = resolve;
@@ -41,10 +42,10 @@ export class PluginPools {
     if (this.deps.plugin.balancer !== true) throw invalid("serveBalancer needs balancer: true in the declaration");
     if (this.offered !== undefined || this.hasStarted) throw invalid("call serveBalancer once, before start() returns");
     if (!Array.isArray(services) || services.length === 0) throw invalid("serveBalancer needs a list of services");
-    if (typeof listen !== "string") throw invalid('serveBalancer needs listen, such as ":8080"');
+    const frontend = readListen(listen);
     if (typeof update !== "function" || typeof servers !== "function")
       throw invalid("serveBalancer needs the functions update and servers");
-    this.offered = { balancer, services: [...new Set(services.map(readServiceName))] };
+    this.offered = { balancer, frontend, services: [...new Set(services.map(readServiceName))] };
   }
 
   /** Call it with the result of the plugin's `start`. Rejects if the balancer cannot be served. */
@@ -61,7 +62,7 @@ export class PluginPools {
     }
     if (answersItself) throw invalid("the agent answers the actions routes and reach of a balancer. Rename yours");
     const deps = { context, pools: await this.load(), scheduler, show };
-    this.served = new ServedBalancer(this.offered.balancer, this.offered.services, deps);
+    this.served = new ServedBalancer(this.offered, deps);
     await this.served.start();
   }
 
@@ -74,6 +75,17 @@ export class PluginPools {
     this.loading ??= ServicePools.load(this.deps.context);
     return this.loading;
   }
+}
+
+/** Returns ":PORT" for all addresses of the machine, or "IP:PORT". Throws PLUGIN_INVALID. */
+function readListen(listen: unknown): string {
+  const endpoint = parseEndpoint(
+    String(listen)
+      .replace(/^\*?:/, "0.0.0.0:")
+      .replace(/^localhost:/, "127.0.0.1:"),
+  );
+  if (!endpoint?.port) throw invalid(`listen must be :PORT or IP:PORT, is ${JSON.stringify(listen)}`);
+  return ["0.0.0.0", "::"].includes(endpoint.address) ? `:${endpoint.port}` : formatEndpoint(endpoint);
 }
 
 function invalid(problem: string): SerfError {

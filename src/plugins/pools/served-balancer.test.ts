@@ -13,7 +13,7 @@ const server = (number: number, more = {}) => ({
 });
 
 /** A balancer that has the servers of its last update, unless `overrides` says otherwise. */
-function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { balancer: true }) {
+function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { balancer: true }, closedPort = 0) {
   const proxy = { updates: [] as string[], servers: [] as unknown };
   const balancer: PluginBalancer = {
     services: ["Shop"],
@@ -32,7 +32,10 @@ function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { bal
       return {};
     },
   });
-  const bench = createPluginBench(plugin, { members: [web(1), web(2)], connect: () => "accepted" });
+  const bench = createPluginBench(plugin, {
+    members: [web(1), web(2)],
+    connect: (_, port) => (port === closedPort ? "refused" : "accepted"),
+  });
   onTestFinished(() => bench.stop());
   const ask = async (action: string, ...words: string[]) =>
     ((await bench.action(action, ...words)) as { json: PluginRoutes }).json;
@@ -141,10 +144,22 @@ test.each([
   expect(bench.problem).toContain(problem);
 });
 
+test.each([
+  [":8080", "10.0.0.1:8080"],
+  ["localhost:8080", "127.0.0.1:8080"],
+])("a running balancer whose port %s is closed is a problem", async (listen, endpoint) => {
+  const { bench } = setUp({ listen }, undefined, 8080);
+  await bench.start();
+  await bench.advance(10_000);
+  expect(bench.problem).toContain(`${endpoint} refuses connections`);
+});
+
 test("a mistake in the use of serveBalancer fails the start", async () => {
   await expect(setUp({}, {}).bench.start()).rejects.toThrow("needs balancer: true");
   await expect(setUp({ services: ["a b"] }).bench.start()).rejects.toThrow("not the name of a service");
-  await expect(setUp({ update: () => Promise.reject(new Error("no")) }).bench.start()).rejects.toThrow("failed: no");
+  await expect(setUp({ listen: "banana" }).bench.start()).rejects.toThrow("listen must be :PORT or IP:PORT");
+  const update = () => Promise.reject(new Error("fetch failed", { cause: new Error("refused") }));
+  await expect(setUp({ update }).bench.start()).rejects.toThrow("has failed: fetch failed: refused");
   const idle = definePlugin({ name: "idle", description: "", balancer: true, options: {}, start: () => ({}) });
   await expect(createPluginBench(idle).start()).rejects.toThrow("call serveBalancer");
 });

@@ -1,12 +1,13 @@
 /** Keeps the load balancer of another author's plugin up to date, and answers the questions of drains about it. */
 
+import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { plural } from "../../base/text/plural.ts";
 import { type PluginRoutes, surveyWord } from "../../services/consumers/routes.ts";
 import type { PoolsModel } from "../balancer/pools.ts";
 import type { RunningServer } from "../balancer/program.ts";
-import { announcementOf, asIfServing, endpointsIn, routesOf, routesReport, testRoutes } from "../balancer/routes.ts";
+import { asIfServing, endpointsIn, routesOf, routesReport, testRoutes } from "../balancer/routes.ts";
 import type { BalancerServer, PluginBalancer, PluginContext, PoolInstance, WatchedService } from "../plugin.ts";
 import type { Scheduler } from "../runtime/scheduler.ts";
 import { keyOf, readServerReport, toRunningServers } from "./server-report.ts";
@@ -19,7 +20,15 @@ const comparisonsPerUpdate = 15;
 /** Shorter than the agent's wait for an answer, so that the agent gets the cause. */
 const answerMsMax = 3_000;
 const stopMsMax = 2_000;
+const connectMsMax = 500;
 const stopped = "the load balancer does not run";
+
+export interface OfferedBalancer {
+  readonly balancer: PluginBalancer;
+  /** The checked forms of the balancer's `services` and `listen`. */
+  readonly services: readonly string[];
+  readonly frontend: string;
+}
 
 export interface BalancerDeps {
   readonly context: PluginContext;
@@ -36,6 +45,7 @@ export class ServedBalancer {
   };
   private readonly balancer: PluginBalancer;
   private readonly services: readonly string[];
+  private readonly frontend: string;
   private readonly deps: BalancerDeps;
   private watched: readonly WatchedService[] = [];
   /** Settles when the last call of the plugin has ended. */
@@ -52,10 +62,12 @@ export class ServedBalancer {
   private differences = 0;
   /** Whether the last report that had servers counted their requests. */
   private isCounting = false;
+  private isFrontendConfirmed = false;
 
-  constructor(balancer: PluginBalancer, services: readonly string[], deps: BalancerDeps) {
+  constructor({ balancer, frontend, services }: OfferedBalancer, deps: BalancerDeps) {
     this.balancer = balancer;
     this.services = services;
+    this.frontend = frontend;
     this.deps = deps;
   }
 
@@ -65,11 +77,12 @@ export class ServedBalancer {
     this.watched = await pools.watch(this.services);
     for (const service of this.watched) service.onChange(() => void scheduler.perform(() => this.update()));
     await this.update();
-    if (context.pools!.cause !== "restart") {
-      if (this.failure !== undefined) throw this.failure;
-      await this.report();
-    }
-    context.pools!.announce(announcementOf(this.wanted().pools, { hasOwnTemplate: false, isChild: false }));
+    const isAwaited = context.pools!.cause !== "restart";
+    if (isAwaited && this.failure !== undefined) throw this.failure;
+    const report = isAwaited ? await this.report() : undefined;
+    context.pools!.announce({ frontend: this.frontend, services: this.services });
+    if (report !== undefined) this.finding = report === "stopped" ? stopped : await this.checkFrontend();
+    this.show();
     scheduler.every(watchMs, () => this.compare());
   }
 
@@ -100,7 +113,7 @@ export class ServedBalancer {
       this.applied = instances;
     }).then(
       () => this.conclude(undefined),
-      (cause) => this.conclude(new Error(`the update has failed: ${messageOf(cause)}`, { cause })),
+      (cause) => this.conclude(new Error(`the update has failed: ${describeError(cause)}`, { cause })),
     );
     return this.queuedUpdate;
   }
@@ -112,15 +125,27 @@ export class ServedBalancer {
 
   /** Repairs a balancer that has missed an update, or has lost its servers in a restart. */
   private async compare(): Promise<void> {
-    const report = await this.report().catch((error: unknown) => ({ problem: messageOf(error) }));
+    const report = await this.report().catch((error: unknown) => ({ problem: describeError(error) }));
     const difference = Array.isArray(report) ? this.findDifference(toRunningServers(report)) : undefined;
     this.differences = difference === undefined ? 0 : this.differences + 1;
     if (report === "stopped") this.finding = stopped;
     else if ("problem" in report) this.finding = report.problem;
-    else this.finding = this.differences > 1 ? difference : undefined;
+    else this.finding = this.differences > 1 ? difference : await this.checkFrontend();
+    if (this.differences === 1) this.deps.context.logger.info(`${difference}, and is updated again`);
     this.show();
     if (this.failure !== undefined || report === "stopped" || this.differences % comparisonsPerUpdate === 1)
       void this.deps.scheduler.perform(() => this.update());
+  }
+
+  /** Deploys take a closed port for a stopped balancer, once its plugin is away. So a wrong port is a problem. */
+  private async checkFrontend(): Promise<string | undefined> {
+    if (this.isFrontendConfirmed) return undefined;
+    const { members, pools } = this.deps.context;
+    const own = { address: members.self().address, port: Number(this.frontend.slice(1)) };
+    const endpoint = parseEndpoint(this.frontend) ?? own;
+    this.isFrontendConfirmed = (await pools!.connect(endpoint.address, endpoint.port, connectMsMax)) !== "refused";
+    if (this.isFrontendConfirmed) return undefined;
+    return `the load balancer runs, but ${formatEndpoint(endpoint)} refuses connections. Correct the address for clients`;
   }
 
   /** A listed server that takes no requests is not a difference, because the balancer's own check may hold it back. */
@@ -157,7 +182,7 @@ export class ServedBalancer {
 
   private wanted(): PoolsModel {
     const model = this.deps.pools.model(this.services);
-    return { ...model, pools: model.pools.map((pool) => ({ ...pool, bind: [this.balancer.listen] })) };
+    return { ...model, pools: model.pools.map((pool) => ({ ...pool, bind: [this.frontend] })) };
   }
 
   private ifHealthy(): PoolsModel {
@@ -183,4 +208,10 @@ export class ServedBalancer {
     this.turn = done.catch(() => undefined);
     return done;
   }
+}
+
+/** `fetch` has the reason of its failure only in `cause`. */
+function describeError(error: unknown): string {
+  const [message, { cause }] = [messageOf(error), Object(error)];
+  return cause instanceof Error && !message.includes(cause.message) ? `${message}: ${cause.message}` : message;
 }

@@ -3,6 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { formatEndpoint } from "../../base/address.ts";
 import { utf8Decode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options/options.ts";
@@ -47,6 +48,7 @@ export class BenchAgent implements PluginLink {
   private readonly deps: BenchAgentDeps;
   private readonly programs = new Programs({ graceMs: 1000 });
   private folder: string | undefined;
+  private frontend = "";
 
   constructor(bench: Bench, options: PluginBenchOptions<OptionDeclarations>, deps: BenchAgentDeps) {
     this.bench = bench;
@@ -69,6 +71,8 @@ export class BenchAgent implements PluginLink {
         this.bench.failure = notice.reason;
         return;
       case "balancer":
+        this.frontend = notice.balancer?.frontend ?? "";
+        return;
       case "kept":
       case "serving":
         return;
@@ -138,7 +142,10 @@ export class BenchAgent implements PluginLink {
   private connect({ address, port }: RequestInput<"connect">): RequestOutput<"connect"> {
     const self = this.deps.self();
     const isSelf = address === self?.address && port === self.port;
-    return this.options.connect?.(address, port) ?? (isSelf ? "accepted" : "refused");
+    const isFrontend = [address === self?.address && `:${port}`, formatEndpoint({ address, port })].includes(
+      this.frontend,
+    );
+    return this.options.connect?.(address, port) ?? (isSelf || isFrontend ? "accepted" : "refused");
   }
 
   private updateTags({ set, remove }: RequestInput<"update-tags">): void {

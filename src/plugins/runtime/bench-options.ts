@@ -43,7 +43,7 @@ export interface PluginBenchOptions<D extends OptionDeclarations> {
   readonly run?: (command: readonly string[], options: RunOptions) => Partial<ProcessResult> | undefined;
   /** Returns the result of a query that the plugin sends. Default: no acknowledgements and no responses. */
   readonly ask?: (name: string, payload: Uint8Array, options: PluginQueryOptions) => Partial<PluginQueryResult>;
-  /** @internal Simulates a TCP connection attempt. Default: only this node's agent accepts, and all others refuse. */
+  /** @internal Simulates a TCP connection attempt. Default: only this node's agent and balancer accept. */
   readonly connect?: (address: string, port: number) => "accepted" | "refused" | "silent";
   /** The agent that `agent.rpcAccess` returns. Default: none, and the call rejects. */
   readonly rpcAccess?: RpcAccess;

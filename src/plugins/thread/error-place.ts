@@ -6,13 +6,13 @@ import { runInNewContext } from "node:vm";
 import { messageOf } from "../../base/errors.ts";
 
 /** A file and a line: alone above the message of a syntax error, or in a frame of the stack. */
-const placePattern = /^(?: +at (?:async )?(?:.*? \()?)?(file:\/\/.+?|\/.+?|[A-Za-z]:\\.+?):(\d+)(?::\d+\)?)?$/gm;
+const placePattern = /^(?: +at (?:async )?(?:.*? \()?)?(file:\/\/\/.+?|\/.+?|[A-Za-z]:\\.+?):(\d+)(?::\d+\)?)?$/gm;
 
 /** Returns the error's message, followed by the first file and line outside of Node and serf-ts, if there is one. */
 export function describeWithPlace(error: unknown): string {
   const places = [...`${stackOf(error)}\n${stackOf(Object(error).cause)}`.matchAll(placePattern)].map(
     ([, file = "", line]) => {
-      return { path: file.startsWith("file:") ? fileURLToPath(file) : file, line };
+      return { path: pathOf(file), line };
     },
   );
   const place = places.find(({ path }) => dirname(path) !== import.meta.dirname);
@@ -25,4 +25,12 @@ function stackOf(error: unknown): string {
     if (error instanceof SyntaxError) runInNewContext("throw error", { error });
   } catch {}
   return error instanceof Error ? String(error.stack) : "";
+}
+
+function pathOf(file: string): string {
+  try {
+    return fileURLToPath(file);
+  } catch {
+    return file;
+  }
 }

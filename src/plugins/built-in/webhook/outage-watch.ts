@@ -96,14 +96,14 @@ export class OutageWatch {
     const members = await this.readMembers();
     const names = [...new Set([this.context.members.self().name, ...announcedBalancers(members)])];
     const question = surveyOf(members.flatMap(servicesOf));
-    this.pools.record(this.outboxes.size > 0 ? await this.context.pools!.askForRoutes(question, names) : [], members);
+    this.pools.record(this.outboxes.size > 0 ? await this.context.pools!.askForRoutes!(question, names) : [], members);
     this.isSurveying = false;
   }
 
   /** Returns the members as the other readers get them. The agent sends only those that `inPools` does not match. */
   private async readMembers(): Promise<PluginMember[]> {
     const { members, pools } = this.context;
-    const described = new Map((await pools!.describeMembers()).map((one) => [one.name, one]));
+    const described = new Map((await pools!.describeMembers!()).map((one) => [one.name, one]));
     return members.list().map((member) => described.get(member.name) ?? member.inPools ?? member);
   }
 

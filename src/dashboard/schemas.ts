@@ -165,6 +165,21 @@ const deploy = v.optional(
   v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
 );
 
+const rollback = v.pipe(
+  v.exactOptional(
+    v.array(
+      v.object({
+        service: v.string(),
+        handler: v.string(),
+        from: v.string(),
+        version: v.string(),
+        nodes: v.array(v.string()),
+      }),
+    ),
+  ),
+  v.description("The deploys that roll this one back. In a list, only the last deploy of a service can have them."),
+);
+
 /** If only members of version 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
 export const run = v.object({
   id: v.string(),
@@ -172,6 +187,7 @@ export const run = v.object({
   state: runState,
   dryRun: v.boolean(),
   deploy,
+  rollback,
   notes: v.optional(v.array(v.string())),
   /** Present only for a run that this server has started. */
   warnings: v.optional(v.array(v.string())),
@@ -188,6 +204,7 @@ export const runEntry = v.object({
   name: v.string(),
   state: runState,
   deploy,
+  rollback,
   startedMs: v.number(),
   by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
   summary: v.string(),

@@ -30,7 +30,7 @@ test("after a failed deploy, its result and the doctor name the version and the 
   expect(stderr).toMatch(/^web-1: waiting for its checks, \ds left, exit code 1$/m);
   const { id, problem } = (await client.listRuns()).runs[0]!;
   expect(problem).toBe("");
-  const back = "To go back: serf deploy -handler=job shop 1";
+  const back = "To go back: serf deploy -handler=job -node=web-1 shop 1";
   expect((await command("run", "-result", id)).stderr).toBe(`The run deploys version bad of shop.\n${back}\n`);
   const findings = async () => JSON.parse((await command("doctor", "-format=json")).stdout).findings;
   expect((await findings())[0].evidence).toEqual([`shop: the deploy of bad has failed (run ${id}). ${back}`]);
@@ -50,4 +50,11 @@ test("a plain run warns once if its handler deploys a service", async () => {
       expect.stringMatching(/^Warning: [^\n]*"serf deploy -handler=job shop VERSION"\n$/),
     ]);
   }
+});
+
+test("the result of a rollback does not offer the abandoned version", async () => {
+  const { client, command, deploy } = await startSites("true", 1);
+  for (const version of ["1", "2", "3", "2"]) await deploy("shop", version);
+  const { stderr } = await command("run", "-result", (await client.listRuns()).runs[0]!.id);
+  expect(stderr).toMatch(/To go back: serf deploy -handler=job -node=web-1 shop 1\n$/);
 });

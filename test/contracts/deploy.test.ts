@@ -193,6 +193,13 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(await shown()).toBe("up 2, up 1");
   });
 
+  test("the command that goes back after a second try includes the members of the first", async () => {
+    const { command, deploy, shown } = await startSites("[ $v$SERF_SELF_NAME != 2web-2 ]");
+    for (const version of ["1", "2"]) await deploy("shop", version);
+    await command(...lastCommand((await deploy("shop", "2")).stdout));
+    expect(await shown()).toBe("up 1, up 1");
+  });
+
   test("a member that goes down after its script loses its version, and stops the deploy", async () => {
     const { client, path, shown } = await startSites("true");
     const onProgress = ({ kind }: { kind: string }) => kind === "result" && writeFileSync(path("down-shop-web-1"), "");

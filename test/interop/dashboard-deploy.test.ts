@@ -58,18 +58,20 @@ withBrowser("a service's page follows a deploy, finishes it and goes back", { ti
   await click("Deploy");
   await page.getByLabel("Version").fill("1.2");
   await click("Start deploy");
+  await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
   await click("Yes, deploy it");
   await expect.poll(shown, { timeout: 60_000 }).toBe("up 1.2, up 1.2");
   await deploys.getByText("2 ok").waitFor();
 
-  await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
+  await client.deploy("shop", "1.3", { drainMs: quick.drainMs, nodes: ["web-1"] });
   await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 No balancer routes to it/ }).waitFor();
   await click("Go back to 1.2");
-  await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
+  await see("Deploy version 1.2 of shop on this member?");
+  await see(/^web-1: 1\.3 → 1\.2$/);
   await page.locator(":focus").getByText("Cancel").waitFor();
   await deploys.getByRole("link", { name: "shop 1.3" }).click();
   await see(/^Started .* by claimed:/);
-  await see(/^serf deploy .*shop 1\.2$/);
+  await see(/^serf deploy .*-node=web-1 shop 1\.2$/);
 
   await page.goto(`${await serve(true)}/#/services/shop`);
   await deploys.getByRole("link", { name: "shop 1.3" }).waitFor();

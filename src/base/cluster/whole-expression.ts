@@ -5,3 +5,10 @@
 export function asWhole(expression: string): string {
   return expression.includes("|") ? `(${expression})` : expression;
 }
+
+/** Returns an RE2 expression that matches only this name. No character in the result can end a shell's quotes. */
+export function exactly(name: string): string {
+  return name.replace(/[^\p{L}\p{N}_/:@-]/gu, (found) =>
+    found === "." ? "\\." : `\\x{${found.codePointAt(0)!.toString(16)}}`,
+  );
+}

@@ -37,7 +37,12 @@ export const deployCommand = defineCommand({
         (shared) => client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
       for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
-      return printReport(report, invocation, terminal, dryRun ? [] : stepsAfterDeploy(report, invocation));
+      return printReport(
+        report,
+        invocation,
+        terminal,
+        dryRun ? [] : await stepsAfterDeploy(report, invocation, client),
+      );
     });
   },
 });

@@ -1,4 +1,5 @@
 import { formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import { exactly } from "../../base/cluster/whole-expression.ts";
 import { choice, pairs, text } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
@@ -9,7 +10,6 @@ import { defineCommand } from "../command.ts";
 import { awaitChange } from "../instance-change.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { exactly } from "../run/summary.ts";
 import { withAgent } from "../with-agent.ts";
 
 const id = {

@@ -1,5 +1,6 @@
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { commandsToGoBack } from "../../client/runs/failed-deploys.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { planRollback, rollbackCommand } from "../../client/runs/rollback.ts";
 import type { RunReport } from "../../client/runs/types.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
@@ -36,7 +37,7 @@ export const runCommand = defineCommand({
         if (format === "json") return print(report);
         printOutput(report, terminal);
         const code = print(report, report.state === "running" ? "The run is under way." : "");
-        describeDeploy(report, terminal);
+        await describeDeploy(report, client, terminal);
         return code;
       }
       const [name = "", argument] = invocation.args;
@@ -60,15 +61,13 @@ async function readInput(): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-function describeDeploy(report: RunReport, terminal: Terminal): void {
-  const { deploy, state } = report;
+async function describeDeploy(report: RunReport, client: SerfClient, terminal: Terminal): Promise<void> {
+  const { deploy } = report;
   if (deploy === undefined) return;
-  const ways = state === "running" ? [] : commandsToGoBack(report);
-  const lines = [
-    `The run deploys version ${deploy.version} of ${deploy.service}.`,
-    ...ways.map((way) => `To go back: ${way}`),
-  ];
-  for (const line of lines) terminal.printError(escapeUnprintable(line));
+  const history = await client.listRuns({ service: deploy.service }).catch(() => undefined);
+  const command = rollbackCommand(planRollback(report, history?.runs));
+  terminal.printError(escapeUnprintable(`The run deploys version ${deploy.version} of ${deploy.service}.`));
+  if (command !== "") terminal.printError(escapeUnprintable(`To go back: ${command}`));
 }
 
 function printOutput({ results }: RunReport, terminal: Terminal): void {

@@ -4,13 +4,15 @@
  */
 
 import { untilAborted } from "../../api/abort.ts";
+import { exactly } from "../../base/cluster/whole-expression.ts";
 import { noProblem } from "../../base/errors.ts";
 import type { SerfClient } from "../../client/client.ts";
+import { changesOf, planRollback } from "../../client/runs/rollback.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
-import { isBelowMinimum, kindOfResult } from "../../rpc/run-replies.ts";
+import { isBelowMinimum } from "../../rpc/run-replies.ts";
 import type { Invocation } from "../command.ts";
 import { deployOptions, type RunInvocation, runOptions } from "./options.ts";
-import { exactly, formatRunCommand } from "./summary.ts";
+import { formatRunCommand } from "./summary.ts";
 
 export async function stepsAfterRun(report: RunReport, { args, given, options }: RunInvocation, client: SerfClient) {
   const rest = report.results.filter(({ status }) => status !== "ok");
@@ -29,16 +31,19 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
   ];
 }
 
-export function stepsAfterDeploy(report: RunReport, invocation: Invocation<typeof deployOptions>) {
+export async function stepsAfterDeploy(
+  report: RunReport,
+  invocation: Invocation<typeof deployOptions>,
+  client: SerfClient,
+) {
   const { args, given, options } = invocation;
-  const { deploy, problem, results, urls = [] } = report;
+  const { problem, results, urls = [] } = report;
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
   const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
   if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
-  const wayBack = describeWayBack(report, invocation, isPartial);
   const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
-  if (rest.length === 0) return isInDoubt && Object.keys(deploy?.former ?? {}).length > 0 ? [wayBack] : [];
+  if (rest.length === 0) return isInDoubt ? [await describeRollback(report, invocation, client)] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
   const { rpcAddress } = given;
   const showOutput = formatRunCommand(runOptions, { rpcAddress, result: report.id }, []);
@@ -48,26 +53,22 @@ export function stepsAfterDeploy(report: RunReport, invocation: Invocation<typeo
       ? `\nTo see the output again:\n  ${showOutput}`
       : "",
     `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
-    wayBack,
+    await describeRollback(report, invocation, client),
   ];
 }
 
 /** Returns the commands that roll a deploy back, or "" if no script has run. */
-function describeWayBack(
-  { deploy, results }: RunReport,
-  { args, given }: Invocation<typeof deployOptions>,
-  isPartial: boolean,
-) {
-  const changed = results.filter((result) => ["ended", "unknown", "no-record"].includes(kindOfResult(result)));
-  const versions = [...new Set(Object.values(deploy?.former ?? {}))];
-  const back = versions.flatMap((version) => {
-    // Each member goes back to the version that it had itself, so that a canary version does not spread.
-    const own = versions.length > 1 ? changed.filter(({ node }) => deploy?.former?.[node] === version) : results;
-    const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
-    return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];
+async function describeRollback(report: RunReport, { given }: Invocation<typeof deployOptions>, client: SerfClient) {
+  // Do not wait long for a member that is down. Without the list, the plan lacks only earlier attempts.
+  const list = () => client.listRuns({ service: report.deploy!.service });
+  const history = await untilAborted(AbortSignal.timeout(2_000), list).catch(() => undefined);
+  const commands = planRollback(report, history?.runs).map(({ nodes, service, version }) => {
+    const flags = { ...given, nodes: nodes.map(exactly), tags: undefined, force: undefined, pauseMs: undefined };
+    return `\n  ${formatRunCommand(deployOptions, flags, [service, version], "deploy")}`;
   });
-  if (changed.length === 0) return "";
-  return `To go back:${back.join("") || " deploy the former version, which the members do not know."}`;
+  if (commands.length > 0) return `To go back:${commands.join("")}`;
+  const needsRollback = changesOf(report).length > 0 && report.results.some(({ status }) => status !== "ok");
+  return needsRollback ? "To go back: deploy the former version, which the members do not know." : "";
 }
 
 function only(results: readonly RunResult[]) {

@@ -48,13 +48,6 @@ export function formatRunCommand(
   return [`serf ${command}`, ...flags, ...terminator, ...args.map(shellWord)].join(" ");
 }
 
-/** Returns an RE2 expression that matches only this name. No character in the result can end a shell's quotes. */
-export function exactly(name: string): string {
-  return name.replace(/[^\p{L}\p{N}_/:@-]/gu, (found) =>
-    found === "." ? "\\." : `\\x{${found.codePointAt(0)!.toString(16)}}`,
-  );
-}
-
 function shellWord(word: string): string {
   const quoted = shellQuote(word);
   return process.platform === "win32" && quoted !== word ? `"${word.replaceAll('"', '""')}"` : quoted;

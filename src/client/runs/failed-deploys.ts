@@ -2,10 +2,9 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
-import { shellQuote } from "../../base/text/shell-quote.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import type { SerfClient } from "../client.ts";
-import type { ListedRun } from "./types.ts";
+import { planRollback, rollbackCommand } from "./rollback.ts";
 
 /** The most services whose deploys are looked up. Each look-up sends a request to every member with the service. */
 const servicesMax = 8;
@@ -14,7 +13,7 @@ export interface FailedDeploy {
   readonly service: string;
   /** The members on which the failed deploy has left the service's version unknown. */
   readonly nodes: readonly string[];
-  /** The explanation, such as "the deploy of 3 has failed (run ID). To go back: serf deploy shop 2". */
+  /** The explanation, such as "the deploy of 3 has failed (run ID). To go back: serf deploy -node=a shop 2". */
   readonly text: string;
 }
 
@@ -35,17 +34,9 @@ export async function findFailedDeploys(
     const last = list?.runs.find(({ deploy }) => deploy?.service === service);
     if (last?.state !== "failed") continue;
     const nodes = [...new Set(doubtful.flatMap((one) => (one.service === service ? one.node : [])))];
-    const ways = commandsToGoBack(last);
-    const back = ways.length === 0 ? "" : ` To go back: ${ways.join(" or ")}`;
+    const command = rollbackCommand(planRollback(last, list?.runs));
+    const back = command && ` To go back: ${command}`;
     found.push({ service, nodes, text: `the deploy of ${last.deploy!.version} has failed (run ${last.id}).${back}` });
   }
   return found;
-}
-
-/** Returns the `serf deploy` commands that roll a deploy back: one for each version that its targets had before. */
-export function commandsToGoBack({ deploy, name = "deploy" }: Partial<Pick<ListedRun, "deploy" | "name">>): string[] {
-  const handler = name === "deploy" ? [] : [`-handler=${name}`];
-  return [...new Set(Object.values(deploy?.former ?? {}))].map((version) =>
-    ["serf", "deploy", ...handler, deploy!.service, version].map(shellQuote).join(" "),
-  );
 }

@@ -1,6 +1,8 @@
 /** The `serf` command lines that do the same as the page. */
 
+import { exactly } from "../../base/cluster/whole-expression.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
+import type { RollbackStep } from "./run.ts";
 
 const rpcAddressDefault = "127.0.0.1:7373";
 
@@ -39,8 +41,8 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
   return commandLine(["query", ...targetFlags(query, rpcAddress)], [query.name, query.payload]);
 }
 
-export function deployCommand(service: string, version: string, handler: string, rpcAddress: string): string {
-  const flags = targetFlags({ name: "", payload: "", nodes: [], tags: [], timeout: "" }, rpcAddress);
+export function rollbackStepCommand({ handler, nodes, service, version }: RollbackStep, rpcAddress: string): string {
+  const flags = targetFlags({ name: "", payload: "", nodes: nodes.map(exactly), tags: [], timeout: "" }, rpcAddress);
   return commandLine(["deploy", ...flags, ...handlerFlag(handler)], [service, version]);
 }
 

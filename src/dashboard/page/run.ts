@@ -9,6 +9,8 @@ export type RunRow = InferOutput<typeof runRow>;
 export type Run = InferOutput<typeof run>;
 export type RunEntry = InferOutput<typeof runEntry>;
 
+export type RollbackStep = NonNullable<Run["rollback"]>[number];
+
 export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name">): string {
   return deploy ? `${deploy.service} ${deploy.version}` : name || id;
 }

@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { utf8Decode } from "../../base/bytes.ts";
-import type { RunList, RunOptions } from "../../client/runs/types.ts";
+import { planRollback } from "../../client/runs/rollback.ts";
+import type { ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import { toJson } from "../json.ts";
 import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../page/run.ts";
@@ -137,16 +138,24 @@ export const listDeploys = defineRoute({
     const last = new Map(
       runs.toReversed().flatMap((run) => (run.deploy ? [[run.deploy.service, { ...run, problem: "" }]] : [])),
     );
-    return answerList({ runs: [...last.values()], unanswered });
+    return answerList({ runs: [...last.values()], unanswered }, runs);
   },
 });
 
-function answerList({ runs, unanswered }: RunList) {
-  const entries = runs.map(({ deploy, from, id, name, problem, results, signer, startedMs, state, user }): RunEntry => {
+function rollbackOf(run: Run | ListedRun, history: RunList["runs"] | undefined) {
+  const rollback = planRollback(run, history);
+  return rollback.length > 0 && { rollback };
+}
+
+function answerList({ runs, unanswered }: RunList, history = runs) {
+  const entries = runs.map((listed): RunEntry => {
+    const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = listed;
     const by = describeCaller({ From: from, Signer: signer, User: user });
     const run = { problem, results: results.map(rowOf) };
     const progress = state === "running" && { progress: progressOf(run) };
-    return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...explainFailure(run), ...progress };
+    const isLastDeploy = deploy && history.find((one) => one.deploy?.service === deploy.service)?.id === id;
+    const more = { ...explainFailure(run), ...progress, ...(isLastDeploy && rollbackOf(listed, history)) };
+    return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...more };
   });
   return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
 }
@@ -156,7 +165,12 @@ export const showRun = defineRoute({
   path: "/v1/runs/{name}",
   summary: "Show a run by its id, also one of `serf run`",
   answers,
-  handle: async ({ name }, { runs }) => json(await runs.find(name)),
+  async handle({ name }, { runs }) {
+    const run = await runs.find(name);
+    if (run.deploy === undefined || run.dryRun || run.state === "running") return json(run);
+    const history = await runs.list("deploys").catch(() => undefined);
+    return json({ ...run, ...rollbackOf(run, history?.runs) });
+  },
 });
 
 export const stopRun = defineRoute({

@@ -1,8 +1,9 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { exactly } from "../../../base/cluster/whole-expression.ts";
 import { type RunToStart, runCommand } from "../command-line.ts";
 import { asSentence } from "../format.ts";
-import type { Run } from "../run.ts";
+import type { RollbackStep, Run } from "../run.ts";
 import { type AgentInfo, startRun, tryRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { Field, splitWords } from "./field.tsx";
@@ -28,17 +29,13 @@ const deployFields = [
   ["timeout", "Time limit", "such as 5m"],
 ] as const;
 
-export interface DeployChoice {
-  readonly service: string;
-  readonly handler: string;
-  /** The version to fill in. If it is not empty, the form immediately asks the operator to confirm the deploy. */
-  readonly version: string;
-}
-
 interface RunFormProps {
   readonly agent: AgentInfo | undefined;
-  /** The service to deploy. If it is absent, the form starts a plain run. */
-  readonly deploy?: DeployChoice;
+  /**
+   * The deploy to fill in. If it has a version, the form immediately asks the operator to confirm it. If it is absent,
+   * the form starts a plain run.
+   */
+  readonly deploy?: RollbackStep;
   onStart(id: string): void;
 }
 
@@ -46,6 +43,8 @@ interface Question {
   /** The values of the form when confirmation was asked. Any edit of the form withdraws the question. */
   readonly form: object;
   readonly targets: readonly string[];
+  /** By member: the version that the deploy would replace, if that is known. */
+  readonly versions: ReadonlyMap<string, string>;
   readonly warnings: Run["warnings"];
   readonly hasChanged: boolean;
 }
@@ -59,15 +58,7 @@ interface Outcome {
 
 /** Starts a run or a deploy, after the operator has confirmed its targets. */
 export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
-  const [form, setForm] = useState({
-    name: deploy?.service ?? "",
-    payload: deploy?.version ?? "",
-    nodes: "",
-    tags: "",
-    batch: "",
-    timeout: "",
-    waitHealthy: false,
-  });
+  const [form, setForm] = useState(firstValues(deploy));
   const [outcome, setOutcome] = useState<Outcome>({});
   const asDeploy = deploy && { isDeploy: true, handler: deploy.handler };
   const run = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags), ...asDeploy };
@@ -78,11 +69,13 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
   };
   /** Finds the targets with a dry run. If they equal `confirmed`, starts the real run. If not, asks the operator. */
   const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
-    const { id, results, warnings } = await tryRun(run);
+    const { deploy: tried, id, results, warnings } = await tryRun(run);
     const targets = results.map(({ node }) => node);
     if (targets.length === 0) return { dryId: id };
     if (JSON.stringify(targets) !== JSON.stringify(confirmed))
-      return { question: { form, targets, warnings, hasChanged: confirmed !== undefined } };
+      return {
+        question: { form, targets, versions: versionsOf(tried, deploy), warnings, hasChanged: confirmed !== undefined },
+      };
     onStart((await startRun(run, false)).id);
     return {};
   };
@@ -150,6 +143,24 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
   );
 }
 
+function firstValues(deploy: RollbackStep | undefined) {
+  return {
+    name: deploy?.service ?? "",
+    payload: deploy?.version ?? "",
+    nodes: deploy?.nodes.map(exactly).join(" ") ?? "",
+    tags: "",
+    batch: "",
+    timeout: "",
+    waitHealthy: false,
+  };
+}
+
+/** Members do not report the version of a failed deploy as their own, so a rollback's `from` stands in for it. */
+function versionsOf(dryRun: Run["deploy"], step: RollbackStep | undefined): Question["versions"] {
+  const attempted = step?.nodes.map((node) => [node, step.from] as const) ?? [];
+  return new Map([...attempted, ...Object.entries(dryRun?.former ?? {})]);
+}
+
 interface ConfirmationProps {
   readonly question: Question;
   readonly run: RunToStart;
@@ -158,9 +169,10 @@ interface ConfirmationProps {
 }
 
 function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JSX.Element {
-  const { hasChanged, targets, warnings } = question;
+  const { hasChanged, targets, versions, warnings } = question;
   const { isDeploy, name, nodes, payload, tags } = run;
   const batch = run.batch || (isDeploy ? "1" : "");
+  const describe = (node: string) => (versions.has(node) ? `${node}: ${versions.get(node)} → ${payload}` : node);
   const cancelButton = useRef<HTMLButtonElement>(null);
   useEffect(() => cancelButton.current?.focus(), []);
   return (
@@ -177,7 +189,7 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
         {targets.length > 1 && (batch === "" ? ", all at once" : `, ${batch} at a time`)}?
         {!isDeploy && nodes.length + tags.length === 0 && " Nothing is selected, so all members are targets."}
       </p>
-      <p class="text">{targets.join(", ")}</p>
+      <p class="text">{targets.map(describe).join(", ")}</p>
       <p class="check">
         <button type="button" ref={cancelButton} onClick={cancel}>
           Cancel

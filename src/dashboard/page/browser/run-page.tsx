@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { deployCommand } from "../command-line.ts";
+import { rollbackStepCommand } from "../command-line.ts";
 import { asSentence, fullTime } from "../format.ts";
 import { type MemberState, memberStates } from "../member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
@@ -25,14 +25,12 @@ export function RunPage({ agent, id }: { readonly id: string; readonly agent: Ag
 }
 
 function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentInfo | undefined }): JSX.Element {
-  const { by, deploy, dryRun, id, notes = [], results, startedMs, state, stoppable } = run;
+  const { by, deploy, dryRun, id, notes = [], results, rollback = [], startedMs, state, stoppable } = run;
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const former = [...new Set(Object.values(deploy?.former ?? {}))];
-  const back = (version: string) => deployCommand(deploy!.service, version, run.name, agent?.rpcAddress ?? "");
   const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
@@ -53,14 +51,10 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
         </p>
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
-      {state !== "running" && !dryRun && former.length > 0 && (
-        <>
-          <p>To go back, deploy the former version: {former.join(" or ")}.</p>
-          {former.slice(0, 3).map((version) => (
-            <CommandLine key={version} text={back(version)} />
-          ))}
-        </>
-      )}
+      {rollback.length > 0 && <p>To go back, deploy the previous version:</p>}
+      {rollback.map((step) => (
+        <CommandLine key={step.version} text={rollbackStepCommand(step, agent?.rpcAddress ?? "")} />
+      ))}
       {state === "running" && !stoppable && (
         <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>
       )}

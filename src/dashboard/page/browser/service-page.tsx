@@ -5,7 +5,7 @@ import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { asSentence, clockTime, count, length } from "../format.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
-import type { RunEntry } from "../run.ts";
+import type { RollbackStep, RunEntry } from "../run.ts";
 import { siteRemarks, statusMarks } from "../services.ts";
 import type { Outage, Past } from "../strip.ts";
 import { useAnswer } from "./answer.tsx";
@@ -19,7 +19,7 @@ import { RequestWay } from "./request-way-view.tsx";
 import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
-import { type DeployChoice, RunForm } from "./run-form.tsx";
+import { RunForm } from "./run-form.tsx";
 import { type ShownService, useServices } from "./service-table.tsx";
 import { NoService } from "./services-page.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
@@ -79,14 +79,13 @@ interface PartProps extends Pick<ServicePageProps, "connection"> {
 /** Shows the state of the service, and the buttons to deploy a version or go back to a former version. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
   const { cause, instances, name, status } = service;
-  const [choice, setChoice] = useState<DeployChoice>();
+  const [choice, setChoice] = useState<RollbackStep>();
   const [startedId, setStartedId] = useState("");
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
-  const former = [...new Set(Object.values(last?.deploy?.former ?? {}))].slice(0, 3);
-  const toggle = (version: string) =>
-    setChoice(choice?.version === version ? undefined : { service: name, handler: last?.name ?? "deploy", version });
+  const blank = { service: name, handler: last?.name ?? "deploy", version: "", from: "", nodes: [] };
+  const toggle = (next: RollbackStep) => setChoice(choice?.version === next.version ? undefined : next);
   const onStart = (id: string): void => {
     setChoice(undefined);
     setStartedId(id);
@@ -98,17 +97,17 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
         <Headline state={statusMarks[status]} text={`${name} ${stateTexts[status]}`} more={asSentence(cause)} />
         {mayDeploy && running === undefined && (
           <p class="check">
-            {former.map((version) => (
+            {last?.rollback?.map((step) => (
               <button
-                key={version}
+                key={step.version}
                 type="button"
-                aria-expanded={choice?.version === version}
-                onClick={() => toggle(version)}
+                aria-expanded={choice?.version === step.version}
+                onClick={() => toggle(step)}
               >
-                Go back to {version}
+                Go back to {step.version}
               </button>
             ))}
-            <button type="button" class="main" aria-expanded={choice?.version === ""} onClick={() => toggle("")}>
+            <button type="button" class="main" aria-expanded={choice?.version === ""} onClick={() => toggle(blank)}>
               Deploy
             </button>
           </p>

@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { runReasons } from "../../rpc/runs.ts";
+import { planRollback, rollbackCommand } from "./rollback.ts";
+
+/** "VERSION NODE:PREVIOUS:STATUS …". A member is ok by default. "has" means that it had the version already. */
+function deployOf(text: string, id = 0) {
+  const [version = "", ...members] = text.split(" ");
+  const parsed = members.map((member) => member.split(":"));
+  const results = parsed.map(([node = "", , status = "ok"]) =>
+    status === "has" ? { node, status: "ok", reason: runReasons.hasVersion } : { node, status, reason: "" },
+  );
+  const former = Object.fromEntries(parsed.filter(([, previous]) => previous));
+  const state = results.every(({ status }) => status === "ok") ? ("ok" as const) : ("failed" as const);
+  return { id: `${id}`, name: "deploy", state, results, deploy: { service: "shop", version, former } };
+}
+
+const historyOf = (...oldestFirst: string[]) => oldestFirst.map(deployOf).toReversed();
+
+function plan(history: ReturnType<typeof historyOf>, at = 0): string {
+  const steps = planRollback(history[at]!, history);
+  return steps.map(({ from, nodes, version }) => `${nodes}: ${from} to ${version}`).join("; ");
+}
+
+test.each([
+  ["a canary does not spread", ["1 a b", "2 a:1", "3 a:2:failed"], "a: 3 to 2"],
+  ["each member gets its own version", ["3 a:2 b:1:failed c:1:skipped"], "a: 3 to 2; b: 3 to 1"],
+  ["a member with an unknown result may have changed", ["2 a:1:unknown b:1:unreachable"], "a: 2 to 1"],
+  ["a member that had the version stays", ["2 a:1", "2 a::has b:1"], "b: 2 to 1"],
+  ["a failed deploy of the same version offers no older one", ["2 a:1", "2 a::failed"], ""],
+  ["a failed deploy that touched no member offers no older one", ["2 a:1", "3 a:2:skipped"], ""],
+  ["a retry that touched no member keeps the offer", ["2 a:1:failed", "2 a:1:skipped"], "a: 2 to 1"],
+  ["a retry counts with its first attempt", ["2 a:1 b:1:failed", "2 a::has b:1:failed"], "b,a: 2 to 1"],
+  ["a failed deploy of another version does not", ["2 a:1 b:1:failed", "3 a:2:skipped b:1:failed"], "b: 3 to 1"],
+  ["deploys that changed nothing are skipped", ["2 a:1 b:1", "2 a::has b::has", "2 a b"], "a,b: 2 to 1"],
+  ["the repair of a failed deploy changed nothing", ["2 a:1", "3 a:2:failed", "2 a"], "a: 2 to 1"],
+  ["an abandoned version is not offered", ["1 a", "2 a:1", "1 a:2"], ""],
+  ["a second rollback goes further back", ["2 a:1", "3 a:2", "4 a:3", "2 a:4"], "a: 2 to 1"],
+  ["a version that is deployed again counts again", ["2 a:1", "1 a:2", "2 a:1"], "a: 2 to 1"],
+  ["an unknown previous version hides older deploys", ["2 a:1", "3 a"], ""],
+])("%s", (_, deploys, expected) => {
+  expect(plan(historyOf(...deploys))).toBe(expected);
+});
+
+test("later deploys, other services and a deploy under way do not count", () => {
+  const [last, first] = historyOf("2 a:1", "3 a:2");
+  expect(plan([last!, first!], 1)).toBe("a: 2 to 1");
+  const ofBlog = deployOf("9 a:3", 9);
+  expect(plan([last!, { ...ofBlog, deploy: { ...ofBlog.deploy, service: "blog" } }])).toBe("a: 3 to 2");
+  expect(planRollback({ ...last!, state: "running" })).toEqual([]);
+});
+
+test("the command names its members exactly, and keeps their names as text", () => {
+  const run = { ...deployOf("3 web.1:2 $(x):1"), name: "job" };
+  expect(rollbackCommand(planRollback(run))).toBe(
+    String.raw`serf deploy -handler=job '-node=web\.1' shop 2 && serf deploy -handler=job '-node=\x{24}\x{28}x\x{29}' shop 1`,
+  );
+});

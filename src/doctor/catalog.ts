@@ -134,6 +134,10 @@ export const catalog = {
     "Run serf monitor -log-level=debug on the member to see its output.",
   ),
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
+  "certificate-missing": problem(
+    "A certificate is missing, so a load balancer cannot start again, and all its sites would go down",
+    "Before the next reboot, restore the file, or remove its pool with serf plugin configure NAME pools.POOL=",
+  ),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
   "check-failed": problem(
     "A health check fails",

@@ -13,6 +13,7 @@ import { instanceKey } from "../../services/instances.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
 import { restoreKeys } from "../state-files.ts";
+import { findCertificateFaults } from "./certificate-faults.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 import { findHandlerFaults, findRefusingHandlers } from "./handler-faults.ts";
 import { stepLimitMs } from "./network-tests.ts";
@@ -57,6 +58,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     ),
     findRefusingHandlers(config.eventScripts, serf.localMember),
     checkAndPluginFaults(parts.agent, isTrusted),
+    findCertificateFaults(parts.agent.plugins, isTrusted, stepLimitMs(memberlist)),
   ]);
   const notes = [...portNotes, ...encryptionNotes(serf)];
   return {

@@ -81,8 +81,8 @@ test.each([
   ["10.0.0.1", ["10.9.0.1", "10.0.0.1"], "node 2"],
   ["10.0.0.1", ["127.0.0.1", "10.9.0.1"], "10.9.0.1 2"],
   ["127.0.0.1", ["127.0.0.1"], "node 1"],
-  ["10.0.0.1", ["127.0.0.1", "::1"], "published only on 127.0.0.1. Run it with -p 10.0.0.1::8000"],
-  ["fd00::1", ["0.0.0.0"], "published only on 0.0.0.0. Run it with -p [fd00::1]::8000"],
+  ["10.0.0.1", ["127.0.0.1", "::1"], "published only on 127.0.0.1. Run it with -p 10.0.0.1:20000-20099:8000"],
+  ["fd00::1", ["0.0.0.0"], "published only on 0.0.0.0. Run it with -p [fd00::1]:20000-20099:8000"],
 ])("on the node %s, a port published on %j gives '%s'", async (address, hosts, expected) => {
   const { engine, bench } = await setUp();
   bench.setMember({ name: "self", address });

@@ -29,7 +29,7 @@ test.each([
 });
 
 test.skipIf(process.platform === "win32")(
-  "the doctor has a note while two services have no range of ports",
+  "the doctor has a note while two services have no range of ports, or the same",
   async () => {
     const engine = new FakeEngine(join(await sandbox.folder(), "s"));
     await engine.start();
@@ -51,5 +51,8 @@ test.skipIf(process.platform === "win32")(
     expect(await notes()).toEqual([]);
     publish("blog", "blog", "");
     expect(await notes()).toMatchObject([{ severity: "note", evidence: [expect.stringContaining("blog, shop")] }]);
+    publish("blog", "blog", "20000-20099");
+    publish("wiki", "wiki", "20000-20099");
+    expect(await notes()).toMatchObject([{ evidence: [expect.stringMatching(/of blog, wiki .*20100-20199 is free/)] }]);
   },
 );

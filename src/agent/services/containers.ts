@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
+import type { HostPorts } from "../../base/cluster/host-ports.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
@@ -15,8 +16,7 @@ interface ListedContainer {
   readonly name: string;
   readonly services: readonly string[];
   readonly problems: readonly string[];
-  /** True if Docker chooses the container's port among all free ones. */
-  readonly any_port?: boolean;
+  readonly host_ports?: readonly HostPorts[];
 }
 
 /**

@@ -69,14 +69,25 @@ export function builtImagesOf(project: string, part: string): [string, string] {
   return [`${project}-${part}`, `${project}_${part}`];
 }
 
+/** Returns the number of containers that the Compose file gives to a part. */
+export function scaleOf({ deploy, scale }: Part): number {
+  return deploy?.replicas ?? scale ?? 1;
+}
+
 export function isFixedPort(published: unknown): boolean {
   return /^[1-9]\d*$/.test(String(published));
 }
 
 export function servicesOf(labels: Labels): string[] {
+  return declaredBy(labels).map(({ name }) => name);
+}
+
+/** Returns the services that Docker labels declare, each with its port in the container, or 0. */
+export function declaredBy(labels: Labels): { name: string; port: number }[] {
   return Object.entries(labels)
     .filter(([key, value]) => /^serf\.service($|\.)/.test(key) && value !== "")
-    .map(([, value]) => value.split(":")[0]!.trim().toLowerCase());
+    .map(([, value]) => value.split(":"))
+    .map(([name, rest = "0"]) => ({ name: name!.trim().toLowerCase(), port: Number.parseInt(rest, 10) }));
 }
 
 /** Returns the other parts (Compose services) that `parts` depend on, directly or indirectly. */

@@ -1,9 +1,12 @@
 /** A container of Compose, as `docker inspect` describes it. Pure. */
 
 import * as v from "valibot";
+import { hostPortsOf } from "../../base/cluster/host-ports.ts";
+import { declaredBy } from "./config.ts";
 
 const text = v.nullish(v.string(), "");
 const list = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
+const bindingSchema = v.object({ HostIp: text, HostPort: text });
 const inspectedSchema = v.object({
   Id: v.string(),
   Name: v.string(),
@@ -14,7 +17,7 @@ const inspectedSchema = v.object({
   RestartCount: v.nullish(v.number(), 0),
   State: v.object({ Status: text, ExitCode: v.number(), Health: v.nullish(v.object({ Status: text }), {}) }),
   Config: v.object({ Image: text, Env: list(v.string()), Labels: v.nullish(v.record(v.string(), v.string()), {}) }),
-  HostConfig: v.object({ PortBindings: v.nullish(v.record(v.string(), list(v.object({ HostPort: text }))), {}) }),
+  HostConfig: v.object({ PortBindings: v.nullish(v.record(v.string(), list(bindingSchema)), {}) }),
   Mounts: list(v.object({ Type: text, Name: text, Source: text, Destination: text, RW: v.boolean() })),
   NetworkSettings: v.object({
     Networks: v.nullish(v.record(v.string(), v.object({ IPAddress: text, Aliases: list(v.string()) })), {}),
@@ -59,6 +62,8 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
     addresses: Object.values(NetworkSettings.Networks).map(({ IPAddress }) => IPAddress),
     /** The published host ports as they were requested. A port that Docker was left to choose is "". */
     hostPorts: Object.values(HostConfig.PortBindings).flatMap((all) => all.map(({ HostPort }) => HostPort)),
+    /** The requested host ports of the services that the container provides. */
+    servicePorts: hostPortsOf(declaredBy(Config.Labels), HostConfig.PortBindings),
     mounts: Mounts.filter(({ Type }) => Type === "volume" || Type === "bind").map((one) => ({
       type: one.Type,
       source: one.Name || one.Source,

@@ -7,30 +7,55 @@ import { readdirSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import * as v from "valibot";
 import type { Project } from "./project.ts";
-import { findChangedMounts } from "./volumes.ts";
+import { findChangedMounts, isMounted } from "./volumes.ts";
 
 const volumesSchema = v.array(
   v.fallback(v.object({ source: v.string(), target: v.string() }), { source: "", target: "" }),
 );
 
 export async function refuseOtherPaths(project: Project): Promise<void> {
-  const { config, containers, envFile, folder, plan, deployStatus } = project;
-  // Compose services that get the new version are checked only in the first deploy. Later, their containers come from
-  // a deploy, so a changed path means that the operator has edited the Compose file.
-  const replaced = containers.filter(({ part }) =>
-    plan.versioned.includes(part) ? deployStatus.isFirst : plan.followers.includes(part),
-  );
-  for (const old of replaced)
+  const { config, containers, envFile, folder, home, plan, deployStatus } = project;
+  for (const old of containers.filter(({ part }) => [...plan.versioned, ...plan.followers].includes(part))) {
+    // After the first deploy, the containers that get the new version usually come from a deploy. A changed path then
+    // means that the operator has edited the Compose file, unless only the home folder differs.
+    const mayBeEdit = plan.versioned.includes(old.part) && !deployStatus.isFirst;
     for (const { next, source, target, type } of findChangedMounts(config, old)) {
       const wouldLoseData = type === "bind" && !isEmpty(source) && isEmpty(resolve(folder, next));
-      if (!wouldLoseData) continue;
+      if (!wouldLoseData || (mayBeEdit && !differsOnlyInHome(source, next, home))) continue;
       const written = await readWritten(project, old.part, target).catch(() => undefined);
       const isRelative = next === resolve(folder, relative(old.folder, source));
-      if (isRelative || written === undefined || canMean(written, source, ["VERSION", ...envFile.names]))
+      const dependsOnShell = (path: string) =>
+        mayBeEdit ? /^[~$]/.test(path) : isRelative || canMean(path, source, ["VERSION", ...envFile.names]);
+      if (written === undefined || dependsOnShell(written))
         throw new Error(
           `${old.name} has its data in ${source}, but would get the empty ${next}. A deploy does not have the home, the folder or the variables of your shell. Write the full path in the Compose file`,
         );
     }
+  }
+}
+
+/** Warns of each new mount of an empty folder below `~`. No container shows which folder the operator has meant. */
+export async function warnOfEmptyHome(project: Project): Promise<void> {
+  const { config, containers, home, plan, script } = project;
+  for (const part of new Set([...plan.versioned, ...plan.followers]))
+    for (const { source, target, type } of config.services[part]!.volumes) {
+      if (type !== "bind" || isMounted({ source }, containers) || !isIn(home, source) || !isEmpty(source)) continue;
+      const written = await readWritten(project, part, resolve("/", target)).catch(() => "");
+      if (/^(~|\$\{?HOME\b)/.test(written))
+        script.say(
+          `Warning: ${part} gets the empty ${source} at ${target}, because a deploy has the agent's home folder. If you mean another folder, write its full path in the Compose file, and deploy with -force.`,
+        );
+    }
+}
+
+/** Whether `next` is in the agent's `home`, and `source` is the same path in another home folder. */
+export function differsOnlyInHome(source: string, next: string, home: string): boolean {
+  const below = relative(home, next);
+  return isIn(home, next) && !isIn(home, source) && (below === "" || source.endsWith(`/${below}`));
+}
+
+function isIn(folder: string, path: string): boolean {
+  return relative(folder, path).split("/")[0] !== "..";
 }
 
 /**

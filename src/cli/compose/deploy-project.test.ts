@@ -191,6 +191,56 @@ describe.concurrent("data", () => {
   });
 });
 
+describe.concurrent("the operator's mistakes", () => {
+  const variables = { HOME: join(root, "agent") };
+  const mounting = (source: string) => ({ shop: { ...shop, volumes: [{ type: "bind", source, target: "/data" }] } });
+  const writtenAs = (path: string): FakeEngine["answers"][number] => [
+    /--no-interpolate/,
+    { stdout: JSON.stringify({ services: mounting(path) }) },
+  ];
+
+  test.each([
+    ["ann/data", "~/data", "agent/data", "has its data in"],
+    ["ann/data", "$HOME/data", "agent/data", "has its data in"],
+    ["ann/data", "~/other", "agent/other", "ok"],
+    ["ann/data", `${variables.HOME}/data`, "agent/data", "ok"],
+    ["agent/old/data", "~/data", "agent/data", "ok"],
+    ["ann/data", "$DISK/data", "disk/data", "ok"],
+  ])("a later deploy that moves %s to %s, the empty %s, ends with '%s'", async (source, written, next, result) => {
+    mkdirSync(join(root, source, "orders"), { recursive: true });
+    const { deploy, engine } = startProject(mounting(join(root, source)));
+    engine.parts = mounting(join(root, next));
+    engine.answers.push(writtenAs(written));
+    expect(await deploy("2", { variables })).toContain(result);
+  });
+
+  test.each([
+    ["~/new", [expect.stringContaining(`gets the empty ${variables.HOME}/new`)]],
+    [`${variables.HOME}/new`, []],
+  ])("a new mount of %s gets the warnings %j", async (written, warnings) => {
+    const { deploy, engine, said } = startProject({ shop });
+    engine.parts = mounting(`${variables.HOME}/new`);
+    engine.answers.push(writtenAs(written));
+    expect([await deploy("2", { variables }), said]).toEqual(["ok", warnings]);
+  });
+
+  test.each([
+    ["20000-20099", "ok", [expect.stringMatching(/of shop overlap with those of blog.* free range 20100-20199 /)]],
+    ["20100-20199", "ok", []],
+    ["80", expect.stringContaining('Write ports: ["20100-20199:8000"]'), []],
+  ])("beside a site with the first range, the ports %s get the right advice", async (published, result, warnings) => {
+    const site = (name: string, ports: string) => ({
+      shop: { ...shop, labels: { "serf.service": `${name}:8000/health` }, ports: [{ target: 8000, published: ports }] },
+    });
+    const [blog] = startProject(site("blog", "20000-20099")).engine.containers;
+    const { deploy, engine, said } = startProject(site("shop", published));
+    for (const key of ["project", "service"]) blog!.Config.Labels[`com.docker.compose.${key}`] = "blog";
+    engine.containers.push({ ...blog!, Id: "blog", Name: "blog-1", NetworkSettings: { Networks: {} } });
+    const outcome = await deploy("2");
+    expect([outcome, said]).toEqual([result, warnings]);
+  });
+});
+
 describe.concurrent("failures", () => {
   const before = ["shop-shop-1 example/shop:1 running"];
 

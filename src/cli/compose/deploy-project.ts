@@ -4,10 +4,12 @@
  *     compare ──► pull or build ──► migrate ──► start ──► cut over ──► remove the old ──► update the other parts
  */
 
+import { findFreeRange, findOverlapping } from "../../base/cluster/host-ports.ts";
 import { messageOf } from "../../base/errors.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { type Container, describeExit } from "./container.ts";
-import { refuseOtherPaths } from "./data-paths.ts";
+import { refuseOtherPaths, warnOfEmptyHome } from "./data-paths.ts";
 import { failDeploy } from "./failure.ts";
 import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
@@ -30,6 +32,7 @@ export async function deployProject(project: Project): Promise<void> {
   await refuseOtherPaths(project);
   refuseUnfit(project);
   warn(project);
+  await warnOfEmptyHome(project);
   const images = new Images(project);
   const oldStay = await prepare(project, images).catch(async (error: unknown) => {
     await images.restoreTags();
@@ -52,7 +55,7 @@ function refuseUnfit(project: Project): void {
   const inPlace = `Or take ${script.service} out of start_first`;
   for (const [part, count] of plan.own) {
     if (count === 0) throw new Error(`${part} has the scale 0 in the Compose file, so no container would run`);
-    const why = startsFirst ? whyOnlyOne(config.services[part]!) : undefined;
+    const why = startsFirst ? whyOnlyOne(config.services[part]!, findFreeRange(project.takenPorts)) : undefined;
     if (why !== undefined) throw new Error(`${part} cannot run twice, because it ${why}. ${inPlace}`);
     if (startsFirst && config.services[part]!["pre_start"] && plan.old.length > 0)
       throw new Error(
@@ -88,6 +91,18 @@ function warn(project: Project): void {
   for (const loss of new Set(describeLosses(project))) script.say(`Warning: ${loss}.`);
 }
 
+/** Uses the new containers, because the label that names a service's port can come from the new image. */
+function warnOfSharedPorts({ script, takenPorts }: Project, added: readonly Container[]): void {
+  const others = findOverlapping(
+    takenPorts,
+    added.flatMap(({ servicePorts }) => servicePorts),
+  );
+  if (others.length > 0)
+    script.say(
+      `Warning: the host ports of ${script.service} overlap with those of ${listAbridged(others, 5)}, so a power cut can send one site's visitors to another. Write the free range ${findFreeRange(takenPorts)} in its ports, and deploy with -force.`,
+    );
+}
+
 /**
  * Pulls or builds the images. Resolves to whether the old containers can keep running while the new ones are created.
  * They cannot if their network has changed: Compose then stops them, even with `--no-recreate`.
@@ -120,6 +135,7 @@ async function cutOver(project: Project): Promise<CutoverResult> {
   const { docker, plan, script, startsFirst } = project;
   const added = await listNew(project);
   reportInherited(project, added);
+  warnOfSharedPorts(project, added);
   const newIds = added.map(({ name }) => name);
   const exit = new AbortController();
   const over = new AbortController();

@@ -60,6 +60,11 @@ export class Docker {
     return networks.length === 0 ? [] : this.listWith(...networks.map((name) => `--filter=network=${name}`));
   }
 
+  /** Returns all running containers of the machine. */
+  async listRunning(): Promise<Container[]> {
+    return this.listWith();
+  }
+
   /** Resolves to undefined if this machine lacks the image. */
   async findImage(image: string): Promise<Image | undefined> {
     const [found] = v.parse(imagesSchema, JSON.parse(await this.inspect("image", [image])));

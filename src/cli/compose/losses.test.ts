@@ -32,3 +32,17 @@ test("the unnamed volume of a renamed part is named, also if its container has n
   const old = running("web", { mounts: [volume("a".repeat(64)), volume("named", "/logs")] });
   expect(describeLosses(compare({ shop }, [old]))).toEqual([expect.stringMatching(/a{64}.*service web again/)]);
 });
+
+test.each([
+  ["shop", {}, ["1", "1", "1"], [expect.stringMatching(/^shop goes from 3 containers to 1.*scale: 3/)]],
+  ["worker", {}, ["1", "1"], [expect.stringContaining("worker goes from 2")]],
+  ["cache", {}, ["1", "1"], [expect.stringContaining("cache goes from 2")]],
+  ["db", {}, ["1", "1"], []],
+  ["shop", { scale: 2 }, ["1", "1"], []],
+  ["shop", {}, ["1", "2"], []],
+])("%s with %j and containers of the images %j loses containers: %j", (part, more, images, losses) => {
+  const others = { worker: shop, cache: { image: "redis" }, db: { image: "postgres" } };
+  const parts = { shop: { ...shop, depends_on: { cache: {} }, ...more }, ...others };
+  const containers = images.map((imageId) => running(part, { imageId }));
+  expect([...new Set(describeLosses(compare(parts, containers)))]).toEqual(losses);
+});

@@ -1,6 +1,6 @@
-/** Describes the ports, host names and data that the old containers have, but the new containers will lack. Pure. */
+/** Describes the containers, ports, host names and data that the project has, but will lack after the deploy. Pure. */
 
-import { type Config, isFixedPort, type Part } from "./config.ts";
+import { type Config, isFixedPort, type Part, scaleOf } from "./config.ts";
 import type { Container } from "./container.ts";
 import type { Comparison } from "./plan.ts";
 import { findChangedMounts, findOrphanedVolumes } from "./volumes.ts";
@@ -16,7 +16,19 @@ export function describeLosses({ config, containers, plan }: Comparison): string
     ...replaced.flatMap((old) => [...describeClosedPorts(config, old), ...describeChangedMounts(config, old)]),
     ...plan.old.flatMap((old) => describeLostName(config, old) ?? []),
     ...mayBeRenamed.flatMap((old) => describeOrphanedVolumes(config, old)),
+    ...[...plan.own.keys(), ...plan.followers, ...plan.needed].flatMap(
+      (part) => describeLowerScale(config, containers, part) ?? [],
+    ),
   ];
+}
+
+function describeLowerScale({ services }: Config, containers: readonly Container[], part: string): string | undefined {
+  const running = containers.filter((one) => one.part === part && !one.isStopped);
+  // An interrupted deploy can leave two versions, so count only the oldest one.
+  const count = running.filter(({ imageId }) => imageId === running[0]!.imageId).length;
+  const scale = scaleOf(services[part]!);
+  if (count <= scale) return undefined;
+  return `${part} goes from ${count} containers to ${scale}. If you have started them with --scale, write scale: ${count} in the Compose file, and deploy with -force`;
 }
 
 function describeClosedPorts({ services }: Config, old: Container): string[] {

@@ -76,7 +76,7 @@ test.each([
   [{ network_mode: "host" }, "has the network_mode host, where two containers would need the same port"],
   [{ networks: { default: null, back: { ipv4_address: "10.1.0.2" } } }, "has a fixed IP address"],
 ])("a part with %j can run twice unless it %s", (part, why) => {
-  expect(whyOnlyOne(configOf({ part }).services["part"]!)?.split(". ")[0]).toBe(why);
+  expect(whyOnlyOne(configOf({ part }).services["part"]!, "20000-20099")?.split(". ")[0]).toBe(why);
 });
 
 const versioned = { image: "shop:VERSION" };

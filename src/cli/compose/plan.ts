@@ -1,7 +1,7 @@
 /** Decides what a deploy does with each part (Compose service) of a Compose file. Pure. */
 
 import { isDeepStrictEqual } from "node:util";
-import { type Config, findNeeded, isFixedPort, type Labels, type Part, servicesOf } from "./config.ts";
+import { type Config, findNeeded, isFixedPort, type Labels, type Part, scaleOf, servicesOf } from "./config.ts";
 import type { Container } from "./container.ts";
 
 /** The exit codes after SIGKILL and SIGTERM. */
@@ -92,7 +92,7 @@ export function planDeploy(service: string, config: Config, other: Config, runni
   const hasOwnFolder = (name: string) => ownParts.some((one) => sharesContext(one, parts[name]!));
   const isOfRemovedPart = (one: Container) => !names.includes(one.part) && instances.includes(one);
   return {
-    own: new Map(own.map((name) => [name, parts[name]!.deploy?.replicas ?? parts[name]!.scale ?? 1])),
+    own: new Map(own.map((name) => [name, scaleOf(parts[name]!)])),
     services: [...new Set(own.flatMap(provided))],
     needed,
     migrations,
@@ -156,8 +156,8 @@ export function findJobs({ config, containers, plan }: Comparison): string[] {
   return plan.followers.filter((name) => plan.versioned.includes(name) && !isServer(name) && !restarts(name));
 }
 
-/** Returns why this Compose service cannot have two containers at once, with the remedy. */
-export function whyOnlyOne(part: Part): string | undefined {
+/** Returns why this Compose service cannot have two containers at once, with the remedy. `range` has free host ports. */
+export function whyOnlyOne(part: Part, range: string): string | undefined {
   const { container_name, labels, mac_address, network_mode, networks, ports } = part;
   const isWorker = /^[^:]+$/.test(labels["serf.service"] ?? "");
   const aliases = Object.keys(networks).map((name) => `${name}: { aliases: [${container_name}] }`);
@@ -167,9 +167,9 @@ export function whyOnlyOne(part: Part): string | undefined {
     return `has the network_mode ${network_mode}, where two containers would need the same port. Remove that, and publish the port`;
   const fixed = ports.find(({ published }) => isFixedPort(published));
   if (fixed?.["host_ip"] && fixed["host_ip"] !== "0.0.0.0")
-    return `has the fixed host port ${fixed.published}. Write ports: ["ADDRESS::${fixed.target}"] with the agent's private address, and let a balancer listen on port ${fixed.published} of ${fixed["host_ip"]}`;
+    return `has the fixed host port ${fixed.published}. Write ports: ["ADDRESS:${range}:${fixed.target}"] with the agent's private address, and let a balancer listen on port ${fixed.published} of ${fixed["host_ip"]}`;
   if (fixed)
-    return `has the fixed host port ${fixed.published}. Write ports: ["${fixed.target}"], and let a balancer listen on ${fixed.published}`;
+    return `has the fixed host port ${fixed.published}. Write ports: ["${range}:${fixed.target}"], and let a balancer listen on ${fixed.published}. If the machine has a public address, put the agent's private address before the range`;
   if (mac_address || Object.values(networks).some((one) => one?.["mac_address"]))
     return "has a mac_address. Remove that";
   const hasAddress = Object.values(networks).some((one) => one?.["ipv4_address"] ?? one?.["ipv6_address"]);

@@ -50,6 +50,10 @@ export async function readProject(path: string, version: string, script: DeployS
   // Compose sees the old containers of a renamed Compose service as orphans, but must keep them until the cutover.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
   const neighbours = running.filter(({ part }) => !plan.own.has(part));
+  // These containers serve only for advice, so a failure to read them must not fail the deploy.
+  const foreign = (await docker.listRunning().catch(() => [])).filter(
+    ({ id }) => !plan.old.some((old) => old.id === id),
+  );
   return {
     script,
     deployStatus,
@@ -65,11 +69,15 @@ export async function readProject(path: string, version: string, script: DeployS
     envFile,
     passesEnvFile: Object.values(config.services).some((part) => getsEnvFile(part, envFile)),
     isSet: (variable: string) => Boolean(variables[variable]) || envFile.names.includes(variable),
+    /** The folder that `~` means in this deploy. */
+    home: variables["HOME"] ?? "/",
     config,
     /** The Compose file read with another VERSION. A comparison with `config` shows what depends on the version. */
     other,
     /** The project's containers as they were before the deploy. */
     containers,
+    /** The host ports of the machine's other services. */
+    takenPorts: foreign.flatMap(({ servicePorts }) => servicePorts),
     upstreams: await readUpstreams(docker, neighbours),
     plan,
   };

@@ -49,7 +49,10 @@ export function inheritedBy(added: Container, { config, containers }: Comparison
   return unnamedMounts(config, added).filter((mount) => isMounted(mount, former));
 }
 
-export function isMounted({ source }: Mount, containers: readonly Pick<Container, "mounts">[]): boolean {
+export function isMounted(
+  { source }: Pick<Mount, "source">,
+  containers: readonly Pick<Container, "mounts">[],
+): boolean {
   return containers.some(({ mounts }) => mounts.some((one) => one.source === source));
 }
 

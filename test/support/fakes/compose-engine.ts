@@ -9,6 +9,7 @@ import type { Engine, Environment } from "../../../src/cli/compose/engine.ts";
 interface Part {
   image?: string;
   labels?: object;
+  ports?: { target: number; published: string }[];
   volumes?: { type: string; source?: string; target: string; read_only?: boolean }[];
   depends_on?: Record<string, { condition: string }>;
 }
@@ -168,7 +169,7 @@ export class FakeEngine {
     }
   }
 
-  private create(part: string, { image, labels, volumes = [] }: Part & { image: string }, name: string) {
+  private create(part: string, { image, labels, ports = [], volumes = [] }: Part & { image: string }, name: string) {
     const id = String(++this.count).padStart(64, "0");
     const ofCompose = { project: "shop", service: part, "project.config_files": "compose.yaml" };
     const Labels = {
@@ -182,7 +183,9 @@ export class FakeEngine {
       Image: this.imageOf(image).Id,
       State: { Status: "created", ExitCode: 0 },
       Config: { Image: image, Labels },
-      HostConfig: {},
+      HostConfig: {
+        PortBindings: Object.fromEntries(ports.map((one) => [`${one.target}/tcp`, [{ HostPort: one.published }]])),
+      },
       Mounts: volumes.map(({ read_only, source = id, target, type }) => ({
         Type: type,
         [type === "bind" ? "Source" : "Name"]: source,

@@ -1,6 +1,7 @@
 /** Derives a container's state and its instances from the data that Docker or Podman reports about it. */
 
 import { constants, networkInterfaces } from "node:os";
+import { firstRange, hostPortsOf } from "../../../base/cluster/host-ports.ts";
 import type { Checked } from "../../../base/options/options.ts";
 import { isLocalAddress } from "../../../services/instance-list.ts";
 import type { PluginServiceOptions } from "../../plugin.ts";
@@ -42,10 +43,8 @@ export function instancesIn(container: Container, id: string, state: string, nod
     if ("problem" in found) problems.push(found.problem);
     else instances.push({ ...service, ...found.value, id, health: verdicts[state] });
   }
-  const hasAnyPort = services.some(({ port }) =>
-    container.HostConfig.PortBindings[`${port}/tcp`]?.some(({ HostPort }) => ["", "0"].includes(HostPort)),
-  );
-  return { instances, problems, services: services.map(({ name }) => name), hasAnyPort };
+  const hostPorts = hostPortsOf(services, container.HostConfig.PortBindings);
+  return { instances, problems, services: services.map(({ name }) => name), hostPorts };
 }
 
 function withoutPort(service: string, state: string): Checked<{ port: number }> {
@@ -85,10 +84,11 @@ function findEndpoint(container: Container, port: number, node: string): Checked
     };
   const how = bindings[0] ? `published only on ${bindings[0].HostIp}` : "not published";
   const publisher = networkOwner ? `${networkOwner.name}, whose network it uses,` : "it";
-  const ifNat = isOwnAddress(node) ? "" : `, or with -p ${port} if ${node} is not an address of its machine`;
-  const range = HostConfig.PortBindings[`${port}/tcp`]?.find(({ HostPort }) => HostPort.includes("-"))?.HostPort ?? "";
+  const requested = HostConfig.PortBindings[`${port}/tcp`]?.find(({ HostPort }) => HostPort.includes("-"));
+  const mapping = `${requested?.HostPort ?? firstRange}:${port}`;
+  const ifNat = isOwnAddress(node) ? "" : `, or with -p ${mapping} if ${node} is not an address of its machine`;
   return {
-    problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}:${range}:${port}${ifNat}`,
+    problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}:${mapping}${ifNat}`,
   };
 }
 

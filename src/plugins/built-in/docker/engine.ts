@@ -28,7 +28,10 @@ const containerSchema = v.object({
   Config: v.object({ Labels: strings, StopSignal: text, StopTimeout: v.nullish(v.number(), 10) }),
   HostConfig: v.object({
     NetworkMode: text,
-    PortBindings: v.nullish(v.record(v.string(), v.nullish(v.array(v.object({ HostPort: text })), [])), {}),
+    PortBindings: v.nullish(
+      v.record(v.string(), v.nullish(v.array(v.object({ HostIp: text, HostPort: text })), [])),
+      {},
+    ),
   }),
   NetworkSettings: v.object({
     Ports: v.nullish(v.record(v.string(), v.nullish(v.array(v.object({ HostIp: text, HostPort: text })))), {}),

@@ -3,6 +3,7 @@
 import { isAbsolute } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { formatEndpoint } from "../../../base/address.ts";
+import { type HostPorts, isAnyPort } from "../../../base/cluster/host-ports.ts";
 import { option, text } from "../../../base/options/options.ts";
 import { escapeUnprintable } from "../../../base/text/unprintable.ts";
 import { announcedBy, hasPort } from "../../../services/instances.ts";
@@ -47,8 +48,7 @@ interface Entry {
   readonly services: readonly string[];
   readonly instances: readonly PluginServiceOptions[];
   readonly problems: readonly string[];
-  /** Whether a service's port is published without a fixed host port. Docker then picks a free port at each start. */
-  readonly hasAnyPort: boolean;
+  readonly hostPorts: readonly HostPorts[];
 }
 
 class Registrar {
@@ -88,7 +88,7 @@ class Registrar {
         instances = [],
         problems = [],
         services: named = [],
-        hasAnyPort = false,
+        hostPorts = [],
       } = container ? instancesIn(container, name, state, members.self().address) : {};
       const crashing = isCrashing ? `it crashes again and again. "docker logs ${name}" shows why` : [];
       return {
@@ -98,7 +98,7 @@ class Registrar {
         startedMs: container?.State.StartedAt ?? 0,
         services: named,
         instances,
-        hasAnyPort,
+        hostPorts,
         problems: problems.concat(failure ?? [], crashing),
       };
     });
@@ -129,7 +129,7 @@ class Registrar {
   private describe() {
     const self = this.context.members.self();
     const verdicts = new Map(announcedBy(self.inPools ?? self).map((one) => [`${one.service}/${one.id}`, one.verdict]));
-    return (this.entries ?? []).map(({ name, state, startedMs, services, ...entry }) => {
+    return (this.entries ?? []).map(({ name, state, startedMs, services, hostPorts, ...entry }) => {
       const problems = [...entry.problems, ...entry.instances.flatMap((one) => this.refusals.get(one) ?? [])];
       const instances = entry.instances
         .filter((one) => !this.refusals.has(one))
@@ -140,7 +140,11 @@ class Registrar {
           problems.push(
             `${one.service} fails its check at ${formatEndpoint(one)}. Check its log, the label's port and path, and that it listens on 0.0.0.0`,
           );
-      return { name, state, services, instances, problems, ...(entry.hasAnyPort && { any_port: true }) };
+      return {
+        ...{ name, state, services, instances, problems },
+        ...(hostPorts.length > 0 && { host_ports: hostPorts }),
+        ...(hostPorts.some(({ ports }) => isAnyPort(ports)) && { any_port: true }),
+      };
     });
   }
 

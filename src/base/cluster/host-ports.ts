@@ -1,0 +1,61 @@
+/**
+ * The rule that each site on a machine needs its own range of host ports. Docker gives the ports out anew at each
+ * start, so a port that a balancer has saved can otherwise lead to another site.
+ */
+
+/** The range that the guides give to the first site. The next sites get the following ranges of the same size. */
+export const firstRange = "20000-20099";
+/** Linux's ephemeral ports. Docker chooses among them if a binding has no host port. */
+const ephemeral = [32_768, 60_999] as const;
+const everywhere = ["", "0.0.0.0", "::"];
+
+/** A container's `HostConfig.PortBindings`, by "PORT/PROTOCOL". */
+export type PortBindings = Readonly<Record<string, readonly { readonly HostIp: string; readonly HostPort: string }[]>>;
+
+/** The host ports from which Docker chooses one for a container. */
+export interface HostPorts {
+  /** The container's first service. */
+  readonly site: string;
+  readonly address: string;
+  /** As it was requested: a range, one port, or "" or "0" for any port. */
+  readonly ports: string;
+}
+
+/** Returns the host ports of a container's services. Balancers do not use its other ports. */
+export function hostPortsOf(services: readonly { name: string; port: number }[], bindings: PortBindings): HostPorts[] {
+  return services
+    .flatMap(({ port }) => bindings[`${port}/tcp`] ?? [])
+    .map(({ HostIp, HostPort }) => ({ site: services[0]!.name, address: HostIp, ports: HostPort }));
+}
+
+/** Returns the sites in `all` that can get a port of another site in `some`, sorted. */
+export function findOverlapping(all: readonly HostPorts[], some = all): string[] {
+  const sharesAddress = (a: string, b: string) => a === b || everywhere.includes(a) || everywhere.includes(b);
+  const clash = (a: HostPorts, b: HostPorts) =>
+    a.site !== b.site && sharesAddress(a.address, b.address) && overlap(a.ports, b.ports);
+  return [...new Set(all.filter((one) => some.some((other) => clash(one, other))).map(({ site }) => site))].sort();
+}
+
+/** Returns the first range of the guides' series that none of `taken` overlaps. */
+export function findFreeRange(taken: readonly HostPorts[]): string {
+  let range = firstRange;
+  while (taken.some(({ ports }) => overlap(ports, range))) {
+    const [first, last] = boundsOf(range);
+    range = `${last + 1}-${2 * last - first + 1}`;
+  }
+  return range;
+}
+
+export function isAnyPort(ports: string): boolean {
+  return ports === "" || ports === "0";
+}
+
+function overlap(a: string, b: string): boolean {
+  const [[firstOfA, lastOfA], [firstOfB, lastOfB]] = [boundsOf(a), boundsOf(b)];
+  return firstOfA <= lastOfB && firstOfB <= lastOfA;
+}
+
+function boundsOf(ports: string): readonly [first: number, last: number] {
+  const [first, last = first] = ports.split("-");
+  return isAnyPort(ports) ? ephemeral : [Number(first), Number(last)];
+}

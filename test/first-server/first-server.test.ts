@@ -1,4 +1,4 @@
-/** Follows docs/guides/FIRST-SERVER.md as printed, and then its first month. Each test continues the one before. */
+/** Follows docs/guides/FIRST-SERVER.md and the pages after it as printed. Each test continues the one before. */
 
 import { execSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -9,7 +9,12 @@ import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Machines, quote } from "./machines.ts";
 
-const steps = [...readSteps(readFileSync("docs/guides/FIRST-SERVER.md", "utf8")), alertSteps[0]!];
+const read = (page: string) => readFileSync(`docs/guides/${page}.md`, "utf8");
+const steps = [
+  ...["FIRST-SERVER", "DATABASE", "BACKUP", "CHANGE-SITES", "SECOND-MACHINE"].flatMap((page) => readSteps(read(page))),
+  ...readSteps(/^## Restrict the agent.*?(?=^## )/ms.exec(read("OPERATION"))![0]),
+  alertSteps[0]!,
+];
 const stepsOf = (section: RegExp) => steps.filter((step) => section.test(step.section));
 /** This command runs in the real clone. */
 const build = "npm run package:deb";
@@ -50,15 +55,18 @@ const importPostgres = () =>
       -c 'ENV PGDATA=/var/lib/postgresql/data' - postgres:17" </srv/postgres.tar`,
   );
 
-async function follow(some: typeof steps): Promise<void> {
+async function follow(some: typeof steps, adapt = (script: string) => script): Promise<void> {
   const key = await run("computer", "cat ci.pub");
   const typePassword = (login: string) => `echo secret | script -qec ${quote(login)} /dev/null`;
   for (const step of some) {
-    const script = step.script.replace(build, "").replace("CI_PUBLIC_KEY", key).replace("https://ntfy.sh", ntfy);
+    const script = adapt(step.script).replace(build, "").replace("CI_PUBLIC_KEY", key).replace("https://ntfy.sh", ntfy);
     await run(step.machines[0]!, script.replace(/.*docker login.*/, typePassword));
     followed.add(step);
   }
 }
+
+/** The third site is set up, renamed and removed with the commands for the blog. */
+const forWiki = (script: string) => script.replaceAll("blog", "wiki");
 
 /** The first block of code on another page that has these words. */
 function blockOf(page: string, words: string): string {
@@ -71,7 +79,14 @@ async function losingNoRequest(work: () => Promise<unknown>): Promise<void> {
   const request = `curl -fsS -m 20 ${sites.map((name) => `https://${name}.example/cgi-bin/slow`).join(" ")}`;
   const answers = run("computer", `while [ -e asking ]; do ${request} & sleep 0.4; done; wait; ${request} || true`);
   await work().finally(() => run("computer", "rm asking"));
-  expect((await answers).split("\n").filter((line) => !/^(shop|blog) 1\.\d$/.test(line))).toEqual([]);
+  expect((await answers).split("\n").filter((line) => !/^(shop|blog|wiki) 1\.\d$/.test(line))).toEqual([]);
+}
+
+/** Saves the last alert in /run/alert. */
+async function receiveAlerts(): Promise<void> {
+  const receiver = `require("http").createServer((request, response) =>
+    request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
+  await run("web-1", `systemd-run node -e ${quote(receiver)}`);
 }
 
 async function renew(): Promise<void> {
@@ -205,17 +220,49 @@ test("in ten power cuts, a reboot and a crash of Docker, no site gets the other'
 test("a database comes without a lost request, and the migration gets its password", async () => {
   await until("web-1", "serf wait -service web; serf wait -service site-blog");
   await importPostgres();
-  await losingNoRequest(() => follow(stepsOf(/^Add a database/)));
+  await losingNoRequest(() => follow(stepsOf(/^# Add a database/)));
   expect(await run("web-1", "docker logs web-migrate-1")).toMatch(
     /^migrating postgres:\/\/postgres:\w{32}@db\/postgres$/,
   );
   await query("create table orders as select 'a book' as item");
 });
 
+test("a third site with the blog's range of ports gets a warning and a note, which name a free range", async () => {
+  const pasted = forWiki(stepsOf(/^Add a second site/)[0]!.script);
+  // The site's folder is a link, as after an adoption.
+  const output = await run(
+    "web-1",
+    `exec 2>&1; mkdir /opt/my-wiki; ln -s /opt/my-wiki /srv/site-wiki; chown serf: /opt/my-wiki\n${pasted.replace(/^install .*/m, "")}`,
+  );
+  expect(output).toMatch(/Warning: the host ports of site-wiki overlap with those of site-blog.* 20200-20299 /);
+  expect(await run("web-1", "serf doctor")).toMatch(/site-blog, site-wiki from overlapping ranges.*20200-20299/s);
+  const repair = "sed -i s/20100-20199/20200-20299/ /srv/site-wiki/compose.yaml; serf deploy -force site-wiki 1.0";
+  expect(await run("web-1", `exec 2>&1; ${repair}; serf doctor`)).not.toMatch(/overlap/);
+  sites.push("wiki");
+});
+
+test("the jobs of two sites deploy at the same time", async () => {
+  const [allow, send] = stepsOf(/^4/).map(({ script }) => script);
+  const key = await run("computer", "ssh-keygen -q -t ed25519 -N '' -f ci-wiki; cat ci-wiki.pub");
+  await run("web-1", allow!.replace(" web ", " site-wiki ").replace("CI_PUBLIC_KEY", key));
+  await losingNoRequest(async () => {
+    const outputs = await Promise.all([
+      job("1.3"),
+      run("computer", send!.replace(" ci ", " ci-wiki ").replace("1.0", "1.1")),
+    ]);
+    expect(outputs).toEqual([expect.stringContaining("have web 1.3"), expect.stringContaining("have site-wiki 1.1")]);
+  });
+});
+
 test("a backup brings the sites, their certificates, the data and the job's key onto a bare server", async () => {
-  const look = async () => [await untilSites(), await Promise.all(sites.map(certificateOf))];
+  await run("web-1", "echo a photo >/opt/my-wiki/upload");
+  const wiki = async () => [
+    await until("computer", "curl -fsS -m 10 https://wiki.example"),
+    await run("web-1", "cat /opt/my-wiki/upload"),
+  ];
+  const look = async () => [await untilSites(), await wiki(), await Promise.all(sites.map(certificateOf))];
   const before = await look();
-  const all = stepsOf(/^Back up/);
+  const all = stepsOf(/^(Back up|Restore)$/);
   await follow(all.slice(0, 3));
   await machines.replace("web-1");
   await follow(all.slice(3, 5));
@@ -237,12 +284,46 @@ test("a deploy works with hardened.conf", async () => {
 });
 
 test("one command sets up alerts, which can be sent with hardened.conf", async () => {
-  const receiver = `require("http").createServer((request, response) =>
-    request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
-  await run("web-1", `systemd-run node -e ${quote(receiver)}`);
+  await receiveAlerts();
   await follow(stepsOf(/^Send outage/));
   await until("web-1", "serf plugin webhook test");
   expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
+});
+
+test("a site gets another domain without a lost request or an alert", async () => {
+  const [rename, giveUp] = stepsOf(/^Rename a domain/);
+  sites.pop();
+  await losingNoRequest(async () => {
+    await follow([rename!], forWiki);
+    const redirect = await run("computer", "curl -s -w %{redirect_url} https://wiki.example/a");
+    expect(redirect).toBe("https://news.example/a");
+    await follow([giveUp!], forWiki);
+  });
+  expect(await run("computer", "curl -fsS https://news.example")).toBe("wiki 1.1");
+  expect(await certificateOf("news")).toMatch(/\sDNS:news.example$/);
+  expect(await run("web-1", "serf doctor; serf services -detailed site-wiki")).toContain("https://news.example/health");
+  expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
+});
+
+test("the doctor names a deleted certificate while HAProxy still serves", async () => {
+  await run("web-1", "tar -cf certificates.tar /etc/letsencrypt; certbot delete -n --cert-name site-wiki");
+  await expect(run("web-1", "serf doctor")).rejects.toThrow("/etc/letsencrypt/live/site-wiki/fullchain.pem");
+  expect(await run("computer", "curl -fsS https://news.example")).toBe("wiki 1.1");
+  await expect(run("web-1", "runuser -u serf cat /etc/letsencrypt/live/web/privkey.pem")).rejects.toThrow("denied");
+  await run("web-1", "tar -C / -xf certificates.tar; serf doctor");
+});
+
+test("a site is removed without an alert, and the others return from a reboot", async () => {
+  await losingNoRequest(() => follow(stepsOf(/^Remove a site/), forWiki));
+  // Nothing shows that an alert will not come, so wait for longer than the webhook does.
+  expect(await run("web-1", "sleep 75; cat /run/alert")).toContain("test from web-1");
+  const traces = "serf doctor; serf services; serf maint; docker ps --all; ls /srv; certbot certificates";
+  expect(await run("web-1", `${traces}; cat .ssh/authorized_keys /etc/haproxy/serf/web.cfg`)).not.toContain("wiki");
+  await machines.shutDown("web-1");
+  await machines.boot("web-1");
+  await receiveAlerts();
+  expect(await untilSites()).toEqual(["shop 1.0", "blog 1.0"]);
+  await until("web-1", "serf doctor");
 });
 
 test("an alert comes within two minutes if only the site's URL fails, and another when it works again", async () => {
@@ -264,14 +345,14 @@ test("an alert comes within two minutes if only the site's URL fails, and anothe
 
 test("the only machine moves to its private address, and as its own seed needs no -node", async () => {
   await losingNoRequest(async () => {
-    await follow(stepsOf(/^Add a second machine/).slice(0, 2));
+    await follow(stepsOf(/^Set it up/).slice(0, 2));
     await run("web-1", "serf wait -joined -service web; serf deploy web 1.0");
   });
 });
 
 test("a second machine joins, and the job deploys to both", async () => {
   await losingNoRequest(async () => {
-    await follow(stepsOf(/^Add a second machine/).slice(2));
+    await follow(stepsOf(/^Set it up/).slice(2));
     expect(await job("1.1")).toContain("2 of 2 machines have web 1.1");
     await renew();
   });

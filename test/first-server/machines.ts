@@ -12,7 +12,7 @@ const addresses: Readonly<Record<string, readonly string[]>> = {
   "web-1": ["192.0.2.1/24", "10.0.0.1/24"],
   "web-2": ["192.0.2.2/24", "10.0.0.2/24"],
 };
-const hosts = `192.0.2.1 shop.example www.shop.example blog.example
+const hosts = `192.0.2.1 shop.example www.shop.example blog.example wiki.example news.example
 192.0.2.2 web-2.example
 192.0.2.9 registry.example acme.example`;
 

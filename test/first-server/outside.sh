@@ -59,6 +59,7 @@ server='trap exit TERM; sleep 2; httpd -f -p 8000 -h /www & wait'
 for version in 1.0 1.1 1.2 1.3; do publish shop $version "$server"; done
 publish shop broken 'echo DATABASE_URL is not set; exit 1'
 publish blog 1.0 "$server"
+for version in 1.0 1.1; do publish wiki $version "$server"; done
 
 # Debian's Postgres stands in for the image postgres:17, with the same variable, folder and commands.
 bin=/usr/lib/postgresql/17/bin

@@ -52,6 +52,7 @@ const mistake = `${agentCommand} > a mistake is one line that says what and wher
 const readable = "test/interop/dashboard-readable.test.ts > with members in trouble > the view of";
 const pages = "test/interop/runnable-pages.test.ts > the commands in";
 const plugins = "test/e2e/plugins.test.ts";
+const urls = "test/interop/site-url.test.ts > deploys with a URL >";
 const simulate = "test/e2e/simulate.test.ts";
 
 const stepsOfDeploy = "In a pipe, standard error has the steps of a deploy.";
@@ -64,6 +65,31 @@ const onlyHintOfEncryption =
   /^(?![\s\S]*\n[-+] (?!Expected|Received|This cluster is not encrypted| +"stderr"))[\s\S]*\n\+ This cluster is not encrypted/;
 
 export const differences: readonly Difference[] = [
+  {
+    versions: ["0.8.0"],
+    reason: "a corrected wrong result",
+    what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
+    failures: [
+      [`${urls} a cutover goes back if the URL fails`, "-node=web-1 shop 1"],
+      [`${urls} a proxy that still knows only the old instance`, "-node=web-1 shop 1"],
+      [`${urls} a URL that failed before holds up no member`, "-node=web-2 shop 1"],
+    ],
+  },
+  {
+    versions: between("0.5.0", "0.8.0"),
+    reason: "wording",
+    what: "The advice for a container's port names a range of host ports.",
+    failures: [
+      [
+        'test/contracts/docker-plugin.test.ts > on the node 10.0.0.1, a port published on ["127.0.0.1","::1"]',
+        ":20000-20099:8000",
+      ],
+      [
+        'test/contracts/docker-plugin.test.ts > on the node fd00::1, a port published on ["0.0.0.0"]',
+        ":20000-20099:8000",
+      ],
+    ],
+  },
   {
     versions: between("0.5.0", "0.8.0"),
     reason: "an addition",

@@ -290,7 +290,7 @@ test("one command sets up alerts, which can be sent with hardened.conf", async (
   expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
 });
 
-test("a site gets another domain without a lost request or an alert", async () => {
+test("a site gets another domain without an alert, and the others lose no request", async () => {
   const [rename, giveUp] = stepsOf(/^Rename a domain/);
   sites.pop();
   await losingNoRequest(async () => {

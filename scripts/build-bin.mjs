@@ -46,6 +46,8 @@ run(
   "--no-compile-autoload-bunfig",
   // A command ends, and an agent is idle, before optimized code pays for its compilation.
   "--compile-jit-policy=10",
+  // With more than eight bundles, Bun would choose another root, and embed them in a subfolder.
+  `--root=${dist}`,
   "--define",
   `__dirname=${JSON.stringify(embedded)}`,
   ...bundles.map((name) => join(dist, `${name}.cjs`)),

@@ -1,6 +1,6 @@
 /** Installs plugins from the package registry with the npm command that comes with Node. */
 
-import { accessSync, constants, lstatSync } from "node:fs";
+import { accessSync, constants, existsSync, lstatSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import { explainFileFailure } from "../host/files/file-failure.ts";
@@ -40,10 +40,10 @@ function isTarball(text: string): boolean {
 export async function installPackage(spec: string, folder: string): Promise<string> {
   if (isTarball(spec)) checkReadable(spec);
   const install = ["install", "--prefix", folder, "--omit=dev", "--ignore-scripts"];
-  // npm crashes if one run replaces both a package and the real serf-ts that is its peer.
-  const hasRealSerf = lstatSync(join(folder, "node_modules/serf-ts"), { throwIfNoEntry: false })?.isDirectory();
+  const isLinked = lstatSync(join(folder, "node_modules/serf-ts"), { throwIfNoEntry: false })?.isSymbolicLink();
   provideSerf(folder);
-  if (hasRealSerf) await npm(install, installTimeoutMs);
+  // npm crashes if one run both adds that link and replaces a package that has serf-ts as its peer.
+  if (!isLinked && existsSync(join(folder, "node_modules"))) await npm(install, installTimeoutMs);
   await npm([...install, "--", spec], installTimeoutMs);
   const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
   if (name === undefined)

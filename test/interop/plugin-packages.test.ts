@@ -92,7 +92,7 @@ describe("serf plugin upgrade", () => {
     other.publish(await packPool(sandbox, "9.0.0"));
     await crash(other.env);
     expect(await plugin("upgrade", "pool")).toMatch(/^1 .*it came from 127\.0\.0\.1:\d+, but npm now uses/);
-    expect(await statuses()).toEqual(["running 3.0.0  since 1.0.0"]);
+    await expect.poll(statuses).toEqual(["running 3.0.0  since 1.0.0"]);
   });
 });
 

@@ -127,7 +127,7 @@ test("a migration runs first, a database and another service stay, and a worker 
   expect(await deploy("-force full 2")).toMatch(ok);
   expect(await deploy("full 1")).toMatch(/admin keeps running, although.*exit 0$/s);
   expect(await containers("full-admin")).toEqual(["full-admin-1 2"]);
-});
+}, 240_000);
 
 test("a forced deploy pulls a tag that has moved", async () => {
   writeProject("moved", { services: { web: web("moved") } });

@@ -49,6 +49,11 @@ test("later deploys, other services and a deploy under way do not count", () => 
   expect(planRollback({ ...last!, state: "running" })).toEqual([]);
 });
 
+test("a deploy that was refused does not offer to roll back the deploy that still runs", () => {
+  const [refused, running] = historyOf("2 a:1", "3 a:2:refused");
+  expect(planRollback(refused!, [refused!, { ...running!, state: "running" }])).toEqual([]);
+});
+
 test("the command names its members exactly, and keeps their names as text", () => {
   const run = { ...deployOf("3 web.1:2 $(x):1"), name: "job" };
   expect(rollbackCommand(planRollback(run))).toBe(

@@ -68,11 +68,12 @@ export function changesOf(run: PastRun): Change[] {
 }
 
 /**
- * Returns the changes of the last failed deploy that has started a script. Looks no further than the last success.
- * Repeats count as one deploy, because they skip the members that an earlier attempt has finished.
+ * Returns the changes of the last failed deploy that has started a script. Looks no further than the last deploy
+ * that has succeeded or still runs. Repeats count as one deploy, because they skip the members that an earlier attempt
+ * has finished.
  */
 function lastAttempt(deploys: readonly PastRun[]): Change[] {
-  const changes = takeWhile(deploys, ({ state }) => state !== "ok").flatMap(changesOf);
+  const changes = takeWhile(deploys, ({ state }) => state !== "ok" && state !== "running").flatMap(changesOf);
   const repeats = takeWhile(changes, ({ version }) => version === changes[0]!.version);
   // Each member's oldest change has the version from before all attempts.
   return [...new Map(repeats.map((change) => [change.node, change])).values()];

@@ -105,7 +105,6 @@ export class DevSession {
 
   async stop(): Promise<void> {
     clearInterval(this.timer);
-    this.view.close();
     await this.cluster.stop();
   }
 

@@ -2,6 +2,7 @@
 
 import { plural } from "../../base/text/plural.ts";
 import type { Screen, Terminal } from "../command.ts";
+import { LiveBlock } from "../live-block.ts";
 
 /** The state of the cluster at one moment. */
 export interface Progress {
@@ -20,7 +21,6 @@ export interface View {
   /** Reports an event of the session. JSON output shows `fields`. Any other output shows `text`. */
   report(event: string, text: string, fields?: Readonly<Record<string, unknown>>): void;
   show(progress: Progress): void;
-  close(): void;
 }
 
 export function createView(format: "text" | "json", terminal: Terminal): View {
@@ -42,8 +42,6 @@ class JsonView implements View {
   show(progress: Progress): void {
     this.report("progress", "", { ...progress });
   }
-
-  close(): void {}
 }
 
 /** The view for a pipe or a file. Prints each event, and prints changes of the progress at most every 2 seconds. */
@@ -68,51 +66,31 @@ class LineView implements View {
     this.shownAt = progress.seconds;
     this.terminal.print(`    ${progress.seconds.toFixed(1).padStart(6)} s  ${line}`);
   }
-
-  close(): void {}
 }
 
 const barWidth = 40;
 
 /** For a terminal: redraws the progress in the last lines, below the events. */
 class ScreenView implements View {
-  private readonly screen: Screen;
-  private drawn = 0;
-  private last: Progress | undefined;
+  private readonly block: LiveBlock;
 
   constructor(screen: Screen) {
-    this.screen = screen;
+    this.block = new LiveBlock(screen);
   }
 
   report(_event: string, text: string): void {
-    this.erase();
-    this.screen.write(`==> ${text}\n`);
-    if (this.last !== undefined) this.show(this.last);
+    this.block.print(`==> ${text}`);
   }
 
   show(progress: Progress): void {
-    this.last = progress;
     const filled = Math.floor(progress.seen * barWidth);
-    const lines = [
+    this.block.show([
       "",
       `    [${"#".repeat(filled)}${"-".repeat(barWidth - filled)}] ${(progress.seen * 100).toFixed(1)} % of members known`,
       `    ${views(progress)}`,
       `    CPU ${progress.cpuMsPerNodeSecond.toFixed(2)} ms/s per node, memory ${progress.memoryMiB.toFixed(0)} MiB, ${progress.seconds.toFixed(0)} s`,
       "    Keys: k kill 5 %, p partition, h heal, e send event, q quit",
-    ];
-    this.erase();
-    this.screen.write(`${lines.join("\n")}\n`);
-    this.drawn = lines.length;
-  }
-
-  close(): void {
-    this.last = undefined;
-  }
-
-  /** Moves the cursor to the first drawn line and clears everything below. */
-  private erase(): void {
-    if (this.drawn > 0) this.screen.write(`\u001b[${this.drawn}A\u001b[J`);
-    this.drawn = 0;
+    ]);
   }
 }
 

@@ -3,6 +3,7 @@
 // - serf-command.cjs: the command. CommonJS starts faster than an ES module.
 // - serf-agent.cjs: `serf agent` and `serf dev`. They are large, so the other commands do not load them.
 // - serf-simulate.cjs and serf-dashboard.cjs: `serf simulate` and `serf dashboard`, separate for the same reason.
+// - serf-demo.cjs: `serf demo`. Its two plugins are serf-demo-front-door.cjs and serf-demo-shop.cjs.
 // - serf-plugin-thread.cjs: the code of a plugin's thread, with the built-in plugins.
 // - serf-re2js.cjs and serf-dns-packet.cjs: regular expressions and multicast DNS for the agent.
 // - serf-plugins.cjs and serf-client.cjs: `serf-ts/plugins` and `serf-ts/client`, for plugins without their own copy.
@@ -24,33 +25,20 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
 mkdirSync(dist, { recursive: true });
 
-/** Excludes the agent from the command's bundle. It is loaded from its own bundle. */
-const agentApart = {
-  name: "agent-apart",
+/** Excludes large parts from the bundles that import them on demand. Each is loaded from a bundle of its own. */
+const partsApart = {
+  name: "parts-apart",
   setup(bundle) {
-    bundle.onResolve({ filter: /^\.\/agent-bundle\.ts$/ }, ({ kind }) =>
-      kind === "dynamic-import" ? { path: "./serf-agent.cjs", external: true } : undefined,
-    );
-  },
-};
-
-/** Excludes the simulator and its charts from the command's bundle. */
-const simulatorApart = {
-  name: "simulator-apart",
-  setup(bundle) {
-    bundle.onResolve({ filter: /^\.\.\/simulate\/simulate\.ts$/ }, ({ kind }) =>
-      kind === "dynamic-import" ? { path: "./serf-simulate.cjs", external: true } : undefined,
-    );
-  },
-};
-
-/** Leaves the HTTP server and its page out of the command's bundle. */
-const dashboardApart = {
-  name: "dashboard-apart",
-  setup(bundle) {
-    bundle.onResolve({ filter: /^(\.\.\/)+dashboard\/index\.ts$/ }, ({ kind }) =>
-      kind === "dynamic-import" ? { path: "./serf-dashboard.cjs", external: true } : undefined,
-    );
+    const parts = {
+      "serf-agent": /^\.\/agent-bundle\.ts$/,
+      "serf-simulate": /^\.\.\/simulate\/simulate\.ts$/,
+      "serf-dashboard": /^(\.\.\/)+dashboard\/index\.ts$/,
+      "serf-demo": /^\.\.\/demo\/demo\.ts$/,
+    };
+    for (const [name, filter] of Object.entries(parts))
+      bundle.onResolve({ filter }, ({ kind }) =>
+        kind === "dynamic-import" ? { path: `./${name}.cjs`, external: true } : undefined,
+      );
   },
 };
 
@@ -147,7 +135,7 @@ function forwardCalls(path, names) {
 
 /** The source files of all bundles. */
 const bundled = new Set();
-const plugins = [agentApart, simulatorApart, dashboardApart, pluginsApart, builtPage];
+const plugins = [partsApart, pluginsApart, builtPage];
 const bundles = [
   "serf-plugin-thread",
   "serf-plugins",
@@ -157,6 +145,9 @@ const bundles = [
   "serf-agent",
   "serf-simulate",
   "serf-dashboard",
+  "serf-demo",
+  "serf-demo-front-door",
+  "serf-demo-shop",
   "serf-command",
   "serf",
 ];
@@ -179,12 +170,14 @@ for (const name of ["re2js", "dns-packet"])
   });
 await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
   supported: {}, // import() stays: a plugin may be a module
-  plugins: [dashboardApart],
+  plugins: [partsApart],
 });
 await bundle("src/plugins/index.ts", "serf-plugins");
 await bundle("src/client/index.ts", "serf-client");
 await bundle("src/cli/simulate/simulate.ts", "serf-simulate");
 await bundle("src/dashboard/index.ts", "serf-dashboard");
+await bundle("src/cli/demo/demo.ts", "serf-demo");
+for (const name of ["front-door", "shop"]) await bundle(`src/cli/demo/plugins/${name}.ts`, `serf-demo-${name}`);
 await bundle("src/cli/start.ts", "serf");
 await bundle("src/cli/main.ts", "serf-command", { plugins: [...plugins, loadedLate(lateModulesOfCommand)] });
 

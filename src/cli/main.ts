@@ -1,7 +1,7 @@
 import "./process/signals.ts";
 import type { Terminal } from "./command.ts";
 import { runCommandLine } from "./command-line.ts";
-import { nameProcess, readInvocation } from "./process/process-name.ts";
+import { isStandalone, nameProcess, readInvocation } from "./process/process-name.ts";
 import { rawEnvironment, rawWords } from "./process/raw-input.ts";
 import { isTerminal, ProcessScreen, printable } from "./process/screen.ts";
 import { Output } from "./process/standard-output.ts";
@@ -12,8 +12,6 @@ const errors = new Output(
   () => process.stderr,
   () => undefined,
 );
-/** The standalone executable runs on Bun. */
-const isStandalone = process.versions["bun"] !== undefined;
 
 let screen: ProcessScreen | false | undefined;
 

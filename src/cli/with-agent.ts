@@ -18,7 +18,7 @@ import type { rpcOptions } from "./rpc-options.ts";
  * The RPC socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. Commands try this socket by default,
  * because sudo and ssh drop SERF_RPC_ADDR.
  */
-const packagedPath = "/var/lib/serf/rpc.sock";
+export const packagedPath = "/var/lib/serf/rpc.sock";
 const packagedAddress = formatUnixAddress(packagedPath);
 
 /** The error of a request. Its message already has a prefix, so `withAgent` adds none. */

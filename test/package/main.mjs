@@ -189,7 +189,7 @@ async function checkGlobalInstall(tarball) {
   });
   const ended = once(agent, "close");
   try {
-    await untilRunning(agent);
+    await untilPrinted(agent, "Serf agent running!");
     const { members } = JSON.parse(execFileSync("serf", ["members", "-format=json", `-rpc-addr=${address}`], place));
     execFileSync("serf", ["leave", `-rpc-addr=${address}`], place);
     const [exitCode] = await ended;
@@ -198,18 +198,24 @@ async function checkGlobalInstall(tarball) {
   } finally {
     agent.kill("SIGKILL");
   }
-  console.log(`serf ${version}, installed globally: an agent ran, answered and left`);
+  const demo = spawn("serf", ["demo"], { ...place, stdio: ["ignore", "pipe", "inherit"] });
+  const demoEnded = once(demo, "close");
+  await untilPrinted(demo, "All three serve the shop");
+  demo.kill("SIGINT");
+  const [demoCode] = await demoEnded;
+  if (demoCode !== 0) throw new Error(`the demo of the installed package has ended with ${demoCode}`);
+  console.log(`serf ${version}, installed globally: an agent ran, answered and left, and the demo served`);
 }
 
-async function untilRunning(agent) {
-  const deadline = setTimeout(() => agent.kill("SIGKILL"), 60_000);
+async function untilPrinted(command, text) {
+  const deadline = setTimeout(() => command.kill("SIGKILL"), 60_000);
   let output = "";
-  for await (const chunk of agent.stdout.setEncoding("utf8").iterator({ destroyOnReturn: false })) {
+  for await (const chunk of command.stdout.setEncoding("utf8").iterator({ destroyOnReturn: false })) {
     output += chunk;
-    if (!output.includes("Serf agent running!")) continue;
+    if (!output.includes(text)) continue;
     clearTimeout(deadline);
-    agent.stdout.resume();
+    command.stdout.resume();
     return;
   }
-  throw new Error(`an agent of the installed package ended or did not start in time:\n${output}`);
+  throw new Error(`the installed command did not print "${text}" in time:\n${output}`);
 }

@@ -2,7 +2,7 @@ import type { Command } from "../command.ts";
 
 /** The headings of the overview, each with its commands. */
 export const commandsByTask = {
-  "Try it out": ["dev", "simulate"],
+  "Try it out": ["demo", "dev", "simulate"],
   "Run a cluster": ["agent", "validate", "join", "leave", "force-leave", "tags", "plugin", "keygen", "keys"],
   "Watch a cluster": ["members", "dashboard", "monitor", "wait"],
   "Manage services": ["services", "register", "deregister", "deploy", "maint"],
@@ -20,6 +20,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   "compose-deploy": async () => (await import("./compose-deploy.ts")).composeDeployCommand,
   cutover: async () => (await import("./cutover.ts")).cutoverCommand,
   dashboard: async () => (await import("./dashboard.ts")).dashboardCommand,
+  demo: async () => (await import("./demo.ts")).demoCommand,
   deploy: async () => (await import("./deploy.ts")).deployCommand,
   deregister: async () => (await import("./register.ts")).deregisterCommand,
   dev: async () => (await import("./agent-bundle.ts")).devCommand,

@@ -59,6 +59,8 @@ function cachePath(bundle: string): string | undefined {
   // A call with -h gets no cache. It runs little of the command's code, so it would save an incomplete cache.
   if (isOff || !isAbsolute(caches) || !/^[a-z-]+$/.test(command) || words.some((word) => /^--?h(elp)?$/.test(word)))
     return undefined;
+  // The demo promises to leave no file.
+  if (command === "demo") return undefined;
   const folder = privateFolder(join(caches, "serf-ts"));
   return folder && join(folder, `${bundle}.${command}`);
 }

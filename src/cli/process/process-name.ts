@@ -1,5 +1,8 @@
 import { writeFileSync } from "node:fs";
 
+/** The standalone executable runs on Bun. */
+export const isStandalone = process.versions["bun"] !== undefined;
+
 /** In a git clone, the wrapper script `serf` passes its own path in a first argument with this prefix. */
 const calledAs = "--called-as=";
 

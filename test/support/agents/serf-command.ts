@@ -36,7 +36,7 @@ export function startCommand(
   return new RunningProcess(program, rest, { title, env });
 }
 
-function programOf(kind: Kind): readonly string[] {
+export function programOf(kind: Kind): readonly string[] {
   if (kind === "debian") return [requirePeer("serf") ?? "serf"];
   if (standalone !== undefined) return [resolve(standalone)];
   if (!existsSync(ourCommand)) throw new Error("dist/serf.cjs is missing: npm run build");

@@ -1,0 +1,60 @@
+/** `serf demo`: starts the cluster, and then follows the user, or plays each step once. */
+
+import { existsSync } from "node:fs";
+import { join, sep } from "node:path";
+import { messageOf } from "../../base/errors.ts";
+import type { Terminal } from "../command.ts";
+import { DemoCluster } from "./cluster.ts";
+import { followKeys, followWithoutKeys } from "./interaction.ts";
+import { balancer, webMembers } from "./member-files.ts";
+import { choosePorts } from "./ports.ts";
+import { DemoProcesses, isIgnored } from "./processes.ts";
+import { playSteps } from "./steps.ts";
+import { seconds } from "./view.ts";
+
+export async function runDemo(isOnce: boolean, terminal: Terminal): Promise<number> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  // If standard output is closed, the process exits immediately, and the steps have no result.
+  if (isOnce) process.exitCode = 1;
+  const quit = () => ending.abort(isOnce ? new Error("Interrupted before the last step") : "quit");
+  terminal.onInterrupt(quit);
+  terminal.onTerminate?.(quit);
+  const ended = new Promise<never>((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  let processes: DemoProcesses | undefined;
+  const play = async () => {
+    if (process.platform === "win32") throw new Error("It needs a POSIX shell. Run it in WSL");
+    processes = new DemoProcesses(terminal.environment);
+    const cluster = await startCluster(processes, terminal, ending);
+    if (isOnce) await playSteps(cluster, terminal);
+    else if (terminal.screen && process.stdin.isTTY) await followKeys(cluster, terminal, terminal.screen, quit);
+    else await followWithoutKeys(cluster, terminal);
+  };
+  const outcome = await Promise.race([ended, play()]).catch((error: unknown) => error);
+  ending.abort();
+  const stopped = await processes?.stop().catch((error: unknown) => error);
+  const failures = [outcome, stopped].filter((one) => one instanceof Error);
+  for (const failure of failures) terminal.printError(`Error in the demo: ${messageOf(failure)}`);
+  if (failures.length > 0) return 1;
+  terminal.print("\nThe demo has stopped, and has removed its files. Next steps:");
+  terminal.print(`  The same with HAProxy:  ${findPage("examples/web-load-balancer/README.md")}`);
+  terminal.print(`  Your first server:      ${findPage("docs/guides/FIRST-SERVER.md")}`);
+  return 0;
+}
+
+async function startCluster(processes: DemoProcesses, terminal: Terminal, ending: AbortController) {
+  terminal.print("Starting three web servers and a load balancer, each with its own agent ...");
+  const ignored = Object.keys(terminal.environment).filter(isIgnored);
+  if (ignored.length > 0) terminal.print(`The demo ignores ${ignored.join(", ")}. Unset these to type its commands.`);
+  const ports = await choosePorts([balancer, ...webMembers], (line) => terminal.print(line));
+  const cluster = new DemoCluster(ports, processes, ending.signal);
+  await cluster.start((error) => ending.abort(error));
+  terminal.print(`All three serve the shop after ${seconds(performance.now())}. A visitor keeps sending requests.`);
+  return cluster;
+}
+
+/** Returns the path of a page in this clone or package. The standalone executable has no pages. */
+function findPage(page: string): string {
+  const path = join(import.meta.dirname, "..", page);
+  return existsSync(path) && path !== `${process.cwd()}${sep}${page}` ? path : page;
+}

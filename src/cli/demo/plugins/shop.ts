@@ -1,0 +1,42 @@
+/**
+ * One version of the demo's web application. It runs as a plugin, so that a member is one process, and killing that
+ * process is like the crash of a whole server.
+ */
+
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { connectSerf } from "../../../client/index.ts";
+import { definePlugin, text } from "../../../plugins/index.ts";
+
+export const plugin = definePlugin({
+  name: "shop",
+  description: "The web application of `serf demo`",
+  options: {
+    version: { type: text(), default: "1.0", doc: 'A version with the word "broken" fails each request.' },
+    banner: { type: text(), default: "", doc: "File with the text that the shop shows." },
+    url: { type: text(), default: "", doc: "Where visitors reach the shop." },
+  },
+  async start({ agent, instance, members, options }) {
+    const { banner, url, version } = options;
+    const server = createServer((_request, response) => {
+      response.setHeader("Content-Type", "text/plain; charset=utf-8");
+      if (version.includes("broken")) response.writeHead(500).end("cannot reach the database\n");
+      else response.end(`shop ${version} on ${members.self().name}\n${readFileSync(banner, "utf8")}`);
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as AddressInfo;
+    const check = { http: "/health", interval: "1s" };
+    // `services.set` would do too, but the URL of a plugin's instance may not lead to loopback.
+    const client = await connectSerf(await agent.rpcAccess());
+    await client.register({ name: "shop", id: instance, port, check, url, tags: { version } });
+    return {
+      async stop(ending) {
+        if (ending === "removed") await client.deregister("shop", { id: instance });
+        client.close();
+        server.close().closeAllConnections();
+      },
+    };
+  },
+});

@@ -1,0 +1,60 @@
+/** The block at the end of the terminal: who answers, and how many requests have failed. */
+
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { DemoCluster, WebMember } from "./cluster.ts";
+import { shopUrl } from "./member-files.ts";
+import type { ShopAnswer, Visitor } from "./visitor.ts";
+
+const barWidth = 24;
+const colours = { red: 31, green: 32, yellow: 33, bold: 1 };
+
+export type Paint = (colour: keyof typeof colours, text: string) => string;
+
+export const inColour: Paint = (colour, text) => `\u001b[${colours[colour]}m${text}\u001b[0m`;
+export const withoutColour: Paint = (_colour, text) => text;
+
+export function describeSites({ ports }: DemoCluster): readonly [shop: string, dashboard: string] {
+  return [`shop        ${shopUrl(ports)}`, `dashboard   http://127.0.0.1:${ports.dashboard}`];
+}
+
+export function describeRequests({ failed, requests }: Pick<Visitor, "failed" | "requests">): string {
+  return `${requests.toLocaleString("en")} requests, ${failed.toLocaleString("en")} failed`;
+}
+
+export function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`;
+}
+
+export function drawCluster(cluster: DemoCluster, paint: Paint): readonly string[] {
+  const { members, visitor } = cluster;
+  const [shop, dashboard] = describeSites(cluster);
+  const recent = visitor.recent();
+  const rows = members.map((member) => {
+    const { name, status } = member;
+    const last = visitor.last.get(name);
+    const share = recent.filter((answer) => answer.member === name).length / Math.max(1, recent.length);
+    const bar = "▇".repeat(Math.ceil(share * barWidth)).padEnd(barWidth);
+    const state = paint(status === "alive" ? "green" : "red", status.padEnd(7));
+    return `  ${name}   ${state}  ${(last?.version ?? "").padEnd(7)}  ${bar}  ${remarkOn(member, last, paint)}`;
+  });
+  const keys = ["kill", "revive", "event", "deploy"].map((name) => `${paint("bold", name[0]!)} ${name}`);
+  return [
+    "",
+    `  ${shop}        ${paint(visitor.failed > 0 ? "red" : "green", describeRequests(visitor))}`,
+    `  ${dashboard}`,
+    "",
+    `  MEMBER  STATUS   VERSION  SHARE OF THE ANSWERS`,
+    ...rows.map((row) => row.trimEnd()),
+    "",
+    `  ${[...keys, `${paint("bold", "b")} deploy a broken version`, `${paint("bold", "q")} quit`].join("   ")}`,
+  ];
+}
+
+function remarkOn(member: WebMember, last: ShopAnswer | undefined, paint: Paint): string {
+  const { endedAtMs, instances, noticedAfterMs, status } = member;
+  if (endedAtMs !== undefined && member.process !== undefined) return paint("yellow", "starting");
+  if (status !== "alive") return noticedAfterMs === undefined ? "" : `noticed after ${seconds(noticedAfterMs)}`;
+  if (endedAtMs !== undefined) return paint("yellow", "killed, not noticed yet");
+  if (instances.length > 1) return paint("yellow", "a new version starts");
+  return last?.banner ? `shows "${escapeUnprintable(last.banner)}"` : "";
+}

@@ -1,75 +1,46 @@
-/** Writes the picture in README.md: `node --import tsx scripts/dashboard-picture.ts`. Needs Debian's package `chromium`. */
+/**
+ * Writes the picture in README.md, a screenshot of `serf demo`: `node --import tsx scripts/dashboard-picture.ts`.
+ * Needs Debian's package `chromium`, and `script` for a terminal.
+ */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { type Agent, createAgent } from "../src/agent/index.ts";
-import { serviceTag } from "../src/base/cluster/services.ts";
-import { connectSerf } from "../src/client/index.ts";
-import { DataDirectory } from "../src/dashboard/history/data-directory.ts";
-import { OutageLog } from "../src/dashboard/history/outage-log.ts";
-import { serveAgent } from "../src/dashboard/index.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
-const servicesByRole = { web: ["shop", "blog"], api: ["api"], db: ["postgres"], lb: [] };
-const roles = ["lb", "web", "web", "web", "web", "api", "api", "db"] as const;
-/** The third member of a deploy of 2.4 takes until the picture is made. */
-const script = `[ "$(cat) $SERF_SELF_NAME" != "2.4 web-3" ] || while [ -d ${folder} ]; do sleep 0.1; done`;
-
-const agents: Agent[] = [];
-for (const [index, role] of roles.entries()) {
-  const nodeName = `${role}-${index - roles.indexOf(role) + 1}`;
-  const agent = await createAgent({
-    nodeName,
-    bind: `127.0.0.${index + 1}:0`,
-    rpcAddress: "127.0.0.1:0",
-    dataDir: join(folder, nodeName),
-    tags: { role },
-    startJoin: agents.slice(0, 1).map(({ bound }) => `${bound.address}:${bound.port}`),
-    services: servicesByRole[role].map((name, at) => ({ name, port: 8000 + at, check: { command: "true" } })),
-    eventHandlers: [`run:deploy=${script}`],
-  });
-  agents.push(agent);
-}
-await sleep(3_000);
-const address = agents[0]!.rpcAddress;
-const client = await connectSerf({ address });
-const dataDirectory = join(folder, "dashboard");
-makeUpPast(new DataDirectory(dataDirectory));
-const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", dataDirectory });
-await client.deploy("api", "1.7", { drainMs: 100 });
-await client.deploy("shop", "2.3", { drainMs: 100 });
-const deploy = client.deploy("shop", "2.4", { drainMs: 100 });
-await sleep(10_000);
-
-const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
-await tab.goto(server.url);
-await tab.getByRole("region", { name: "Deploys" }).getByText("shop 2.4").waitFor();
-await tab.screenshot({
-  path: join(import.meta.dirname, "../docs/dashboard.png"),
-  clip: { x: 0, y: 0, width: 1280, height: 545 },
+const root = join(import.meta.dirname, "..");
+const demo = spawn("script", ["-qfec", "./serf demo", "/dev/null"], { cwd: root, stdio: ["pipe", "pipe", "inherit"] });
+let output = "";
+demo.stdout.setEncoding("utf8").on("data", (text) => {
+  output += text;
 });
-await browser.close();
 
-rmSync(folder, { recursive: true });
-await deploy;
-await server.close();
-client.close();
-await Promise.all(agents.map((agent) => agent.shutdown()));
-rmSync(folder, { recursive: true, force: true });
-
-/** Gives the example cluster a day that was watched, with one outage of the blog. */
-function makeUpPast(directory: DataDirectory): void {
-  const log = new OutageLog(directory);
-  for (let agoMs = 86_400_000; agoMs >= 0; agoMs -= 10_000) {
-    const isDown = (name: string) => name === "blog" && Math.abs(agoMs - 30_000_000) < 30_000;
-    const names = Object.values(servicesByRole).flat();
-    const tags = Object.fromEntries(names.map((name) => serviceTag(name, 80, isDown(name) ? "down" : "up")));
-    const members = [{ name: "web-1", address: "127.0.0.1", status: "alive", tags }];
-    log.look(log.tracker.observe(members), { pools: [], nowMs: Date.now() - agoMs });
+async function printed(pattern: RegExp): Promise<string> {
+  while (!pattern.test(output)) {
+    if (demo.exitCode !== null) throw new Error(`The demo has ended:\n${output}`);
+    await sleep(100);
   }
-  log.pause();
+  return pattern.exec(output)![0];
 }
+
+function press(key: string, answer: RegExp): Promise<string> {
+  output = "";
+  demo.stdin.write(key);
+  return printed(answer);
+}
+
+const url = await printed(/(?<=dashboard +)http:\S+(?=\s)/);
+const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 720 }, colorScheme: "light" });
+await tab.goto(url);
+await press("k", /noticed after/);
+await sleep(5_000);
+await press("r", /serf agent/);
+await sleep(10_000);
+await press("d", /web-2: running the script/);
+await sleep(1_000);
+await tab.screenshot({ path: join(root, "docs/dashboard.png") });
+await browser.close();
+demo.stdin.write("q");
+await once(demo, "close");

@@ -14,7 +14,7 @@ const server = (number: number, more = {}) => ({
 
 /** A balancer that has the servers of its last update, unless `overrides` says otherwise. */
 function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { balancer: true }, closedPort = 0) {
-  const proxy = { updates: [] as string[], servers: [] as unknown };
+  const proxy = { updates: [] as string[], servers: [] as unknown, isSilent: false };
   const balancer: PluginBalancer = {
     services: ["Shop"],
     listen: ":8080",
@@ -34,7 +34,7 @@ function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { bal
   });
   const bench = createPluginBench(plugin, {
     members: [web(1), web(2)],
-    connect: (_, port) => (port === closedPort ? "refused" : "accepted"),
+    connect: (_, port) => (proxy.isSilent ? "silent" : port === closedPort ? "refused" : "accepted"),
   });
   onTestFinished(() => bench.stop());
   const ask = async (action: string, ...words: string[]) =>
@@ -152,6 +152,16 @@ test.each([
   await bench.start();
   await bench.advance(10_000);
   expect(bench.problem).toContain(`${endpoint} refuses connections`);
+});
+
+test("a port that did not answer is tested again", async () => {
+  const { bench, proxy } = setUp({}, undefined, 8080);
+  proxy.isSilent = true;
+  await bench.start();
+  expect(bench.problem).toBeFalsy();
+  proxy.isSilent = false;
+  await bench.advance(2_000);
+  expect(bench.problem).toContain("refuses connections");
 });
 
 test("a mistake in the use of serveBalancer fails the start", async () => {

@@ -143,8 +143,9 @@ export class ServedBalancer {
     const { members, pools } = this.deps.context;
     const own = { address: members.self().address, port: Number(this.frontend.slice(1)) };
     const endpoint = parseEndpoint(this.frontend) ?? own;
-    this.isFrontendConfirmed = (await pools!.connect(endpoint.address, endpoint.port, connectMsMax)) !== "refused";
-    if (this.isFrontendConfirmed) return undefined;
+    const state = await pools!.connect(endpoint.address, endpoint.port, connectMsMax);
+    this.isFrontendConfirmed = state === "accepted";
+    if (state !== "refused") return undefined;
     return `the load balancer runs, but ${formatEndpoint(endpoint)} refuses connections. Correct the address for clients`;
   }
 

@@ -7,14 +7,17 @@ import type { balancerPool } from "./schemas.ts";
 
 export type PoolRow = InferOutput<typeof balancerPool>;
 
-export function poolRows(survey: PoolSurvey): PoolRow[] {
+/** A balancer reports a pool's hosts and ports only with its servers. So an empty pool keeps those from `before`. */
+export function poolRows(survey: PoolSurvey, before: readonly PoolRow[]): PoolRow[] {
+  const keyOf = ({ balancer, member, name }: PoolRow) => JSON.stringify([member, balancer, name]);
+  const known = new Map(before.map((row) => [keyOf(row), { hosts: row.hosts, ports: row.ports }]));
   const { found } = survey;
   const withoutPools = ({ member, consumer }: Pick<Pool, "member" | "consumer">) => ({
     ...{ member, balancer: consumer, name: "", services: [...survey.servicesAt(member)] },
     ...{ hosts: [], ports: [], servers: [] },
   });
   return [
-    ...found.pools.map(rowOf),
+    ...found.pools.map(rowOf).map((row) => (row.servers.length > 0 ? row : { ...row, ...known.get(keyOf(row)) })),
     ...found.unknown.map((note) => ({ ...withoutPools(note), ...stateOfUnlisted(note, found) })),
     ...found.standby.map((one) => ({
       ...withoutPools(one),

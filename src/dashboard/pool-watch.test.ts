@@ -1,6 +1,7 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { shopIn } from "../../test/support/fakes/service-states.ts";
 import { rpcErrors } from "../rpc/commands.ts";
-import type { RouteQuestion } from "../services/consumers/routes.ts";
+import type { Route, RouteQuestion } from "../services/consumers/routes.ts";
 import { observeServices } from "../services/status/observed-service.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
@@ -10,7 +11,7 @@ import { PoolWatch } from "./pool-watch.ts";
 function start(size: number, balancers: Set<string>) {
   const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
   const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];
-  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [], pools }];
+  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [] as Route[], pools }];
   const routes = vi.fn(async (_: RouteQuestion, names: string[]) =>
     names.map((member) => ({ member, readers: balancers.has(member) ? consumers : [] })),
   );
@@ -22,7 +23,7 @@ function start(size: number, balancers: Set<string>) {
     for (let i = 0; i < times; i++) await watch.survey();
     return watch.last.found.pools.map(({ member }) => member).sort();
   };
-  return { cluster, routes, survey, watch };
+  return { cluster, consumers, routes, survey, watch };
 }
 
 test("among 1,000 members, the dashboard finds balancers without a tag, and then asks only a few members", async () => {
@@ -65,4 +66,47 @@ test("an empty pool is the cause of an outage only if its service had an instanc
   cluster.members[0] = { ...cluster.members[0]!, address: "10.0.0.1" } as never;
   watch.followUp(observeServices(cluster.members as never));
   await vi.waitFor(() => expect(watch.troubles?.empty).toMatchObject([{ services: ["shop"] }]));
+});
+
+const route: Route = {
+  pool: "shop",
+  service: "shop",
+  endpoint: "10.0.0.1:80",
+  state: "routed",
+  front: 8080,
+  host: "a",
+};
+
+test("a pool that has lost its servers keeps its port and host", async () => {
+  const { consumers, survey, watch } = start(2, new Set(["m1"]));
+  consumers[0]!.routes = [route];
+  await survey(1);
+  consumers[0]!.routes = [];
+  await survey(2);
+  expect(watch.pools).toMatchObject([{ state: "down", ports: [8080], hosts: ["a"] }]);
+});
+
+test("the balancers are asked soon after one of several instances has stopped serving", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const { cluster, consumers, survey, watch } = start(2, new Set(["m1"]));
+  cluster.members[0] = shopIn("up")[0] as never;
+  consumers[0]!.routes = [route];
+  await survey(1);
+  const surveys = vi.spyOn(watch, "survey");
+  const looks = [
+    ["up+up", 0],
+    ["up+up", 2],
+    ["up+up", 4],
+    ["up+down", 5],
+    ["up+down", 7],
+  ] as const;
+  const counts: number[] = [];
+  for (const [instances, second] of looks) {
+    now.mockReturnValue(second * 1_000);
+    watch.followUp(observeServices(shopIn(instances)));
+    await surveys.mock.results.at(-1)?.value;
+    counts.push(surveys.mock.calls.length);
+  }
+  expect(counts).toEqual([0, 1, 1, 1, 2]);
 });

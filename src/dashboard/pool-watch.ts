@@ -1,3 +1,4 @@
+import { formatEndpoint } from "../base/address.ts";
 import { isProgram } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
@@ -36,6 +37,8 @@ export class PoolWatch {
   private refusedConnection: number | undefined;
   private isSurveying = false;
   private followUpMs = Infinity;
+  /** The addresses of the serving instances of all services with a pool. */
+  private servers = "";
 
   constructor(connections: ConnectionPool, watch: ClusterWatch) {
     this.connections = connections;
@@ -61,9 +64,15 @@ export class PoolWatch {
 
   /**
    * Starts a survey early, so that an outage does not seem longer than it was. That happens soon after a pool has a new
-   * problem, which may end with the balancer's reload. It also happens when the last survey is outdated.
+   * problem, which may end with the balancer's reload, or should have other servers. It happens immediately if the last
+   * survey is outdated.
    */
   followUp(services: readonly ObservedService[]): void {
+    const pooled = new Set(this.pools.flatMap((pool) => pool.services));
+    const instances = services.flatMap(({ instances, name }) => (pooled.has(name) ? instances : []));
+    const servers = instances.flatMap((one) => (one.serving ? formatEndpoint(one) : [])).join();
+    if (servers !== this.servers) this.surveySoon();
+    this.servers = servers;
     if (this.last.isOutdated(services) || performance.now() >= this.followUpMs) void this.survey();
   }
 
@@ -71,6 +80,7 @@ export class PoolWatch {
   async survey(): Promise<void> {
     if (this.isSurveying) return;
     this.isSurveying = true;
+    if (performance.now() >= this.followUpMs) this.followUpMs = Infinity;
     const names = await this.findBalancers();
     const hasBalancers = names.length + this.pools.length > 0;
     const members = hasBalancers ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
@@ -78,10 +88,13 @@ export class PoolWatch {
     // The agent is asked even if no balancer is known here, because it adds the balancers saved in its data directory.
     const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
     const known = new Set(this.pools.map(({ reason }) => reason));
-    this.pools = poolRows(this.last.record(answers, members, names));
-    const hasNews = this.pools.some(({ reason }) => reason !== "" && !known.has(reason));
-    this.followUpMs = hasNews ? performance.now() + followUpMs : Infinity;
+    this.pools = poolRows(this.last.record(answers, members, names), this.pools);
+    if (this.pools.some(({ reason }) => reason !== "" && !known.has(reason))) this.surveySoon();
     this.isSurveying = false;
+  }
+
+  private surveySoon(): void {
+    this.followUpMs = Math.min(this.followUpMs, performance.now() + followUpMs);
   }
 
   private async findBalancers(): Promise<string[]> {

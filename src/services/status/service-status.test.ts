@@ -115,3 +115,10 @@ test("if the tag of a frozen balancer names no service, its last answer does", (
   const last = survey("serves", "up", ":80");
   for (const _ of [1, 2]) expect(statusOf("up", survey("frozen", "up", ":80", last))).toBe("down pool-fails");
 });
+
+test.each([
+  ["silent+up", "not all agents answer, but their instances may still serve (agent is silent on web-1)"],
+  ["silent+down", "1 of 2 instances fails (agent is silent on web-1, check fails on web-2)"],
+])("with the instances %s, one that still serves does not count as failing", (instances, cause) => {
+  expect(serviceStatuses(shopIn(instances), { pools: [], nowMs: 0 })).toMatchObject([{ status: "degraded", cause }]);
+});

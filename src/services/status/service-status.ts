@@ -149,9 +149,10 @@ function findFlaw(
 ): Finding | undefined {
   const failing = instances.filter((one) => hasFailed(one) && one.pause === undefined);
   if (failing.length > 0) {
-    const share = `${failing.length} of ${plural(instances.length, "instance")}`;
-    const verb = failing.length === 1 ? "fails" : "fail";
-    return finding("degraded", "instances-fail", `${share} ${verb} (${describeInstances(failing)})`);
+    const lost = failing.filter(({ serving }) => !serving).length;
+    const share = `${lost} of ${plural(instances.length, "instance")} ${lost === 1 ? "fails" : "fail"}`;
+    const what = lost > 0 ? share : "not all agents answer, but their instances may still serve";
+    return finding("degraded", "instances-fail", `${what} (${describeInstances(failing)})`);
   }
   const pool = pools.find(({ state }) => state === "down") ?? pools.find(({ state }) => state === "impaired");
   if (pool) return finding("degraded", "pool-fails", pool.reason);

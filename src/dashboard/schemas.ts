@@ -123,7 +123,10 @@ export const failure = v.object({
 
 export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
 
-const failureOfRun = v.pipe(v.exactOptional(v.string()), v.description("The first member that has failed, and why."));
+const failureOfRun = v.pipe(
+  v.exactOptional(v.string()),
+  v.description("The first member that has failed or has not run it, and why."),
+);
 
 /** The history also has the kinds "failure" and "run", which the stream of events lacks. */
 export const historyEvent = v.union([
@@ -180,6 +183,8 @@ const rollback = v.pipe(
   v.description("The deploys that roll this one back. In a list, only the last deploy of a service can have them."),
 );
 
+const waiting = v.pipe(v.optional(v.string()), v.description("Why it is held up. Only if this server has started it."));
+
 /** If only members of version 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
 export const run = v.object({
   id: v.string(),
@@ -191,6 +196,7 @@ export const run = v.object({
   notes: v.optional(v.array(v.string())),
   /** Present only for a run that this server has started. */
   warnings: v.optional(v.array(v.string())),
+  waiting,
   startedMs: v.optional(v.number()),
   by: v.optional(v.string()),
   /** Set while this server can stop the run, so that no further script starts. */
@@ -211,7 +217,12 @@ export const runEntry = v.object({
   reason: failureOfRun,
   progress: v.pipe(
     v.exactOptional(
-      v.object({ targets: count, done: count, phases: v.array(v.object({ node: v.string(), phase: v.string() })) }),
+      v.object({
+        targets: count,
+        done: count,
+        phases: v.array(v.object({ node: v.string(), phase: v.string() })),
+        waiting,
+      }),
     ),
     v.description("Only while it runs."),
   ),

@@ -114,6 +114,11 @@ export class ServedRuns {
     return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
   }
 
+  /** The recent deploys that this server has started, without dry runs. */
+  get ownDeploys(): Run[] {
+    return [...this.retained.values()].flatMap(({ view }) => (view.deploy && !view.dryRun ? view : []));
+  }
+
   /** Whether this server has started the run. If so, this class adds the run to the history itself. */
   isOwn(id: string): boolean {
     return this.retained.has(id);
@@ -204,13 +209,15 @@ class RunTracker {
   readonly stopping = new AbortController();
   private head: Omit<Run, "results">;
   private readonly rows = new Map<string, RunRow>();
+  /** Why the run is held up. It counts until a target takes its next step. */
+  private waiting: string | undefined;
 
   constructor(name: string, dryRun: boolean, deploy?: Run["deploy"]) {
     this.head = { id: "", name, state: "running", dryRun, problem: "", deploy, stoppable: true };
   }
 
   get view(): Run {
-    return { ...this.head, results: [...this.rows.values()] };
+    return { ...this.head, waiting: this.waiting, results: [...this.rows.values()] };
   }
 
   begin(startedMs: number, by: string): void {
@@ -233,8 +240,8 @@ class RunTracker {
   notice(notice: RunNotice): void {
     if (notice.kind === "revised") this.put(notice.result);
     else if (notice.kind === "phase") this.put({ ...this.rows.get(notice.node)!, status: notice.phase });
-    else if (notice.kind === "warning")
-      this.head = { ...this.head, warnings: [...(this.head.warnings ?? []), notice.reason].slice(0, warningsMax) };
+    else if (notice.kind === "waiting") this.waiting = notice.reason;
+    else this.head = { ...this.head, warnings: [...(this.head.warnings ?? []), notice.reason].slice(0, warningsMax) };
   }
 
   end(report: RunReport): void {
@@ -250,10 +257,12 @@ class RunTracker {
       stoppable,
     } = report;
     this.head = { ...this.head, id, name, problem, state, deploy, notes: notes?.slice(), stoppable };
+    this.waiting = undefined;
     for (const result of results) this.put(rowOf(result), results.length);
   }
 
   private put(row: RunRow, targets = this.rows.size): void {
+    if (row.status !== this.rows.get(row.node)?.status) this.waiting = undefined;
     const share = Math.ceil(outputCharactersMax / targets);
     if (row.output.length <= share) this.rows.set(row.node, row);
     // A copy, because a slice keeps the whole string in memory.

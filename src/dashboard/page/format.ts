@@ -75,3 +75,8 @@ export function asSentence(text: string): string {
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** Cuts the hashes in a version to seven digits, as git does. */
+export function shortVersion(version: string): string {
+  return version.replace(/\b([0-9a-f]{7})[0-9a-f]{25,}\b/g, "$1");
+}

@@ -32,20 +32,22 @@ export function statusesInSummary(summary: string): string[] {
 /** A failure's reason is cut to this length, because it comes from a member and can be very long. */
 const reasonLengthMax = 600;
 
-/** Names the first member whose script or check has failed, and why. */
-export function explainFailure({ results }: Pick<Run, "results">): { reason: string } | undefined {
-  const failed = results.find(({ status }) => status === "failed" || status === "timeout");
-  return failed && { reason: `${failed.node}: ${failed.reason}`.slice(0, reasonLengthMax) };
+/** Names the first member whose script or check has failed, and why. Else the first that has kept a failed run from succeeding. */
+export function explainFailure({ results, state }: Pick<Run, "results" | "state">): { reason: string } | undefined {
+  const kinds = [["failed", "timeout"], ...(state === "failed" ? [["refused", "unreachable"], ["skipped"]] : [])];
+  const [first] = kinds.flatMap((kind) => results.find(({ status }) => kind.includes(status)) ?? []);
+  return first && { reason: `${first.node}: ${first.reason}`.slice(0, reasonLengthMax) };
 }
 
 /** Returns the progress of a run, and the phase of each target that has begun but not finished. */
-export function progressOf({ results }: Pick<Run, "results">): NonNullable<RunEntry["progress"]> {
+export function progressOf({ results, waiting }: Pick<Run, "results" | "waiting">): NonNullable<RunEntry["progress"]> {
   const atWork = results.filter(({ status }) => runStates[status as keyof typeof runStates] === "leaving");
-  const waiting = results.filter(({ status }) => status === "waiting");
+  const queued = results.filter(({ status }) => status === "waiting");
   return {
     targets: results.length,
-    done: results.length - atWork.length - waiting.length,
+    done: results.length - atWork.length - queued.length,
     phases: atWork.map(({ node, status }) => ({ node, phase: status })),
+    waiting,
   };
 }
 

@@ -19,7 +19,7 @@ import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
 import { listBalancers, listOutages } from "./outages.ts";
 import { listPlugins } from "./plugins.ts";
-import { listDeploys, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
+import { listDeploys, listDeploysOfService, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
 import {
   listChangedLists,
@@ -54,6 +54,7 @@ const described: readonly Route[] = [
   showRun,
   stopRun,
   listDeploys,
+  listDeploysOfService,
   startDeploy,
   changeTags,
   joinMembers,

@@ -3,7 +3,9 @@ import { utf8Decode } from "../../base/bytes.ts";
 import { planRollback } from "../../client/runs/rollback.ts";
 import type { ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
+import { instancesOf } from "../../services/instances.ts";
 import { toJson } from "../json.ts";
+import { knownDeploys } from "../known-deploys.ts";
 import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
 import { Problem } from "../problem.ts";
@@ -142,22 +144,53 @@ export const listDeploys = defineRoute({
   },
 });
 
+/** The most deploys that are listed for one service. */
+const deploysMax = 100;
+
+export const listDeploysOfService = defineRoute({
+  method: "GET",
+  path: "/v1/deploys/{name}",
+  summary: "List the deploys of a service, newest first",
+  description: `Returns the last ${deploysMax}, with the plain runs of their handlers. It includes deploys that only this server remembers, such as refused ones and those of failed members.`,
+  answers: listAnswers,
+  async handle({ name }, { runs, watch }) {
+    const service = name.toLowerCase();
+    const list = await runs.list();
+    const unanswered = list.unanswered.map(({ node }) => node);
+    const owners = unanswered.flatMap((node) => watch.members.get(node) ?? []).map((one) => watch.lists.complete(one));
+    const found = knownDeploys(service, {
+      own: runs.ownDeploys.map(entryOf),
+      listed: entriesOf(list.runs),
+      events: watch.history.find({ topic: ["runs"], text: service }).map((one) => JSON.parse(one.json).event),
+      silent: owners.flatMap((one) => (instancesOf(one, service).length > 0 ? one.name : [])),
+    });
+    return json({ runs: found.slice(0, deploysMax), unanswered });
+  },
+});
+
 function rollbackOf(run: Run | ListedRun, history: RunList["runs"] | undefined) {
   const rollback = planRollback(run, history);
   return rollback.length > 0 && { rollback };
 }
 
 function answerList({ runs, unanswered }: RunList, history = runs) {
-  const entries = runs.map((listed): RunEntry => {
+  return json({ runs: entriesOf(runs, history), unanswered: unanswered.map(({ node }) => node) });
+}
+
+function entriesOf(runs: RunList["runs"], history = runs): RunEntry[] {
+  return runs.map((listed) => {
     const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = listed;
     const by = describeCaller({ From: from, Signer: signer, User: user });
-    const run = { problem, results: results.map(rowOf) };
-    const progress = state === "running" && { progress: progressOf(run) };
+    const run = { id, name, state, deploy, startedMs, by, problem, results: results.map(rowOf) };
     const isLastDeploy = deploy && history.find((one) => one.deploy?.service === deploy.service)?.id === id;
-    const more = { ...explainFailure(run), ...progress, ...(isLastDeploy && rollbackOf(listed, history)) };
-    return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...more };
+    return { ...entryOf(run), ...(isLastDeploy && rollbackOf(listed, history)) };
   });
-  return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
+}
+
+function entryOf(run: Omit<Run, "dryRun">): RunEntry {
+  const { by = "", deploy, id, name, startedMs = 0, state } = run;
+  const progress = state === "running" && { progress: progressOf(run) };
+  return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...explainFailure(run), ...progress };
 }
 
 export const showRun = defineRoute({

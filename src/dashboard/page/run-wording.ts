@@ -1,0 +1,41 @@
+/** The page's words for runs. The API and the history have texts that programs read, so the page rewords those. */
+
+import { count, shortVersion } from "./format.ts";
+import type { RunEntry } from "./run.ts";
+
+/** Rewords a run's title, caller, summary or reason. */
+export function reword(text: string): string {
+  return shortVersion(text)
+    .replace(
+      /\bclaimed:(?:([^\s@]+)@)?([^\s,)]+)/g,
+      (_, user, node) => `${user ? `${user} on ` : ""}${node} (unsigned)`,
+    )
+    .replace(
+      /The run had (\d+) targets\. Only (\d+) reported it\./,
+      (_, all, known) => `No result from ${count(all - known, "member")}`,
+    )
+    .replace(/the members have the version, but no member sees (\S+) work/, "The version is installed, but $1 fails")
+    .replace("the members have the version, but", "The version is installed, but");
+}
+
+/** Describes a deploy that has not succeeded, or not yet, or a plain run that has followed a deploy. */
+export function describeDeploy({ deploy, name, progress, reason, state, summary }: RunEntry): string {
+  if (deploy === undefined)
+    return `A plain run of the handler ${name} has followed the last deploy, without its protection.`;
+  const version = shortVersion(deploy.version);
+  if (progress) {
+    const { done, targets } = progress;
+    return `Deploying ${version}: ${done} of ${count(targets, "member")} done.${describeWait(progress)}`;
+  }
+  const why = reword(reason ?? summary).replace(/\.$/, "");
+  const [, flaw] = why.split("The version is installed, but ");
+  if (flaw !== undefined) return `Version ${version} is installed, but ${flaw}.`;
+  const failure = /^\d+ refused/.test(summary) ? "was refused" : "has failed";
+  return `The deploy of ${version} ${state === "failed" ? failure : "is not confirmed"}: ${why}.`;
+}
+
+/** Only the caller of a deploy knows why it waits. */
+function describeWait({ done, phases, targets, waiting }: NonNullable<RunEntry["progress"]>): string {
+  if (waiting !== undefined) return ` Waiting: ${waiting}.`;
+  return phases.length === 0 && done < targets ? " It pauses, or waits for healthy instances." : "";
+}

@@ -1,6 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { eventCommand, forceLeaveCommand, queryCommand } from "../../src/dashboard/page/command-line.ts";
+import {
+  eventCommand,
+  forceLeaveCommand,
+  queryCommand,
+  registerCommand,
+} from "../../src/dashboard/page/command-line.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { start } from "./run-cluster.ts";
 
 const local = "127.0.0.1:7373";
 
@@ -34,4 +41,11 @@ test("a copied command has no control characters, and a shell still reads the sa
   const command = forceLeaveCommand(name, local);
   expect(command).toMatch(/^[ -~]+$/);
   expect(execFileSync("sh", ["-c", command.replace("serf force-leave", "printf %s")]).toString()).toBe(name);
+});
+
+test("the command on the empty page of services declares a service on the running agent", async () => {
+  const { agents, client } = await start("true", [{}]);
+  const [, ...words] = registerCommand(agents[0]!.rpcAddress, false).split(" ");
+  expect(await commandHere(words)).toMatchObject({ code: 0 });
+  expect(await client.services("api")).toHaveLength(1);
 });

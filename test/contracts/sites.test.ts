@@ -83,12 +83,13 @@ test.each([
     expect(await api("/v1/service-details/shop")).toMatchObject({ sites: [site] });
     expect(await metrics()).toContain(`serf_url_state{${labels},state="${state}"} 1`);
     expect(await findings()).toMatchObject([{ severity, evidence: [message] }]);
-    expect(await headline()).toMatchObject({ state: colour, more: message });
+    const cause = `${url} fails (HTTP 502 on owner, reader)`;
+    expect(await headline()).toMatchObject({ state: colour, more: state === "down" ? cause : message });
     const detailed = await serf("services", "-detailed", "shop");
     expect(detailed).toMatchObject({ code: 0, stderr: message });
     expect(detailed.stdout).toContain(`    url ${url}: ${results[0]?.state ?? "unknown"}`);
     expect(JSON.parse((await serf("services", "-detailed", "-format=json")).stdout)).toMatchObject({ sites: [site] });
-    const stderr = state === "down" ? `shop is down: ${url} fails (HTTP 502 on owner, reader)\n` : "";
+    const stderr = state === "down" ? `shop is down: ${cause}\n` : "";
     expect(await serf("services")).toMatchObject({ code: 0, stdout: expect.not.stringContaining(url), stderr });
   },
 );

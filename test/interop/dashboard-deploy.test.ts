@@ -34,20 +34,23 @@ async function openSites(script: string) {
   };
 }
 
-withBrowser("a service's page follows a deploy, finishes it and goes back", { timeout: 300_000 }, async () => {
+withBrowser("a service's page follows a deploy, finishes it and rolls back", { timeout: 300_000 }, async () => {
   const { agents, click, client, go, openGate, page, see, serve, shown, stops, untilFile } = await openSites(gate);
   const running = client.deploy("shop", "1.2", { drainMs: quick.drainMs });
   await untilFile("order");
   const deploys = page.getByRole("region", { name: "Deploys" });
   await deploys.getByRole("link", { name: "shop 1.2" }).waitFor();
+  await page.getByRole("region", { name: "Services" }).getByRole("link", { name: "Deploying 1.2" }).waitFor();
   await go("services/shop");
   await see("Deploying 1.2: 0 of 2 members done");
   await expect
     .poll(() => stops.allTextContents(), { timeout: 30_000 })
     .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
+  await page.getByRole("row", { name: /^drained web-1 \S+ No requests version unknown/ }).waitFor();
+  expect(await page.getByText("Versions:").count()).toBe(0);
   await page.getByRole("link", { name: "Show or stop it" }).click();
   await click("Start no more scripts");
-  await see("cancelled by claimed:dashboard");
+  await see("cancelled by dashboard on web-2 (unsigned)");
   openGate();
   expect(statuses(await running)).toBe("ok skipped");
   await go("");
@@ -56,21 +59,27 @@ withBrowser("a service's page follows a deploy, finishes it and goes back", { ti
 
   await go("services/shop");
   await click("Deploy");
-  await page.getByLabel("Version").fill("1.2");
-  await click("Start deploy");
+  await page.locator("label:has(:focus)").getByText("Version").waitFor();
+  await page.keyboard.type("1.2");
+  await page.getByLabel("Pause").fill("10ms");
+  await see(/^serf deploy .*-pause=10ms shop 1\.2$/);
+  await page.keyboard.press("Enter");
   await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
+  const posted = page.waitForRequest(/dryRun=false.*pause=10ms/);
   await click("Yes, deploy it");
+  await posted;
   await expect.poll(shown, { timeout: 60_000 }).toBe("up 1.2, up 1.2");
   await deploys.getByText("2 ok").waitFor();
 
   await client.deploy("shop", "1.3", { drainMs: quick.drainMs, nodes: ["web-1"] });
-  await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 No balancer routes to it/ }).waitFor();
-  await click("Go back to 1.2");
+  await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 In no pool/ }).waitFor();
+  await click("Roll back to 1.2");
   await see("Deploy version 1.2 of shop on this member?");
   await see(/^web-1: 1\.3 → 1\.2$/);
   await page.locator(":focus").getByText("Cancel").waitFor();
+  expect(await page.locator("input").count()).toBe(0);
   await deploys.getByRole("link", { name: "shop 1.3" }).click();
-  await see(/^Started .* by claimed:/);
+  await see(/^Started .* by .*web-1 \(unsigned\)$/);
   await see(/^serf deploy .*-node=web-1 shop 1\.2$/);
 
   await page.goto(`${await serve(true)}/#/services/shop`);
@@ -85,9 +94,13 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await page.getByRole("heading", { name: "Both services are up" }).waitFor();
   await expect
     .poll(() => row.getByRole("img").getAttribute("aria-label"), { timeout: 60_000 })
-    .toMatch(/no outage seen, 1 deploy, not watched for 23 h/);
-  await expect.poll(() => row.textContent(), { timeout: 30_000 }).toMatch(/^shopUp1\.22 of 2 ready/);
-  expect(await page.locator(".counts a").allTextContents()).toEqual(["2Alive"]);
+    .toMatch(/no outage seen, 1 deploy, not watched for \d min/);
+  await expect.poll(() => row.textContent(), { timeout: 30_000 }).toMatch(/^shopUpversion 1\.22 of 2 ready100% up$/);
+  const members = page.getByRole("region", { name: "Members" }).getByRole("listitem");
+  expect(await members.first().textContent()).toMatch(/web-1Alive · .*shop 1\.2/);
+  expect(await page.getByRole("heading", { level: 2 }).allTextContents()).toEqual(["Latest events", "Members"]);
+  await row.locator(".strip > span").last().click();
+  await row.getByText(/^From [\d:]+: no outage/).waitFor();
 
   await go("events");
   writeFileSync(path("down-shop-web-1"), "");
@@ -106,6 +119,8 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await outage.click();
   await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
   await stops.getByText("its check fails: exit code 1").first().waitFor();
+  await see(/^Since [\d:]+: no instance works/);
+  expect((await page.getByRole("heading", { level: 2 }).allTextContents()).slice(-2)).toEqual(["Outages", "Deploys"]);
   const outages = page.getByRole("region", { name: "Outages" });
   await outages.getByText(/ so far$/).waitFor();
   rmSync(path("down-shop-web-2"));

@@ -35,7 +35,7 @@ test.skipIf(executablePath === undefined)("the page follows many instances, and 
   await expectRow(/shop\/blue.*weight 2/);
 });
 
-test.skipIf(executablePath === undefined)("the page shows a URL as text, and a redirect not as working", async () => {
+test.skipIf(executablePath === undefined)("the page links a URL, and shows a redirect not as working", async () => {
   const { client, reader } = await startInstancePair(sandbox);
   const { answer, broken } = await startBrokenShop(sandbox);
   answer.status = 302;
@@ -50,5 +50,5 @@ test.skipIf(executablePath === undefined)("the page shows a URL as text, and a r
   await page.getByText(`${site} passes only by a redirect, HTTP 302`).waitFor({ timeout: 15_000 });
   const stop = page.getByRole("list", { name: "Site" });
   expect(await stop.locator(".stop.suspected").textContent()).toBe(`${site}HTTP 302`);
-  expect(await stop.locator("a").count()).toBe(0);
+  expect(await stop.getByRole("link").getAttribute("href")).toBe(site);
 });

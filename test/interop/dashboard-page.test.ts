@@ -5,6 +5,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { pageFiles } from "../../src/dashboard/page/index.ts";
 import type { Member } from "../../src/dashboard/page/member.ts";
+import { siteAdvice } from "../../src/services/view/site-remarks.ts";
 import { serveDashboard } from "../support/fakes/dashboard.ts";
 import { DashboardStandIn, madeUpMember } from "../support/fakes/dashboard-stand-in.ts";
 import { requirePeer } from "../support/peers/peers.ts";
@@ -224,6 +225,69 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     await state.getByText("Live").waitFor();
     server.report({ timeMs: 1, kind: "member-failed", members: [madeUpMember(0, { status: "failed" })] });
     await page.getByRole("row", { name: "web-1 " }).first().getByText("Failed").waitFor();
+  });
+
+  const shop = { service: "shop", id: "shop", port: 80, verdict: "up" } as const;
+  const withShop = (more: object) => [madeUpMember(0, { instances: [{ ...shop, ...more }] })];
+  const textOf = (page: Page) => page.getByRole("main").innerText();
+
+  test("without a connection, a service's page keeps what it knew, and does not call the service up", async () => {
+    const { page, server } = await open(withShop({}), "services/shop");
+    const pool = { member: "lb-1", balancer: "haproxy", name: "shop", services: ["shop"], state: "up", reason: "" };
+    server.answers.set("/v1/balancers", { pools: [{ ...pool, hosts: [], ports: [], servers: [] }] });
+    await page.getByRole("heading", { name: "shop is up" }).waitFor();
+    await page.getByText("haproxy on lb-1").waitFor();
+    await page.getByText("Add a url to the service to test the site.").waitFor();
+    await server.stop();
+    for (const _ of [1, 2]) await page.waitForEvent("requestfailed", (one) => one.url().endsWith("/v1/balancers"));
+    await page.getByRole("heading", { name: "shop has an unknown status" }).waitFor();
+    expect(await textOf(page)).toContain("haproxy on lb-1");
+    expect(await textOf(page)).not.toContain("Failed to fetch");
+  });
+
+  test.each([
+    ["without a health check", { verdict: "unchecked" }, /^shop\s+Not checked\s+1 instance$/],
+    [
+      "that only its URL shows to be down",
+      { verdict: "unchecked", url: "http://a/", urlResult: { state: "fails", answer: "HTTP 502" } },
+      /Down\s+1 instance\s+http:/,
+    ],
+  ])("the row of a service %s does not call it ready", async (_, instance, wanted) => {
+    const { page } = await open(withShop(instance));
+    expect(await page.getByRole("region", { name: "Services" }).getByRole("listitem").innerText()).toMatch(wanted);
+  });
+
+  test("only a URL with http or https becomes a link", async () => {
+    const { page } = await open(withShop({ url: "javascript:alert(1)" }), "services/shop");
+    const site = page.getByRole("list", { name: "Site" });
+    await site.getByText("javascript:alert(1)").waitFor();
+    expect(await site.locator("a").count()).toBe(0);
+  });
+
+  test("the overview blames a failing check, gives no advice on the URL, and shows a removal in grey", async () => {
+    const members = [madeUpMember(0, { tags: { "svc.shop": "80:down" } })];
+    const { page, server } = await open(members);
+    const update = { timeMs: 1, kind: "member-update" } as const;
+    server.report({ ...update, members: [], changes: [{ services: [], text: `shop is down. ${siteAdvice.down}` }] });
+    server.report({ ...update, members: [madeUpMember(1)], changes: [{ services: ["search"], text: "was removed" }] });
+    await page.locator(".events li:has(.shape.left)").getByText("was removed").waitFor();
+    expect(await textOf(page)).toContain("The check of shop fails");
+    expect(await textOf(page)).not.toContain("Check DNS");
+  });
+
+  test("the list of members has no count of 0, and no hash of instances", async () => {
+    const { page } = await open([madeUpMember(0, { tags: { role: "web", "serf.instances": "9l8JgC" } })], "members");
+    await page.getByRole("button", { name: "Alive 1" }).waitFor();
+    expect(await textOf(page)).not.toMatch(/Failed|9l8JgC/);
+  });
+
+  test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {
+    const { page, server } = await open(withShop({}), "balancers");
+    server.answers.set("/v1/balancers", { pools: [] });
+    await page.getByText("this agent runs none").waitFor();
+    server.answers.set("/v1/plugins", { plugins: [] });
+    await page.reload();
+    await page.getByText("serf plugin install haproxy service=shop bind=127.0.0.1:8080").waitFor();
   });
 
   test("the dashboard's tile view is stored in the URL, and can be navigated with the keyboard", async () => {

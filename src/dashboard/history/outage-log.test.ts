@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { shopIn } from "../../../test/support/fakes/service-states.ts";
-import { cellMs, cellsOf } from "../page/strip.ts";
 import { DataDirectory } from "./data-directory.ts";
 import { OutageLog } from "./outage-log.ts";
 
@@ -146,24 +145,5 @@ test("the outages of 0.8.0 open whole, and a service that vanished in maintenanc
   expect([...log.tracker.statuses.values()].map(({ service, status }) => `${service} ${status}`)).toEqual([
     "crashed down",
     "shop up",
-  ]);
-});
-
-test("the strip calls a cell up only if all of it was watched", () => {
-  const at = (cells: number) => (100 + cells) * cellMs;
-  const outage = (fromMs: number, isPlanned: boolean) => ({ fromMs, untilMs: fromMs + 5, isPlanned });
-  const service = {
-    sinceMs: at(1.5),
-    outages: [outage(at(3), false), outage(at(4.5), true)],
-    deploys: [{ timeMs: at(2) }],
-  };
-  const watched = [
-    { fromMs: at(0), untilMs: at(5) },
-    { fromMs: at(6), untilMs: at(6.5) },
-  ];
-  const cells = cellsOf({ nowMs: at(6.5), watched, services: [] }, service as never);
-  expect(cells).toHaveLength(48);
-  expect(cells.slice(-7).map(({ deploys, state }) => `${state} ${deploys.length}`)).toEqual([
-    ...["unknown 0", "partly 0", "up 1", "down 0", "maintenance 0", "unknown 0", "up 0"],
   ]);
 });

@@ -26,6 +26,8 @@ export interface QueryToSend {
 export interface RunToStart extends QueryToSend {
   /** "2" or "25%"; empty: all at once. */
   readonly batch: string;
+  /** The time between two batches, such as "1m". */
+  readonly pause?: string;
   readonly waitHealthy: boolean;
   /** If true, `name` is the service and `payload` is the version. */
   readonly isDeploy?: boolean;
@@ -51,7 +53,11 @@ function handlerFlag(handler = "deploy"): readonly string[] {
 }
 
 export function runCommand(run: RunToStart, rpcAddress: string): string {
-  const flags = [...(run.batch === "" ? [] : [`-batch=${run.batch}`]), ...(run.waitHealthy ? ["-wait-healthy"] : [])];
+  const flags = [
+    ...(run.batch === "" ? [] : [`-batch=${run.batch}`]),
+    ...(run.pause ? [`-pause=${run.pause}`] : []),
+    ...(run.waitHealthy ? ["-wait-healthy"] : []),
+  ];
   return commandLine(
     [run.isDeploy ? "deploy" : "run", ...targetFlags(run, rpcAddress), ...flags, ...handlerFlag(run.handler)],
     [run.name, run.payload],
@@ -69,6 +75,20 @@ function targetFlags({ nodes, tags, timeout }: QueryToSend, rpcAddress: string):
 
 export function forceLeaveCommand(name: string, rpcAddress: string, prune = false): string {
   return commandLine(["force-leave", ...rpcFlag(rpcAddress), ...(prune ? ["-prune"] : [])], [name]);
+}
+
+/** A command that declares an example service. HashiCorp Serf has no `register`, but its tags can do the same. */
+export function registerCommand(rpcAddress: string, isHashiCorp: boolean): string {
+  return isHashiCorp
+    ? commandLine(["tags", ...rpcFlag(rpcAddress), "-set=svc.api=9000"], [])
+    : commandLine(["register", ...rpcFlag(rpcAddress)], ["api:9000"]);
+}
+
+export function balancerCommand(service: string, rpcAddress: string): string {
+  return commandLine(
+    ["plugin", "install", ...rpcFlag(rpcAddress)],
+    ["haproxy", `service=${service}`, "bind=127.0.0.1:8080"],
+  );
 }
 
 function rpcFlag(address: string): readonly string[] {

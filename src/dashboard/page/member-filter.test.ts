@@ -31,12 +31,10 @@ test("a member must match every part of the dashboard filter", () => {
   expect(find({ states: ["alive"], tag: "role=web" })).toEqual(["web-1"]);
   expect(find({ tag: "a=b=c" })).toEqual(["web-1"]);
   expect(find({ tag: "role" })).toHaveLength(3);
-  expect(find({ protocol: "5" })).toHaveLength(3);
-  expect(find({ protocol: "2" })).toEqual([]);
 });
 
 test("a member filter survives a round trip through the page URL", () => {
-  const filter = { text: "a&b = c", states: ["failed", "left"], tag: "x=ä?#", protocol: "2" } as const;
+  const filter = { text: "a&b = c", states: ["failed", "left"], tag: "x=ä?#" } as const;
   expect(readFilter(new URLSearchParams(writeFilter(filter)))).toEqual(filter);
 });
 

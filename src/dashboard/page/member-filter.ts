@@ -7,11 +7,9 @@ export interface MemberFilter {
   readonly states: readonly MemberState[];
   /** "role=web", or "role" for any value. */
   readonly tag: string;
-  /** The version of Serf's protocol that the member speaks, as `serf members -detailed` shows it. */
-  readonly protocol: string;
 }
 
-export const emptyFilter: MemberFilter = { text: "", states: [], tag: "", protocol: "" };
+export const emptyFilter: MemberFilter = { text: "", states: [], tag: "" };
 
 /** Caches the searchable text of each member, because each key press searches all members. */
 const searchTexts = new WeakMap<Member, string>();
@@ -27,13 +25,12 @@ function searchText(member: Member): string {
 }
 
 export function filterMembers(members: readonly Member[], filter: MemberFilter): readonly Member[] {
-  const { protocol, states, tag } = filter;
+  const { states, tag } = filter;
   const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean);
-  if (words.length === 0 && states.length === 0 && tag === "" && protocol === "") return members;
+  if (words.length === 0 && states.length === 0 && tag === "") return members;
   return members.filter(
     (member) =>
       (states.length === 0 || states.includes(stateOf(member))) &&
-      (protocol === "" || String(member.versions.delegateCurrent) === protocol) &&
       hasTag(member, tag) &&
       words.every((word) => searchText(member).includes(word)),
   );
@@ -45,12 +42,11 @@ function hasTag({ tags }: Member, wanted: string): boolean {
 }
 
 /** Encodes the filter as query parameters of the page's URL, so that a link can select the filter. */
-export function writeFilter({ protocol, states, tag, text }: Partial<MemberFilter>): string {
+export function writeFilter({ states, tag, text }: Partial<MemberFilter>): string {
   const parts = new URLSearchParams();
   if (text) parts.set("text", text);
   for (const state of states ?? []) parts.append("state", state);
   if (tag) parts.set("tag", tag);
-  if (protocol) parts.set("protocol", protocol);
   return parts.toString();
 }
 
@@ -60,7 +56,6 @@ export function readFilter(parts: URLSearchParams): MemberFilter {
     text: parts.get("text") ?? "",
     states: memberStates.filter((state) => given.includes(state)),
     tag: parts.get("tag") ?? "",
-    protocol: parts.get("protocol") ?? "",
   };
 }
 

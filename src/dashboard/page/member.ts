@@ -40,7 +40,7 @@ export function stateOf(member: Member): MemberState {
 /** Caches the results of `describeFailing`, because sorting calls it many times for each member. */
 const failingTexts = new WeakMap<Member, string>();
 
-/** "api is down". Empty unless a check fails on a member that is alive and in service. */
+/** "The check of api fails". Empty unless a check fails on a member that is alive and in service. */
 export function describeFailing(member: Member): string {
   if (member.status !== "alive" || maintenanceOf(member) !== undefined) return "";
   if (isCutOff(member)) return "No member can connect to it";
@@ -51,7 +51,12 @@ export function describeFailing(member: Member): string {
       .flatMap((one) => (one.health === "down" ? instanceKey(one) : []))
       .sort();
     const names = member.instances ? abridge(down) : down;
-    text = down.length === 0 ? "" : `${names.join(", ")} ${down.length === 1 ? "is" : "are"} down`;
+    text =
+      down.length === 0
+        ? ""
+        : down.length === 1
+          ? `The check of ${names} fails`
+          : `The checks of ${names.join(", ")} fail`;
     failingTexts.set(member, text);
   }
   return text;

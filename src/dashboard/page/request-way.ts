@@ -6,16 +6,16 @@ import { abridge } from "../../base/text/abridge.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { BalancerView } from "../../services/consumers/balancer-view.ts";
 import { programConsumer } from "../../services/consumers/routes.ts";
-import { isServiceDrain } from "../../services/drain-marks.ts";
+import { isDrain } from "../../services/drain-marks.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import { standingOf } from "../../services/view/site-remarks.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
 import type { PoolRow } from "../pool-rows.ts";
 import { withoutColours } from "./disturbing.ts";
-import { count } from "./format.ts";
+import { count, shortVersion } from "./format.ts";
 import { type MemberState, memberStates } from "./member.ts";
 import type { RunEntry } from "./run.ts";
-import { siteMarks, versionOf } from "./services.ts";
+import { markOf, siteMarks, versionOf } from "./services.ts";
 
 /** Up to this many instances get a stop each. More are grouped by version and state. */
 const singleInstancesMax = 8;
@@ -38,6 +38,8 @@ export interface Stop {
   readonly isReached: boolean;
   /** The member whose page the title links to. */
   readonly member?: string;
+  /** The title is the URL of a site. */
+  readonly isSite?: true;
 }
 
 export const poolMarks: Readonly<Record<PoolRow["state"], MemberState>> = {
@@ -53,21 +55,25 @@ export const poolMarks: Readonly<Record<PoolRow["state"], MemberState>> = {
  * an outage, a success is therefore shown only as the "last result".
  */
 export function siteStops(instances: readonly ListedInstance[], nowMs: number, hasOutage: boolean): Stop[] {
-  return judgeSites(instances, nowMs).map((site) => {
-    const standing = standingOf(site);
-    if (hasOutage && standing === "works")
-      return { title: site.url, label: "", state: "left", text: `last result: ${answersOf(site)}`, isReached: true };
-    const kind = standing === "works" && site.certificate?.isExpiring ? "expiring" : standing;
-    const days = site.certificate && Math.floor((site.certificate.untilMs - nowMs) / dayMs);
-    const certificate = days === undefined ? "" : ` · certificate: ${days < 0 ? "expired" : count(days, "day")}`;
-    return {
-      title: site.url,
-      label: "",
-      state: siteMarks[kind].state,
-      text: answersOf(site) + certificate,
-      isReached: true,
-    };
-  });
+  const sites = new Map(judgeSites(instances, nowMs).map((site) => [site.url, site]));
+  const urls = [...new Set(instances.flatMap(({ url }) => url ?? []))].sort();
+  return urls.map((url) => ({
+    title: url,
+    label: "",
+    isReached: true,
+    isSite: true,
+    ...judgeSite(sites.get(url), nowMs, hasOutage),
+  }));
+}
+
+function judgeSite(site: Site | undefined, nowMs: number, hasOutage: boolean): Pick<Stop, "state" | "text"> {
+  if (site === undefined) return { state: "left", text: "not tested: no live member has this URL" };
+  const standing = standingOf(site);
+  if (hasOutage && standing === "works") return { state: "left", text: `last result: ${answersOf(site)}` };
+  const kind = standing === "works" && site.certificate?.isExpiring ? "expiring" : standing;
+  const days = site.certificate && Math.floor((site.certificate.untilMs - nowMs) / dayMs);
+  const certificate = days === undefined ? "" : ` · certificate: ${days < 0 ? "expired" : count(days, "day")}`;
+  return { state: siteMarks[kind].state, text: answersOf(site) + certificate };
 }
 
 function answersOf(site: Site): string {
@@ -136,7 +142,7 @@ export function instanceStops(
     const isChanging = phase !== undefined && one.tags[versionTag] === unknownVersion;
     return {
       title: one.id === one.service || isPlaceholder(one) ? one.node : `${one.node} · ${one.id}`,
-      label: isChanging ? `→ ${deploy!.deploy!.version}` : versionOf(one),
+      label: isChanging ? `→ ${shortVersion(deploy!.deploy!.version)}` : versionOf(one),
       ...judgeInstance(one, known.get(`${one.node} ${one.id}`), phase),
       member: one.node,
     };
@@ -160,18 +166,19 @@ function judgeInstance(
   const out = (state: MemberState, text: string) => ({ state, text, isReached: false });
   if (serving) {
     const cutOff = balancers.filter(({ isReachable }) => isReachable === false);
-    if (cutOff.length === 0 || !details?.serving) return { state: "alive", text: why, isReached: true };
+    const { label, state } = markOf(instance);
+    if (cutOff.length === 0 || !details?.serving) return { state, text: label, isReached: true };
     const names = abridge(
       cutOff.map(({ balancer, member }) => `${balancer} on ${member}`),
       2,
     ).join(", ");
     return {
       state: "suspected",
-      text: `up, but ${names} cannot reach it`,
+      text: `${label}, but ${names} cannot reach it`,
       isReached: cutOff.length < balancers.length,
     };
   }
-  if (isServiceDrain(reason)) {
+  if (health === "maintenance" && isDrain(reason)) {
     const requests = balancers.reduce((sum, one) => sum + (one.requests ?? 0), 0);
     return out("leaving", requests > 0 ? `draining, ${count(requests, "request")}` : (phaseTexts[phase] ?? "drained"));
   }
@@ -199,6 +206,6 @@ function group(stops: readonly Stop[]): Stop[] {
   });
 }
 
-function worstFirst(one: Stop, other: Stop): number {
+export function worstFirst(one: Stop, other: Stop): number {
   return memberStates.indexOf(one.state) - memberStates.indexOf(other.state);
 }

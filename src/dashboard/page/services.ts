@@ -1,11 +1,12 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { abridge } from "../../base/text/abridge.ts";
-import { isServiceDrain } from "../../services/drain-marks.ts";
+import { isDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import type { Status } from "../../services/status/status.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { count, shortVersion } from "./format.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */
@@ -28,8 +29,39 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   maintenance: "maintenance",
   leaving: "leaving",
   up: "alive",
-  unchecked: "alive",
+  unchecked: "left",
 };
+
+interface Mark {
+  readonly state: MemberState;
+  readonly label: string;
+}
+
+/** Returns the shape and the word for an instance. Green means that a health check passes. */
+export function markOf({ health, reason, why }: ListedInstance): Mark {
+  if (why === "silent") return { state: "suspected", label: "agent is silent" };
+  if (why === "restarting") return { state: "leaving", label: "agent restarts" };
+  if (health === "maintenance" && isDrain(reason)) return { state: "leaving", label: "drained" };
+  return { state: healthStates[health], label: health === "unchecked" ? "not checked" : health };
+}
+
+/** Whether nothing shows that a service works: no instance has a health check, and no URL is known to work. */
+export function isUnchecked(instances: readonly ListedInstance[]): boolean {
+  const serving = instances.filter((one) => one.serving);
+  return (
+    serving.length > 0 &&
+    serving.every(({ health, urlResult }) => health === "unchecked" && urlResult?.state !== "works")
+  );
+}
+
+/** Returns a text such as "1 of 3 instances is in maintenance: new disk", or "". A drain does not count. */
+export function describePause(instances: readonly ListedInstance[]): string {
+  const paused = instances.filter(({ health, reason }) => health === "maintenance" && !isDrain(reason));
+  if (paused.length === 0) return "";
+  const share = `${paused.length} of ${count(instances.length, "instance")} ${paused.length === 1 ? "is" : "are"}`;
+  const reasons = abridge([...new Set(paused.flatMap(({ reason }) => reason || []))], 2).join(", ");
+  return `${paused.length === instances.length ? "all instances are" : share} in maintenance${reasons && `: ${reasons}`}`;
+}
 
 /** Maps a service's status to a member state, for shape and colour. */
 export const statusMarks: Readonly<Record<Status, MemberState>> = {
@@ -41,16 +73,15 @@ export const statusMarks: Readonly<Record<Status, MemberState>> = {
 };
 
 /** How each remark on a URL is shown, the worst first. Only a URL that works is green. */
-export const siteMarks: Readonly<Record<SiteRemark["kind"], { readonly state: MemberState; readonly label: string }>> =
-  {
-    down: { state: "failed", label: "Site down" },
-    expiring: { state: "suspected", label: "Certificate expires" },
-    resting: { state: "maintenance", label: "URL fails" },
-    partly: { state: "suspected", label: "URL fails for some" },
-    unknown: { state: "suspected", label: "URL unknown" },
-    redirects: { state: "suspected", label: "URL redirects" },
-    works: { state: "alive", label: "URL works" },
-  };
+export const siteMarks: Readonly<Record<SiteRemark["kind"], Mark>> = {
+  down: { state: "failed", label: "Site down" },
+  expiring: { state: "suspected", label: "Certificate expires" },
+  resting: { state: "maintenance", label: "URL fails" },
+  partly: { state: "suspected", label: "URL fails for some" },
+  unknown: { state: "suspected", label: "URL unknown" },
+  redirects: { state: "suspected", label: "URL redirects" },
+  works: { state: "alive", label: "URL works" },
+};
 
 /** Returns the remarks on the URLs of the instances, the worst first. */
 export function siteRemarks(
@@ -66,7 +97,7 @@ export function siteRemarks(
 /** Returns the version of an instance, or "". The version is unknown during a deploy and after a failed deploy. */
 export function versionOf({ tags }: ListedInstance): string {
   const version = tags[versionTag] ?? "";
-  return version === unknownVersion ? "version unknown" : version;
+  return version === unknownVersion ? "version unknown" : shortVersion(version);
 }
 
 /** Returns the distinct versions of the instances, without instances on failed members or drained by a deploy. */
@@ -74,7 +105,10 @@ export function versionsOf(instances: readonly ListedInstance[]): readonly strin
   const settled = instances.filter(({ health, reason }) => health !== "failed" && !isServiceDrain(reason));
   const all = new Set(settled.flatMap(({ tags }) => tags[versionTag] || []));
   const hasUnknown = all.delete(unknownVersion);
-  return [...abridge([...all].sort(), 3), ...(hasUnknown ? [all.size > 0 ? "some unknown" : "version unknown"] : [])];
+  return [
+    ...abridge([...all].sort().map(shortVersion), 3),
+    ...(hasUnknown ? [all.size > 0 ? "some unknown" : "unknown"] : []),
+  ];
 }
 
 /**

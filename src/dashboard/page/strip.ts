@@ -1,4 +1,4 @@
-/** Divides the last 24 hours of a service into a row of half-hour cells. No I/O. */
+/** Divides the recent past of a service into a row of cells. No I/O. */
 
 import type { InferOutput } from "valibot";
 import type { outage, outages, span } from "../schemas.ts";
@@ -9,19 +9,30 @@ export type Outage = InferOutput<typeof outage>;
 export type Past = InferOutput<typeof outages>;
 export type ServicePast = Past["services"][number];
 
-export const cellCount = 48;
-export const cellMs = 30 * 60_000;
+const cellCount = 60;
+const dayMs = 86_400_000;
+const shorterLengthsMs = [10, 20, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60_000);
 
 export interface Cell extends Span {
   /** "partly" means that the dashboard watched only part of the cell's time, and the service was up in that part. */
   readonly state: "down" | "maintenance" | "up" | "partly" | "unknown";
+  /** The time in outages, without `plannedMs`. */
   readonly downMs: number;
+  readonly plannedMs: number;
   readonly unwatchedMs: number;
   readonly deploys: ServicePast["deploys"];
 }
 
-/** The cells begin at full half hours, so that they do not shift from poll to poll. The last cell ends now. */
-export function cellsOf({ nowMs, watched }: Past, service: ServicePast | undefined): Cell[] {
+/** Returns the length of all strips: the shortest that holds the watched time of the last day. */
+export function stripMs({ nowMs, watched }: Past): number {
+  const fromMs = watched.find(({ untilMs }) => untilMs >= nowMs - dayMs)?.fromMs ?? nowMs;
+  return shorterLengthsMs.find((ms) => nowMs - fromMs <= ms) ?? dayMs;
+}
+
+/** The cells begin at round times, so that they do not shift from poll to poll. The last cell ends now. */
+export function cellsOf(past: Past, service: ServicePast | undefined): Cell[] {
+  const { nowMs, watched } = past;
+  const cellMs = stripMs(past) / cellCount;
   const { deploys = [], outages = [], sinceMs = nowMs } = service ?? {};
   const known = watched.map(({ fromMs, untilMs }) => ({ fromMs: Math.max(fromMs, sinceMs), untilMs }));
   const spans = outages.map((one) => ({ ...one, untilMs: one.untilMs ?? nowMs }));
@@ -35,11 +46,32 @@ export function cellsOf({ nowMs, watched }: Past, service: ServicePast | undefin
     return {
       ...cell,
       state: stateOf(within, watchedMs, unwatchedMs),
-      downMs: overlapMs(cell, within),
+      downMs: overlapMs(
+        cell,
+        within.filter(({ isPlanned }) => !isPlanned),
+      ),
+      plannedMs: overlapMs(
+        cell,
+        within.filter(({ isPlanned }) => isPlanned),
+      ),
       unwatchedMs,
       deploys: deploys.filter(({ timeMs }) => timeMs >= fromMs && timeMs < fromMs + cellMs),
     };
   });
+}
+
+/**
+ * Returns the percentage of the watched time without an outage, rounded down to a tenth. Maintenance counts as neither.
+ * Returns undefined if no time remains.
+ */
+export function uptimeOf(cells: readonly Cell[]): number | undefined {
+  const countedMs = sumOf(cells, (one) => one.untilMs - one.fromMs - one.unwatchedMs - one.plannedMs);
+  const upMs = Math.max(0, countedMs - sumOf(cells, ({ downMs }) => downMs));
+  return countedMs > 0 ? Math.floor((1_000 * upMs) / countedMs) / 10 : undefined;
+}
+
+export function sumOf(cells: readonly Cell[], part: (cell: Cell) => number): number {
+  return cells.reduce((total, cell) => total + part(cell), 0);
 }
 
 function stateOf(outages: readonly Outage[], watchedMs: number, unwatchedMs: number): Cell["state"] {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { serviceStatuses } from "../../services/status/service-status.ts";
+import { clockTime } from "./format.ts";
 import type { Member } from "./member.ts";
 import { clusterHeadline } from "./verdict.ts";
 
@@ -44,4 +45,45 @@ test("the headline counts all services that are down, whatever the cause", () =>
     cause: "",
   }));
   expect(clusterHeadline({ members: [alive({})], statuses }).text).toBe("3 services are unavailable");
+});
+
+function headlineSince(members: Member[], start: object) {
+  const statuses = serviceStatuses(members, { pools: [], nowMs: 0 });
+  const starts = new Map(statuses.map(({ service }, at) => [service, { fromMs: 9e6 - at * 1e6, ...start } as never]));
+  const pools = { empty: [{ label: "api", reason: "it has no server", services: [] }], unknown: [] };
+  return clusterHeadline({ members, statuses, starts, pools });
+}
+
+test("an outage has one cause and its start, and none of its consequences", () => {
+  const cause = "no instance works (check fails on a)";
+  expect(headlineSince([alive(down)], {}).more).toBe(`Since ${clockTime(9e6)}: ${cause}`);
+  expect(headlineSince([alive(down)], { isPartial: true }).more).toBe(`Since ${clockTime(9e6)} or earlier: ${cause}`);
+});
+
+test("several outages are named, with the earliest start", () => {
+  const tags = Object.fromEntries([..."abcdef"].map((name) => [`svc.${name}`, "1:down"]));
+  expect(headlineSince([alive(tags)], {}).more).toBe(`a, b, c, d, e and 1 more. The first since ${clockTime(4e6)}`);
+});
+
+test("the headline names a site that is down, even if another service's pool is empty", () => {
+  const statuses = [{ service: "shop", status: "down", code: "url-fails", cause: "it fails" } as const];
+  const pools = { empty: [{ label: "api", reason: "", services: ["api"] }], unknown: [] };
+  const verdict = clusterHeadline({ members: [alive({})], statuses, pools });
+  expect(verdict).toMatchObject({ text: "The service shop is unavailable", more: "It fails" });
+});
+
+test("the headline of maintenance has its reason", () => {
+  expect(headlineSince([alive({ ...up, "serf.maint": "new disk" })], { isPlanned: true })).toMatchObject({
+    text: "The service api is in maintenance",
+    more: `Since ${clockTime(9e6)}: all instances are in maintenance: new disk`,
+  });
+});
+
+test("the headline does not call a service without a health check up", () => {
+  const [unchecked, note] = [{ "svc.db": "1" }, "1 service is not checked"];
+  expect(headlineOf([alive(unchecked)], 0)).toMatchObject({ text: "The only member is alive", more: note });
+  expect(headlineOf([alive({ ...up, ...unchecked })], 0)).toMatchObject({
+    text: "The service api is up",
+    more: `The only member is alive · ${note}`,
+  });
 });

@@ -1,5 +1,6 @@
-import { abridge } from "../../base/text/abridge.ts";
-import { servicesOf } from "../../services/instances.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { abridge, listAbridged } from "../../base/text/abridge.ts";
+import { listServices, servicesOf } from "../../services/instances.ts";
 import {
   describeStatus,
   failingStage,
@@ -8,9 +9,10 @@ import {
   type Status,
 } from "../../services/status/status.ts";
 import { type SiteRemark, withAdvice } from "../../services/view/site-remarks.ts";
-import { capitalize, count } from "./format.ts";
+import { asSentence, capitalize, clockTime, count } from "./format.ts";
 import { countStates, type Member } from "./member.ts";
-import { siteRemarks } from "./services.ts";
+import { describePause, groupServices, isUnchecked, siteRemarks } from "./services.ts";
+import type { Outage } from "./strip.ts";
 
 /** What the load balancers report. `reason` and `unknown` are sentences. */
 export interface PoolTroubles {
@@ -20,9 +22,13 @@ export interface PoolTroubles {
   readonly unknown: readonly string[];
 }
 
+export type OutageStart = Pick<Outage, "fromMs" | "isPartial" | "isPlanned">;
+
 export interface ClusterFacts {
   readonly members: readonly Member[];
   readonly statuses: readonly ServiceStatus[];
+  /** The starts of the open outages, by service. */
+  readonly starts?: ReadonlyMap<string, OutageStart>;
   /** The number of missing members. */
   readonly missing?: number;
   /** Why `members` may be outdated. */
@@ -40,8 +46,10 @@ export interface Verdict {
 }
 
 const reasonsMax = 2;
+const namedServicesMax = 5;
 
-export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }: ClusterFacts): Verdict {
+export function clusterHeadline(facts: ClusterFacts): Verdict {
+  const { doubt, members, missing = 0, pools, statuses } = facts;
   if (doubt !== undefined) return { state: "suspected", text: "The state of the cluster is unknown", more: doubt };
   const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
   const having = (wanted: Status) => statuses.filter(({ status }) => status === wanted);
@@ -51,6 +59,9 @@ export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }
   // Maintenance empties pools on purpose. A pool names its service only if that has a serving instance.
   const isPaused = (name: string) => paused.some(({ service }) => service === name);
   const empty = allEmpty.filter(({ services }) => paused.length === 0 || !services.every(isPaused));
+  const down = having("down");
+  const affected = new Set([...down.map((one) => one.service), ...empty.flatMap((pool) => pool.services)]);
+  const [service] = affected.size === 1 ? affected : [];
   const instances = members.flatMap(servicesOf);
   const remarks = siteRemarks(instances, Date.now()).filter(({ kind }) => kind !== "works");
   const urls = (kind: SiteRemark["kind"]) => remarks.filter((remark) => remark.kind === kind).length;
@@ -58,7 +69,7 @@ export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
   const findings: readonly (readonly [size: number, state: Verdict["state"], text: string])[] = [
-    [out.length, "failed", `${servicesAre(having("down"))} unavailable`],
+    [service === undefined ? down.length : out.length, "failed", `${servicesAre(down)} unavailable`],
     [
       empty.length,
       "failed",
@@ -86,25 +97,67 @@ export function clusterHeadline({ doubt, members, missing = 0, pools, statuses }
   const ofPools = [...allEmpty, ...impaired].map(({ reason }) => capitalize(reason));
   const reasons = abridge([...ofPools, ...unknown], reasonsMax);
   const ofSites = abridge(remarks.map(withAdvice), reasonsMax);
-  const more = [...others.map(([, , text]) => text), ...reasons, ...ofSites, ...notes].join(" · ");
-  const affected = new Set([...having("down").map((one) => one.service), ...empty.flatMap((pool) => pool.services)]);
-  const [service] = affected.size === 1 ? affected : [];
-  if (worst !== undefined) return { state: worst[1], text: worst[2], more, ...(service && { service }) };
-  return describeHealth(total - leaving, maintenance, statuses, more);
+  const further = others.map(([, , text]) => text);
+  const more = [...further, ...reasons, ...ofSites, ...notes].join(" · ");
+  if (worst === undefined) return describeHealth(total - leaving, maintenance, facts, more);
+  const verdict = { state: worst[1], text: worst[2], ...(service && { service }) };
+  // The other findings are usually consequences of an outage, so the outage stands alone.
+  if (down.length > 0) return { ...verdict, more: explainOutages(down, facts) };
+  const isPlanned = paused.length > 0 && empty.length === 0;
+  return { ...verdict, more: isPlanned ? [explainOutages(paused, facts), ...further].join(" · ") : more };
+}
+
+/** Returns the start of the outages, with the cause of a single one, or with the names of several. */
+function explainOutages(outages: readonly ServiceStatus[], { members, starts }: ClusterFacts): string {
+  const names = outages.map(({ service }) => service);
+  const [first] = outages.flatMap((one) => startOf(one, starts) ?? []).sort((one, other) => one.fromMs - other.fromMs);
+  if (outages.length === 1) return explainStatus(outages[0]!, listServices(members, names[0]), starts);
+  return `${listAbridged(names, namedServicesMax)}${first ? `. The first since ${describeStart(first)}` : ""}`;
+}
+
+/** Returns the cause of a status, with the start of its outage and the reason of any maintenance. */
+export function explainStatus(
+  status: ServiceStatus,
+  instances: readonly ListedInstance[],
+  starts: ClusterFacts["starts"],
+): string {
+  const start = startOf(status, starts);
+  const pause = describePause(instances);
+  const cause = status.code === "maintenance" || status.code === "none" ? pause || status.cause : status.cause;
+  return start ? `Since ${describeStart(start)}: ${cause}` : asSentence(cause);
+}
+
+/** The server's outage can be a moment older than the status, so both must be of the same kind. */
+function startOf({ service, status }: ServiceStatus, starts: ClusterFacts["starts"]): OutageStart | undefined {
+  const start = starts?.get(service);
+  return status === (start?.isPlanned ? "maintenance" : "down") ? start : undefined;
+}
+
+function describeStart({ fromMs, isPartial }: OutageStart): string {
+  return `${clockTime(fromMs)}${isPartial ? " or earlier" : ""}`;
 }
 
 /** The headline if no member, pool or URL needs attention. It leads with the services, if there are any. */
-function describeHealth(alive: number, maintenance: number, services: readonly ServiceStatus[], more: string): Verdict {
+function describeHealth(alive: number, maintenance: number, facts: ClusterFacts, more: string): Verdict {
+  const { members, statuses: services } = facts;
   if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };
   const ofMembers = `${alive === 1 ? "The only member is" : allAre(alive, "member")} alive`;
-  if (services.length === 0) return { state: "alive", text: ofMembers, more };
   const troubled = services.find(({ status }) => status !== "up");
   if (troubled) {
     const { service, status } = troubled;
     return { state: status === "down" ? "failed" : "suspected", text: describeStatus(troubled), more, service };
   }
-  const what = services.length === 1 ? servicesAre(services) : allAre(services.length, "service");
-  return { state: "alive", text: `${what} up`, more: [ofMembers, more].filter(Boolean).join(" · ") };
+  const unchecked = new Set(groupServices(members).flatMap((one) => (isUnchecked(one.instances) ? one.name : [])));
+  const up = services.filter(({ service }) => !unchecked.has(service));
+  const rest = services.length - up.length;
+  const what = up.length === 1 || rest > 0 ? servicesAre(up) : allAre(up.length, "service");
+  const [text = "", ...notes] = [
+    up.length > 0 && `${what} up`,
+    ofMembers,
+    rest > 0 && `${are(rest, "service")} not checked`,
+    more,
+  ].flatMap((one) => one || []);
+  return { state: "alive", text, more: notes.join(" · ") };
 }
 
 function servicesAre(services: readonly ServiceStatus[]): string {

@@ -62,10 +62,15 @@ export const showAgent = defineRoute({
       },
     },
   ],
-  handle(_, { balancers, directory, epoch, readOnly, rpcAddress, services, watch }) {
+  handle(_, { balancers, directory, epoch, outages, readOnly, rpcAddress, services, watch }) {
     const { missing, problem, selfName, stats } = watch;
     const { empty = [], impaired, unknown = [] } = balancers.troubles ?? {};
     const { doubt, pools, previous = new Map() } = services.inputs;
+    const starts = outages
+      .list(Infinity)
+      .flatMap(({ name, outages }) =>
+        outages.map(({ fromMs, isPartial, isPlanned }) => [name, { fromMs, isPartial, isPlanned }]),
+      );
     return json({
       name: selfName,
       rpcAddress,
@@ -78,7 +83,9 @@ export const showAgent = defineRoute({
       // API clients may treat the presence of `pools` as an alarm, so impaired pools have a field of their own.
       ...(empty.length + unknown.length > 0 && { pools: { empty, unknown } }),
       impairedPools: impaired,
-      ...((pools?.length !== 0 || previous.size > 0) && { statusInputs: { doubt, pools, previous: [...previous] } }),
+      ...((pools?.length !== 0 || previous.size > 0) && {
+        statusInputs: { doubt, pools, previous: [...previous], starts },
+      }),
       stats,
     });
   },

@@ -51,6 +51,8 @@ export class DashboardStandIn {
   readonly sent: { readonly request: string; readonly body: string }[] = [];
   /** The agent's, by section. */
   readonly stats: Record<string, Record<string, string>> = { serf: { health_score: "0", encrypted: "true" } };
+  /** Further answers, by path. */
+  readonly answers = new Map<string, object>();
   private readonly events: string[] = [];
   private server: Server | undefined;
   private port = 0;
@@ -135,6 +137,7 @@ export class DashboardStandIn {
   }
 
   private read(path: string): unknown {
+    if (this.answers.has(path)) return this.answers.get(path);
     const members = [...this.members.values()];
     if (path === "/v1/members") return { members, lastEventId: `a1-${this.events.length}` };
     if (path === "/v1/history")

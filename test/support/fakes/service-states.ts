@@ -8,6 +8,7 @@ const drained = { maintenance: "serf deploy" };
 const states: Record<string, readonly [Partial<AnnouncedInstance>, Partial<ServiceProvider>?]> = {
   up: [{}],
   down: [{ verdict: "down" }],
+  unchecked: [{ verdict: "unchecked" }],
   starting: [{ verdict: "starting" }],
   weightless: [{ weight: 0 }],
   maintenance: [{ maintenance: "" }],

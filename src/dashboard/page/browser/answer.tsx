@@ -8,6 +8,8 @@ import { getJson, type HistoryPage } from "./api.ts";
 export interface Answer<T> {
   readonly value?: T;
   readonly problem?: string;
+  /** The latest value, even if a later request has failed. */
+  readonly last?: T | undefined;
 }
 
 interface Reading<T> {
@@ -18,18 +20,26 @@ interface Reading<T> {
   readonly read?: (path: string, signal: AbortSignal) => Promise<T>;
 }
 
-/** Fetches `path`, and polls it. An error replaces the value, so that an old answer does not look current. */
-export function useAnswer<T>(path: string, { againMs, isPaused = false, read = getJson }: Reading<T> = {}): Answer<T> {
+/** Fetches `path`, if there is one, and polls it. An error replaces the value, so that an old answer does not look current. */
+export function useAnswer<T>(
+  path: string | undefined,
+  { againMs, isPaused = false, read = getJson }: Reading<T> = {},
+): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({});
   const paused = useRef(false);
   paused.current = isPaused;
   useEffect(() => {
+    if (path === undefined) return;
     const closed = new AbortController();
     const { signal } = closed;
+    let known: T | undefined;
     const ask = (): Promise<Answer<T>> =>
       read(path, signal).then(
-        (value) => ({ value }),
-        ({ message }: Error) => ({ problem: message }),
+        (value) => {
+          known = value;
+          return { value, last: value };
+        },
+        ({ message }: Error) => ({ problem: message, last: known }),
       );
     const follow = async (): Promise<void> => {
       let last = await ask();

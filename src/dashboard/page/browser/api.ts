@@ -8,7 +8,7 @@ import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
 import type { DetailedInstance } from "../request-way.ts";
 import type { Run } from "../run.ts";
-import type { PoolTroubles } from "../verdict.ts";
+import type { OutageStart, PoolTroubles } from "../verdict.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
@@ -20,7 +20,10 @@ export interface AgentInfo {
   readonly pools?: PoolTroubles;
   readonly impairedPools?: NonNullable<PoolTroubles["impaired"]>;
   /** Absent if there are no pools, and the server remembers no service. */
-  readonly statusInputs?: Pick<StatusInputs, "doubt" | "pools"> & { readonly previous: readonly [string, Previous][] };
+  readonly statusInputs?: Pick<StatusInputs, "doubt" | "pools"> & {
+    readonly previous: readonly [string, Previous][];
+    readonly starts: readonly [string, OutageStart][];
+  };
   readonly missing?: readonly string[];
   /** Absent if history is only in memory. */
   readonly history?: { readonly problem?: string };
@@ -92,6 +95,7 @@ export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
   if (run.waitHealthy) options.set("waitHealthy", "true");
   if (run.handler !== undefined) options.set("handler", run.handler);
   if (run.batch !== "") options.set("batch", run.batch);
+  if (run.pause) options.set("pause", run.pause);
   // Ends the payload with a line feed, as `serf run` does.
   const body = run.payload.replace(/[^\n]$/, "$&\n");
   const path = `/v1/${run.isDeploy ? "deploys" : "runs"}/${encodeURIComponent(run.name)}`;
@@ -161,7 +165,10 @@ function withTargets({ nodes, tags, timeout }: QueryToSend, others: Record<strin
 
 /** Throws an error with the server's message if the server refuses the request. */
 async function request(path: string, options: RequestInit): Promise<Response> {
-  const response = await fetch(`.${path}`, options); // relative: a proxy may serve the page under a path
+  // The path is relative, because a proxy may serve the page under a path.
+  const response = await fetch(`.${path}`, options).catch((cause) => {
+    throw new Error("No connection to the server.", { cause });
+  });
   if (response.ok) return response;
   if (response.status === 401) location.reload(); // the server shows its login form in the place of the page
   const problem = (await response.json().catch(() => ({}))) as { readonly detail?: string };

@@ -39,14 +39,14 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const main = useRef<HTMLElement>(null);
   const isStart = useRef(true);
   const { members } = connection.view;
-  const { agent, doubt, state, statuses } = connection;
+  const { agent, doubt, starts, state, statuses } = connection;
   const missing = agent?.missing?.length ?? 0;
   const pools = agent?.pools;
   // A known outage matters more than an agent that has not joined.
   const hasOutage = state === "live" && agent?.connected && statuses.some(({ status }) => status === "down");
   const verdict = useMemo(
-    () => clusterHeadline({ members, statuses, missing, doubt: hasOutage ? undefined : doubt, pools }),
-    [members, statuses, missing, doubt, hasOutage, pools],
+    () => clusterHeadline({ members, statuses, starts, missing, doubt: hasOutage ? undefined : doubt, pools }),
+    [members, statuses, starts, missing, doubt, hasOutage, pools],
   );
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,
@@ -108,7 +108,7 @@ function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Elemen
     ) : (
       <ServicePage key={name} name={name.toLowerCase()} connection={connection} />
     );
-  if (view === "balancers") return <BalancersPage />;
+  if (view === "balancers") return <BalancersPage connection={connection} />;
   if (view === "runs")
     return name === undefined ? (
       <RunsPage agent={connection.agent} />

@@ -1,9 +1,13 @@
 import type { JSX } from "preact";
 import type { PoolRow } from "../../pool-rows.ts";
+import { balancerCommand } from "../command-line.ts";
 import { asSentence, capitalize } from "../format.ts";
 import type { MemberState } from "../member.ts";
 import { poolMarks } from "../request-way.ts";
 import { type Answer, Shown, useAnswer } from "./answer.tsx";
+import { isHashiCorp } from "./api.ts";
+import { CommandLine } from "./command-line-view.tsx";
+import type { Connection } from "./connection.ts";
 import { MemberLink, ServiceLink } from "./member-link.tsx";
 import { useRows } from "./rows.tsx";
 import { StateMark, StateShape } from "./state-mark.tsx";
@@ -18,15 +22,39 @@ const uses: Readonly<Record<PoolRow["servers"][number]["use"], readonly [MemberS
 };
 
 export function usePools(): Answer<{ readonly pools: readonly PoolRow[] }> {
-  return useAnswer("/v1/balancers", { againMs: () => 2_000 });
+  return useAnswer("/v1/balancers", { againMs: () => 1_000 });
 }
 
 /** The pools of the load balancers, those in trouble first. */
-export function BalancersPage(): JSX.Element {
+export function BalancersPage({ connection }: { readonly connection: Connection }): JSX.Element {
   return (
     <div>
       <h1 class="hidden">Balancers</h1>
-      <Shown answer={usePools()}>{({ pools }) => <PoolTable pools={pools} />}</Shown>
+      <Shown answer={usePools()}>
+        {({ pools }) => (pools.length > 0 ? <PoolTable pools={pools} /> : <NoBalancer connection={connection} />)}
+      </Shown>
+    </div>
+  );
+}
+
+/** Suggests a command only if the agent can run plugins. Those of `serf dev` and of HashiCorp Serf cannot. */
+function NoBalancer({ connection: { agent, statuses } }: { readonly connection: Connection }): JSX.Element {
+  const { problem, value } = useAnswer("/v1/plugins");
+  return (
+    <div class="send notice prose">
+      <p>No load balancer is known.</p>
+      {problem !== undefined || isHashiCorp(agent) ? (
+        <p>
+          Load balancers are plugins, and this agent runs none. They need <code>serf agent</code> of serf-ts.
+        </p>
+      ) : (
+        value !== undefined && (
+          <>
+            <p>To add one, install HAProxy on the agent's machine, and run:</p>
+            <CommandLine text={balancerCommand(statuses[0]?.service ?? "api", agent?.rpcAddress ?? "")} />
+          </>
+        )
+      )}
     </div>
   );
 }
@@ -36,12 +64,6 @@ function PoolTable({ pools }: { readonly pools: readonly PoolRow[] }): JSX.Eleme
     pools.toSorted((one, other) => states.indexOf(one.state) - states.indexOf(other.state)),
     50,
   );
-  if (pools.length === 0)
-    return (
-      <p class="notice">
-        No load balancer is known. Add one with <code>serf plugin install haproxy</code> or <code>nginx</code>.
-      </p>
-    );
   return (
     <section aria-label="Pools" class="card">
       <table class="facts">

@@ -4,6 +4,7 @@ import type { ServiceStatus } from "../../../services/status/status.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";
+import type { OutageStart } from "../verdict.ts";
 import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 
 /** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */
@@ -22,6 +23,8 @@ export class Connection {
   agent: AgentInfo | undefined;
   /** Computed here, so that they always match the members that the page shows. */
   statuses: readonly ServiceStatus[] = [];
+  /** The starts of the open outages, by service. */
+  starts: ReadonlyMap<string, OutageStart> = new Map();
   /** "starting" until the members are known. */
   state: "starting" | "live" | "lost" = "starting";
   private readonly onChange: () => void;
@@ -73,14 +76,21 @@ export class Connection {
     this.agentDueMs = performance.now() + pollMs;
     for (const { data } of events) view.apply(data);
     if (list !== undefined) view.replace(list.members);
-    const { previous, ...inputs } = agent.statusInputs ?? { pools: [], previous: [] };
-    this.statuses = serviceStatuses(view.members, { ...inputs, previous: new Map(previous), nowMs: Date.now() });
     this.lastId = list?.lastEventId ?? events.at(-1)?.id ?? lastId;
     this.setState("live");
   }
 
   private setState(state: Connection["state"]): void {
     this.state = state;
+    const { doubt: ofServer, pools, previous, starts } = this.agent?.statusInputs ?? { pools: [] };
+    const doubt = state === "lost" ? "the connection is lost. This is the last known state" : ofServer;
+    this.statuses = serviceStatuses(this.view.members, {
+      doubt,
+      pools,
+      previous: new Map(previous),
+      nowMs: Date.now(),
+    });
+    this.starts = new Map(starts);
     this.onChange();
   }
 }

@@ -1,8 +1,17 @@
 import type { JSX } from "preact";
-import { type ClusterEvent, describeEvent, type FailedCheck, isMemberEvent, type LogEntry } from "../cluster-event.ts";
+import { siteAdvice } from "../../../services/view/site-remarks.ts";
+import {
+  type ClusterEvent,
+  describeEvent,
+  type EventText,
+  type FailedCheck,
+  isMemberEvent,
+  type LogEntry,
+} from "../cluster-event.ts";
 import { escapeDisturbing } from "../disturbing.ts";
 import { stateOf } from "../member.ts";
 import { runStates } from "../run.ts";
+import { reword } from "../run-wording.ts";
 import { siteMarks } from "../services.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
@@ -37,12 +46,12 @@ export function EventList({ entries, hasAges = false, isFiltered = false }: Even
 
 function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge: boolean }): JSX.Element {
   const { event } = entry;
-  const { lead, names, payload, text } = describeEvent(event);
+  const { lead, names, payload, text } = describeForPage(event);
   const rest = names.length - namesMax;
   return (
     <li>
       <Moment timeMs={event.timeMs} isAge={hasAge} />
-      <EventShape event={event} />
+      <EventShape event={event} text={text} />
       <span class="what text">
         {lead}
         {isMemberEvent(event) || event.kind === "failure"
@@ -68,17 +77,28 @@ function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge
   );
 }
 
+/** Omits the advice on a URL that fails, because the cause often lies with the instances. The service's page knows. */
+function describeForPage(event: ClusterEvent): EventText {
+  if (event.kind !== "run") {
+    const described = describeEvent(event);
+    return { ...described, text: described.text.replace(siteAdvice.down, "") };
+  }
+  const { by, ...run } = event;
+  const { names, payload = "", text } = describeEvent(run);
+  return { names: names.map(reword), text: reword(by ? `${text}, by ${by}` : text), payload: reword(payload) };
+}
+
 function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {
   // `\x1b[m` resets the ANSI style, so that a colour in `result` does not spill into `output`.
   return `${escapeDisturbing(namesMember ? `${name} on ${member}` : name)}: ${result}\x1b[m${output && `\n${output}`}`;
 }
 
-function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {
+function EventShape({ event, text }: { readonly event: ClusterEvent; readonly text: string }): JSX.Element {
   if (isMemberEvent(event)) {
     const subject = event.site ?? event.outage;
     if (subject) return <StateShape state={siteMarks[subject.change].state} />;
     const [first] = event.members;
-    const isRemoved = event.kind === "member-reap" || first === undefined;
+    const isRemoved = event.kind === "member-reap" || /^(was|were) removed/.test(text) || first === undefined;
     return <StateShape state={isRemoved ? "left" : stateOf(first)} />;
   }
   if (event.kind === "failure") return <StateShape state="failed" />;

@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
 import { versionTag } from "../../../base/cluster/services.ts";
-import { describeBalancer, describeFile, describeNoRoute } from "../../../services/consumers/balancer-view.ts";
+import { describeBalancer, describeFile } from "../../../services/consumers/balancer-view.ts";
+import { isDrain } from "../../../services/drain-marks.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
 import { withoutColours } from "../disturbing.ts";
-import { capitalize } from "../format.ts";
-import { healthStates, versionOf } from "../services.ts";
+import { healthStates, markOf, versionOf } from "../services.ts";
 import type { ServiceDetails } from "./api.ts";
 import { MemberLink, ServiceLink } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
@@ -36,7 +36,7 @@ export function InstancesOfMember({ instances }: InstancesProps): JSX.Element {
       <ul class="rows">
         {shown.map((one) => (
           <li key={instanceKey(one)}>
-            <StateMark state={healthStates[one.health]} label={one.health} />
+            <StateMark {...markOf(one)} />
             <span class="text">
               <ServiceLink name={one.service} />
               {one.id !== one.service && `/${one.id}`}
@@ -77,14 +77,16 @@ export function InstanceTable({
             return (
               <tr key={`${one.node} ${one.id}`}>
                 <td>
-                  <StateMark state={healthStates[one.health]} label={one.health} />
+                  <StateMark {...markOf(one)} />
                 </td>
                 <th scope="row" class="text">
                   <MemberLink name={one.node} />
                   {one.id !== one.service && ` · ${one.id}`} <span class="muted">{showAddress(one)}</span>
                   <Settings instance={one} tags={tags} />
                 </th>
-                <td class="text">{versionOf(one)}</td>
+                <td class="text" title={one.tags[versionTag]}>
+                  {versionOf(one)}
+                </td>
                 <td>{detailed && <CheckResults checks={detailed.checks} />}</td>
                 <td>{detailed && <Routes instance={detailed} unconfirmed={details!.unconfirmed} />}</td>
               </tr>
@@ -117,7 +119,7 @@ function Routes({ instance, unconfirmed }: { readonly instance: Detailed } & Pic
   const { balancers, files, port } = instance;
   const routes = [...balancers, ...files];
   if (routes.length === 0)
-    return port === 0 ? null : <span class="muted text">{capitalize(describeNoRoute(unconfirmed))}</span>;
+    return port === 0 ? null : <span class="muted text">In no {unconfirmed.length > 0 && "known "}pool</span>;
   return (
     <>
       {routes.map((one) => (
@@ -136,7 +138,7 @@ function Routes({ instance, unconfirmed }: { readonly instance: Detailed } & Pic
 function Settings({ instance, tags }: { readonly instance: ListedInstance } & Pick<ListedInstance, "tags">) {
   const { health, reason, serving, weight, why } = instance;
   const parts = [
-    stateRemarks[why] ?? (!serving && `No requests${reason && `: ${reason}`}`),
+    stateRemarks[why] ?? (!serving && `No requests${reason === "" || isDrain(reason) ? "" : `: ${reason}`}`),
     weight > 1 && `weight ${weight}`,
     ...Object.entries(tags).map(([tag, value]) => `${tag}=${value}`),
     instance.outdated && health !== "failed" && "may be outdated",

@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { readUrl } from "../../../base/cluster/site-url.ts";
 import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 
@@ -27,6 +28,17 @@ export function ServiceLink({ name }: { readonly name: string }): JSX.Element {
   return (
     <a class="text" href={linkTo(["services", name])}>
       {name}
+    </a>
+  );
+}
+
+/** Any member can announce any URL, so only one with http or https becomes a link. */
+export function SiteLink({ url }: { readonly url: string }): JSX.Element {
+  const checked = readUrl(url);
+  if ("problem" in checked) return <span>{url}</span>;
+  return (
+    <a href={checked.value} target="_blank" rel="noreferrer">
+      {url}
     </a>
   );
 }

@@ -1,4 +1,5 @@
 import type { JSX, TargetedKeyboardEvent } from "preact";
+import { listTag } from "../../../base/cluster/services.ts";
 import { type Member, stateOf } from "../member.ts";
 import type { SortColumn } from "../member-filter.ts";
 import { MemberLink } from "./member-link.tsx";
@@ -85,7 +86,8 @@ function MemberRow({ index, member }: { readonly index: number; readonly member:
   );
 }
 
-function Tags({ tags }: Pick<Member, "tags">): JSX.Element {
+/** Omits the hash of the list of instances, which means nothing to a reader. */
+function Tags({ tags: { [listTag]: _, ...tags } }: Pick<Member, "tags">): JSX.Element {
   return (
     <>
       {Object.entries(tags).map(([tag, value]) => (

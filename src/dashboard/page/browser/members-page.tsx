@@ -49,7 +49,6 @@ export function MembersPage({ members, parts }: MembersPageProps): JSX.Element {
           {shown.length === members.length
             ? count(members.length, "member")
             : `${shown.length.toLocaleString("en")} of ${count(members.length, "member")}`}
-          {filter.protocol !== "" && ` with protocol version ${filter.protocol}`}
           {shown.length < members.length && (
             <button type="button" class="link" onClick={() => change(emptyFilter)}>
               Show all
@@ -89,6 +88,7 @@ function FilterBar({ change, filter, members }: FilterBarProps): JSX.Element {
   const search = useRef<HTMLInputElement>(null);
   useSlashKey(search);
   const { states, tag, text } = filter;
+  const offered = memberStates.filter((state) => counts[state] > 0 || states.includes(state));
   return (
     <search class="filters">
       <input
@@ -114,7 +114,7 @@ function FilterBar({ change, filter, members }: FilterBarProps): JSX.Element {
       </datalist>
       <fieldset>
         <legend class="hidden">Status</legend>
-        {memberStates.map((state) => {
+        {offered.map((state) => {
           const isChosen = states.includes(state);
           const others = states.filter((one) => one !== state);
           return (

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import type { Stage } from "../../../services/status/status.ts";
 import type { Stop } from "../request-way.ts";
+import { SiteLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 import { StateShape } from "./state-mark.tsx";
@@ -9,7 +10,7 @@ const columns: readonly { place: Stage; title: string; none: string; outage: str
   {
     place: "site",
     title: "Site",
-    none: "No URL is set, so nobody looks at the site.",
+    none: "Add a url to the service to test the site.",
     outage: "The outage lies here, on the way to the balancers",
   },
   { place: "balancers", title: "Balancers", none: "No balancer is known.", outage: "The outage lies here" },
@@ -17,7 +18,8 @@ const columns: readonly { place: Stage; title: string; none: string; outage: str
 ];
 
 interface RequestWayProps {
-  readonly stops: Readonly<Record<Stage, readonly Stop[]>>;
+  /** A column is undefined while its stops are not known. */
+  readonly stops: Readonly<Record<Stage, readonly Stop[] | undefined>>;
   /** The column in which the outage lies, if there is one. */
   readonly place: Stage | undefined;
 }
@@ -25,7 +27,7 @@ interface RequestWayProps {
 /** Draws the path of a request: site, balancers, instances. The line to a stop that gets no requests is dashed. */
 export function RequestWay({ place, stops }: RequestWayProps): JSX.Element {
   return (
-    <section aria-label="The way of a request" class="way card">
+    <section aria-label="Request path" class="way card">
       {columns.map((column) => (
         <Column key={column.place} {...column} stops={stops[column.place]} hasOutage={column.place === place} />
       ))}
@@ -33,19 +35,22 @@ export function RequestWay({ place, stops }: RequestWayProps): JSX.Element {
   );
 }
 
-type ColumnProps = (typeof columns)[number] & { readonly stops: readonly Stop[]; readonly hasOutage: boolean };
+type ColumnProps = (typeof columns)[number] & {
+  readonly stops: readonly Stop[] | undefined;
+  readonly hasOutage: boolean;
+};
 
 function Column({ hasOutage, none, outage, stops, title }: ColumnProps): JSX.Element {
-  const [shown, more] = useRows(stops, 8);
+  const [shown, more] = useRows(stops ?? [], 8);
   return (
     <div class={hasOutage ? "way-column has-outage" : "way-column"}>
       <h2>
         {title} {hasOutage && <span class="here">{outage}</span>}
       </h2>
       <ul aria-label={title}>
-        {stops.length === 0 && (
+        {shown.length === 0 && (
           <li>
-            <p class="stop absent muted">{none}</p>
+            <p class="stop absent muted">{stops ? none : "Unknown."}</p>
           </li>
         )}
         {shown.map((stop, at) => (
@@ -59,12 +64,12 @@ function Column({ hasOutage, none, outage, stops, title }: ColumnProps): JSX.Ele
   );
 }
 
-/** Draws one stop. A URL is plain text and never a link, because any member can announce any URL. */
-function StopView({ stop: { label, member, state, text, title } }: { readonly stop: Stop }): JSX.Element {
+function StopView({ stop: { isSite, label, member, state, text, title } }: { readonly stop: Stop }): JSX.Element {
+  const name = member === undefined ? title : <a href={linkTo(["members", member])}>{title}</a>;
   return (
     <p class={`stop ${state}`}>
       <StateShape state={state} />
-      <strong class="text">{member === undefined ? title : <a href={linkTo(["members", member])}>{title}</a>}</strong>
+      <strong class="text">{isSite ? <SiteLink url={title} /> : name}</strong>
       <span class="label text">{label}</span>
       <span class="says text">{text}</span>
     </p>

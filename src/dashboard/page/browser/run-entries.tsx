@@ -1,8 +1,10 @@
 import type { JSX } from "preact";
+import { listTag } from "../../../base/cluster/services.ts";
 import { instancesOf } from "../../../services/instances.ts";
 import { withoutColours } from "../disturbing.ts";
 import type { Member } from "../member.ts";
 import { type RunEntry, runStates, titleOf } from "../run.ts";
+import { reword } from "../run-wording.ts";
 import { useAnswer } from "./answer.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
@@ -20,26 +22,21 @@ export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
         <li key={run.id}>
           <StateMark state={runStates[run.state]} label={run.state} />
           <span class="text">
-            <a href={linkTo(["runs", run.id])}>{titleOf(run)}</a> by {run.by}: {run.summary}
+            <a href={linkTo(["runs", run.id])}>{reword(titleOf(run))}</a> by {reword(run.by)}: {reword(run.summary)}
           </span>
           <Moment timeMs={run.startedMs} isAge />
-          {run.reason && <span class="muted text details">{withoutColours(run.reason)}</span>}
+          {run.reason && <span class="muted text details">{reword(withoutColours(run.reason))}</span>}
         </li>
       ))}
     </ul>
   );
 }
 
-/** Shows the last deploy of each service, if that deploy is running or has failed. */
-export function OpenDeploys({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
-  const { value } = useAnswer<ListedRuns>("/v1/deploys", { againMs: () => 5_000 });
+/** Polls the last deploy of each service, and returns those that are running or have failed. */
+export function useOpenDeploys(members: readonly Member[]): readonly RunEntry[] {
+  // A member gets a list of instances with its first deploy. HashiCorp Serf agents are never asked.
+  const hasDeploys = members.some(({ tags }) => Object.hasOwn(tags, listTag));
+  const { value } = useAnswer<ListedRuns>(hasDeploys ? "/v1/deploys" : undefined, { againMs: () => 2_000 });
   const exists = ({ deploy }: RunEntry) => members.some((one) => instancesOf(one, deploy!.service).length > 0);
-  const runs = value?.runs.filter((run) => run.state === "running" || (run.state === "failed" && exists(run))) ?? [];
-  if (runs.length === 0) return null;
-  return (
-    <section aria-labelledby="deploys">
-      <h2 id="deploys">Deploys</h2>
-      <RunRows runs={runs} />
-    </section>
-  );
+  return value?.runs.filter((run) => run.state === "running" || (run.state === "failed" && exists(run))) ?? [];
 }

@@ -2,8 +2,9 @@ import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { exactly } from "../../../base/cluster/whole-expression.ts";
 import { type RunToStart, runCommand } from "../command-line.ts";
-import { asSentence } from "../format.ts";
+import { asSentence, shortVersion } from "../format.ts";
 import type { RollbackStep, Run } from "../run.ts";
+import { reword } from "../run-wording.ts";
 import { type AgentInfo, startRun, tryRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { Field, splitWords } from "./field.tsx";
@@ -24,19 +25,31 @@ const runFields = [
 
 const deployFields = [
   ["payload", "Version", "such as 1.2"],
+  ["pause", "Pause between members", "1m is recommended"],
+] as const;
+
+const rareDeployFields = [
   ...targetFields,
   ["batch", "Batch", "1, or such as 25%"],
   ["timeout", "Time limit", "such as 5m"],
 ] as const;
 
+type FieldEntry = readonly [
+  key: Exclude<keyof ReturnType<typeof firstValues>, "waitHealthy">,
+  label: string,
+  hint: string,
+];
+
 interface RunFormProps {
   readonly agent: AgentInfo | undefined;
   /**
-   * The deploy to fill in. If it has a version, the form immediately asks the operator to confirm it. If it is absent,
-   * the form starts a plain run.
+   * The deploy to fill in. If it has a version, it is a rollback, and only the question is shown. If it is absent, the
+   * form starts a plain run.
    */
   readonly deploy?: RollbackStep;
   onStart(id: string): void;
+  /** Called if the operator declines a rollback. */
+  onCancel?(): void;
 }
 
 interface Question {
@@ -57,7 +70,7 @@ interface Outcome {
 }
 
 /** Starts a run or a deploy, after the operator has confirmed its targets. */
-export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
+export function RunForm({ agent, deploy, onCancel, onStart }: RunFormProps): JSX.Element {
   const [form, setForm] = useState(firstValues(deploy));
   const [outcome, setOutcome] = useState<Outcome>({});
   const asDeploy = deploy && { isDeploy: true, handler: deploy.handler };
@@ -69,7 +82,12 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
   };
   /** Finds the targets with a dry run. If they equal `confirmed`, starts the real run. If not, asks the operator. */
   const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
-    const { deploy: tried, id, results, warnings } = await tryRun(run);
+    const { deploy: tried, id, results, warnings: general = [] } = await tryRun(run);
+    const refusals = results.filter(({ status }) => status === "refused");
+    const warnings = [
+      ...general,
+      ...refusals.slice(0, 3).map(({ node, reason }) => `${node} refuses it: ${reword(reason)}`),
+    ];
     const targets = results.map(({ node }) => node);
     if (targets.length === 0) return { dryId: id };
     if (JSON.stringify(targets) !== JSON.stringify(confirmed))
@@ -79,60 +97,63 @@ export function RunForm({ agent, deploy, onStart }: RunFormProps): JSX.Element {
     onStart((await startRun(run, false)).id);
     return {};
   };
+  const isRollback = Boolean(deploy?.version);
+  const element = useRef<HTMLFormElement>(null);
   useEffect(() => {
-    if (deploy?.version) void attempt(start);
+    if (isRollback) void attempt(start);
+    else if (deploy) element.current?.querySelector("input")?.focus();
   }, []);
-  // Submitting starts only a dry run, so that the enter key cannot start a real run from a half-filled form.
   const submit = (event: Event): void => {
     event.preventDefault();
-    void attempt(async () => ({ dryId: (await startRun(run, true)).id }));
+    void attempt(start);
   };
+  const dryRun = (): void => void attempt(async () => ({ dryId: (await startRun(run, true)).id }));
+  const fields = (entries: readonly FieldEntry[]) =>
+    entries.map(([key, label, hint]) => (
+      <Field key={key} label={label} hint={hint} value={form[key]} set={(text) => setForm({ ...form, [key]: text })} />
+    ));
   const isComplete = (deploy ? form.payload : form.name) !== "";
   const isBlocked = outcome.isBusy || !isComplete;
   return (
     <div class="send">
-      <form class={deploy ? "send in-row" : "send"} onSubmit={submit}>
-        {(deploy ? deployFields : runFields).map(([key, label, hint]) => (
-          <Field
-            key={key}
-            label={label}
-            hint={hint}
-            value={form[key]}
-            set={(text) => setForm({ ...form, [key]: text })}
-          />
-        ))}
-        {!deploy && (
-          <label class="check">
-            <input
-              type="checkbox"
-              onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })}
-            />
-            Wait until the checks of each member pass
-          </label>
-        )}
-        <p class="check">
-          <button type="submit" disabled={isBlocked}>
-            Dry run
-          </button>
-          <button
-            type="button"
-            class={question ? undefined : "main"}
-            disabled={isBlocked}
-            onClick={() => void attempt(start)}
-          >
-            {deploy ? "Start deploy" : "Start run"}
-          </button>
-        </p>
-        {isComplete && <CommandLine text={runCommand(run, agent?.rpcAddress ?? "")} />}
-      </form>
+      {!isRollback && (
+        <form ref={element} class={deploy ? "send in-row" : "send"} onSubmit={submit}>
+          {fields(deploy ? deployFields : runFields)}
+          {deploy ? (
+            <details>
+              <summary>More options</summary>
+              <div class="send in-row">{fields(rareDeployFields)}</div>
+            </details>
+          ) : (
+            <label class="check">
+              <input
+                type="checkbox"
+                onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })}
+              />
+              Wait until the checks of each member pass
+            </label>
+          )}
+          <p class="check">
+            {!deploy && (
+              <button type="button" disabled={isBlocked} onClick={dryRun}>
+                Dry run
+              </button>
+            )}
+            <button type="submit" class={question ? undefined : "main"} disabled={isBlocked}>
+              {deploy ? "Start deploy" : "Start run"}
+            </button>
+          </p>
+        </form>
+      )}
       {question && (
         <Confirmation
           question={question}
           run={run}
-          cancel={() => setOutcome({})}
+          cancel={() => (isRollback ? onCancel?.() : setOutcome({}))}
           confirm={() => void attempt(() => start(question.targets))}
         />
       )}
+      {isComplete && <CommandLine text={runCommand(run, agent?.rpcAddress ?? "")} />}
       {outcome.problem && (
         <p class="problem text" role="alert">
           {outcome.problem}
@@ -150,6 +171,7 @@ function firstValues(deploy: RollbackStep | undefined) {
     nodes: deploy?.nodes.map(exactly).join(" ") ?? "",
     tags: "",
     batch: "",
+    pause: "",
     timeout: "",
     waitHealthy: false,
   };
@@ -172,7 +194,8 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
   const { hasChanged, targets, versions, warnings } = question;
   const { isDeploy, name, nodes, payload, tags } = run;
   const batch = run.batch || (isDeploy ? "1" : "");
-  const describe = (node: string) => (versions.has(node) ? `${node}: ${versions.get(node)} → ${payload}` : node);
+  const describe = (node: string) =>
+    versions.has(node) ? shortVersion(`${node}: ${versions.get(node)} → ${payload}`) : node;
   const cancelButton = useRef<HTMLButtonElement>(null);
   useEffect(() => cancelButton.current?.focus(), []);
   return (
@@ -184,7 +207,7 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
       ))}
       <p>
         {hasChanged && "The targets have changed, and nothing was run. "}
-        {isDeploy ? `Deploy version ${payload} of` : "Run"} <b>{name}</b> on{" "}
+        {isDeploy ? `Deploy version ${shortVersion(payload)} of` : "Run"} <b>{name}</b> on{" "}
         {targets.length === 1 ? "this member" : `these ${targets.length} members`}
         {targets.length > 1 && (batch === "" ? ", all at once" : `, ${batch} at a time`)}?
         {!isDeploy && nodes.length + tags.length === 0 && " Nothing is selected, so all members are targets."}

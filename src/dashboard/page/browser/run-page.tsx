@@ -3,6 +3,7 @@ import { rollbackStepCommand } from "../command-line.ts";
 import { asSentence, fullTime } from "../format.ts";
 import { type MemberState, memberStates } from "../member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
+import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
 import { type AgentInfo, stopRun } from "./api.ts";
@@ -34,10 +35,15 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
   const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
-      <Headline state={runStates[state]} text={text} more={summarizeRun(run)} />
+      <Headline
+        state={dryRun && state === "ok" ? "left" : runStates[state]}
+        text={reword(text)}
+        more={reword(summarizeRun(run))}
+      />
+      {run.waiting && <p class="warning text">Waiting: {run.waiting}</p>}
       {startedMs !== undefined && (
         <p class="muted text">
-          Started {fullTime(startedMs)} by {by}
+          Started {fullTime(startedMs)} by {reword(by ?? "")}
         </p>
       )}
       {run.warnings?.map((warning) => (
@@ -51,7 +57,7 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
         </p>
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
-      {rollback.length > 0 && <p>To go back, deploy the previous version:</p>}
+      {rollback.length > 0 && <p>To roll back, deploy the previous version:</p>}
       {rollback.map((step) => (
         <CommandLine key={step.version} text={rollbackStepCommand(step, agent?.rpcAddress ?? "")} />
       ))}
@@ -66,7 +72,7 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
           <li key={row.node}>
             <StateMark state={stateOfRow(row)} label={row.status} />
             <span class="text">
-              <MemberLink name={row.node} /> {reasonOf(row)}
+              <MemberLink name={row.node} /> {reword(reasonOf(row))}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
             {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}

@@ -1,12 +1,14 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { unknownVersion } from "../../../base/cluster/services.ts";
 import { failingStage, type Status } from "../../../services/status/status.ts";
 import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
-import { asSentence, clockTime, count, length } from "../format.ts";
+import { asSentence, clockTime, length, shortVersion } from "../format.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
 import type { RollbackStep, RunEntry } from "../run.ts";
-import { siteRemarks, statusMarks } from "../services.ts";
+import { describeDeploy } from "../run-wording.ts";
+import { siteRemarks } from "../services.ts";
 import type { Outage, Past } from "../strip.ts";
 import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
@@ -34,7 +36,7 @@ const stateTexts: Readonly<Record<Status, string>> = {
   down: "is down",
   maintenance: "is in maintenance",
   degraded: "is up, but needs attention",
-  unknown: "may be up",
+  unknown: "has an unknown status",
   up: "is up",
 };
 
@@ -43,28 +45,22 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
   const { agent } = connection;
   const all = useServices(connection);
   const service = all.find((one) => one.name === name);
-  const runs = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 2_000 }).value?.runs ?? [];
-  const handlers = new Set(runs.flatMap((run) => (run.deploy?.service === name ? run.name : [])));
-  const deploys = runs.filter((run) => (run.deploy ? run.deploy.service === name : handlers.has(run.name)));
-  const past = usePast(`service=${encodeURIComponent(name)}&since=1970-01-01T00:00Z`).value;
+  const deploys = useAnswer<ListedRuns>(`/v1/deploys/${encodeURIComponent(name)}`, { againMs: () => 1_000 });
+  const runs = deploys.last?.runs ?? [];
+  const past = usePast(`service=${encodeURIComponent(name)}&since=1970-01-01T00:00Z`);
   return (
     <div class="send service-page">
-      {service === undefined && <NoService name={name} />}
-      {service && <Head service={service} deploys={deploys} connection={connection} />}
-      {service && service.instances.length > 0 && (
-        <Present service={service} deploys={deploys} connection={connection} />
-      )}
+      {service === undefined && <NoService name={name} agent={agent} />}
+      {service && <Head service={service} deploys={runs} connection={connection} />}
+      {service && service.instances.length > 0 && <Present service={service} deploys={runs} connection={connection} />}
       {service?.instances.length === 0 && <RetireService service={service} all={all} agent={agent} />}
       <div class="columns flush">
+        {past && <Outages past={past} isChecked={!service?.isUnchecked} />}
         <section aria-labelledby="deploys">
           <h2 id="deploys">Deploys</h2>
-          {deploys.length === 0 ? (
-            <p class="muted">None that a member remembers.</p>
-          ) : (
-            <RunRows runs={deploys.slice(0, 10)} />
-          )}
+          {runs.length === 0 && <p class="muted text">{deploys.last ? "None recorded." : deploys.problem}</p>}
+          <RunRows runs={runs.slice(0, 10)} />
         </section>
-        {past && <Outages past={past} />}
       </div>
     </div>
   );
@@ -76,37 +72,41 @@ interface PartProps extends Pick<ServicePageProps, "connection"> {
   readonly deploys: readonly RunEntry[];
 }
 
-/** Shows the state of the service, and the buttons to deploy a version or go back to a former version. */
+/** Shows the state of the service, and the buttons to deploy a version or to roll back. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
-  const { cause, instances, name, status } = service;
+  const { explanation, instances, isUnchecked, name, state, status } = service;
   const [choice, setChoice] = useState<RollbackStep>();
-  const [startedId, setStartedId] = useState("");
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
   const blank = { service: name, handler: last?.name ?? "deploy", version: "", from: "", nodes: [] };
   const toggle = (next: RollbackStep) => setChoice(choice?.version === next.version ? undefined : next);
-  const onStart = (id: string): void => {
+  const close = (): void => {
     setChoice(undefined);
-    setStartedId(id);
     document.querySelector("main")?.focus({ preventScroll: true });
   };
   return (
     <>
       <div class="service-head">
-        <Headline state={statusMarks[status]} text={`${name} ${stateTexts[status]}`} more={asSentence(cause)} />
+        <Headline
+          state={state}
+          text={`${name} ${isUnchecked ? "is not checked" : stateTexts[status]}`}
+          more={explanation || (isUnchecked ? "Add a health check to see whether it works." : "")}
+        />
         {mayDeploy && running === undefined && (
           <p class="check">
-            {last?.rollback?.map((step) => (
-              <button
-                key={step.version}
-                type="button"
-                aria-expanded={choice?.version === step.version}
-                onClick={() => toggle(step)}
-              >
-                Go back to {step.version}
-              </button>
-            ))}
+            {deploys
+              .find(({ rollback }) => rollback)
+              ?.rollback?.map((step) => (
+                <button
+                  key={step.version}
+                  type="button"
+                  aria-expanded={choice?.version === step.version}
+                  onClick={() => toggle(step)}
+                >
+                  Roll back to {shortVersion(step.version)}
+                </button>
+              ))}
             <button type="button" class="main" aria-expanded={choice?.version === ""} onClick={() => toggle(blank)}>
               Deploy
             </button>
@@ -115,16 +115,11 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
       </div>
       {mayDeploy && choice && (
         <section aria-label="Deploy" class="card">
-          <RunForm key={choice.version} agent={agent} deploy={choice} onStart={onStart} />
+          <RunForm key={choice.version} agent={agent} deploy={choice} onStart={close} onCancel={close} />
         </section>
       )}
-      {startedId !== "" && !deploys.some(({ id }) => id === startedId) ? (
-        <p role="status" class="inline-links">
-          <a href={linkTo(["runs", startedId])}>Show the deploy</a> that you have started.
-        </p>
-      ) : (
-        last && <DeployState run={running ?? deploys[0]!} />
-      )}
+      {running && <DeployState run={running} />}
+      {last && deploys[0] !== running && <DeployState run={deploys[0]!} />}
     </>
   );
 }
@@ -141,41 +136,44 @@ function DeployState({ run }: { readonly run: RunEntry }): JSX.Element | null {
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {describeRun(run)} <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
+        {describeDeploy(run)} <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>
   );
-}
-
-function describeRun({ deploy, name, progress, reason, state, summary }: RunEntry): string {
-  if (deploy === undefined)
-    return `A plain run of the handler ${name} has followed the last deploy, without its protection.`;
-  if (progress) return `Deploying ${deploy.version}: ${progress.done} of ${count(progress.targets, "member")} done.`;
-  return `The deploy of ${deploy.version} ${state === "failed" ? "has failed" : "is not confirmed"}: ${reason ?? summary}.`;
 }
 
 /**
  * Shows the request path and the instances of a service that still has members. Each poll of the details asks all
  * members, so a larger cluster is polled less often.
  */
-function Present({ connection: { view }, deploys, service }: PartProps): JSX.Element {
+function Present({ connection: { doubt, view }, deploys, service }: PartProps): JSX.Element {
   const { instances, name } = service;
   const stage = failingStage(service);
   const { problem, value: details } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
     againMs: () => Math.max(2_000, 100 * view.members.length),
   });
-  const pools = usePools().value?.pools ?? [];
-  const versions = useMemo(() => countVersions(view.members).get(name), [view.members, name]);
+  const pools = usePools().last?.pools;
+  const versions = useMemo(
+    () =>
+      countVersions(view.members)
+        .get(name)
+        ?.filter(([version]) => version !== unknownVersion),
+    [view.members, name],
+  );
   const running = findRunning(deploys);
   const stops = {
     site: siteStops(instances, Date.now(), stage !== undefined),
-    balancers: balancerStops(name, pools, details?.services ?? []),
+    balancers: pools && balancerStops(name, pools, details?.services ?? []),
     instances: instanceStops(instances, details?.services ?? [], running),
   };
   // If the outage lies in the balancers or the instances, advice on the URL would mislead.
   const hasAdvice = stage === undefined || stage === "site";
   const advice = siteRemarks(instances, Date.now()).flatMap((one) => (one.kind === "works" ? [] : withAdvice(one)));
-  const notes = [...(hasAdvice ? advice : []), ...(problem ? [problem] : []), ...(details?.problems ?? [])];
+  const notes = [
+    ...(hasAdvice ? advice : []),
+    ...(problem && doubt === undefined ? [problem] : []),
+    ...(details?.problems ?? []),
+  ];
   return (
     <>
       <RequestWay stops={stops} place={stage} />
@@ -186,21 +184,23 @@ function Present({ connection: { view }, deploys, service }: PartProps): JSX.Ele
       ))}
       <section aria-labelledby="instances">
         <h2 id="instances">Instances</h2>
-        {versions && versions.length > 1 && <p class="muted text">Versions: {describeVersions(versions)}</p>}
+        {versions && versions.length > 1 && (
+          <p class="muted text">Versions: {shortVersion(describeVersions(versions))}</p>
+        )}
         <InstanceTable instances={instances} details={details} />
       </section>
     </>
   );
 }
 
-function Outages({ past }: { readonly past: Past }): JSX.Element {
+function Outages({ isChecked, past }: { readonly past: Past; readonly isChecked: boolean }): JSX.Element {
   const [service] = past.services;
   const [outages, more] = useRows(service?.outages.toReversed() ?? [], 8);
   return (
     <section aria-labelledby="outages">
       <h2 id="outages">Outages</h2>
-      <Strip past={past} service={service} />
-      <StripScale />
+      <Strip past={past} service={service} isChecked={isChecked} />
+      <StripScale past={past} />
       {outages.length === 0 && <p class="muted">None recorded{service && ` since ${clockTime(service.sinceMs)}`}.</p>}
       <ul class="rows">
         {outages.map((outage) => (

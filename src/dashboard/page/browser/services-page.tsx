@@ -1,7 +1,11 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { registerCommand } from "../command-line.ts";
+import { type AgentInfo, isHashiCorp } from "./api.ts";
+import { CommandLine } from "./command-line-view.tsx";
 import type { Connection } from "./connection.ts";
 import { Field } from "./field.tsx";
+import { useOpenDeploys } from "./run-entries.tsx";
 import { ServiceTable, useServices } from "./service-table.tsx";
 
 const rowsAtFirst = 30;
@@ -11,6 +15,7 @@ const searchedMin = 10;
 /** All services, those in trouble first. */
 export function ServicesPage({ connection }: { readonly connection: Connection }): JSX.Element {
   const all = useServices(connection);
+  const deploys = useOpenDeploys(connection.view.members);
   const [text, setText] = useState("");
   const wanted = text.trim().toLowerCase();
   const services = all.filter(
@@ -19,17 +24,24 @@ export function ServicesPage({ connection }: { readonly connection: Connection }
   return (
     <div class="send">
       <h1 class="hidden">Services</h1>
-      {all.length === 0 && <NoService name="a service" />}
+      {all.length === 0 && <NoService name="a service" agent={connection.agent} />}
       {all.length >= searchedMin && <Field label="Search" hint="a name or a URL" value={text} set={setText} />}
-      {all.length > 0 && <ServiceTable services={services} atFirst={rowsAtFirst} />}
+      {all.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={rowsAtFirst} />}
     </div>
   );
 }
 
-export function NoService({ name }: { readonly name: string }): JSX.Element {
+export function NoService({
+  agent,
+  name,
+}: {
+  readonly name: string;
+  readonly agent: AgentInfo | undefined;
+}): JSX.Element {
   return (
-    <p class="notice text">
-      No member provides {name}. Declare one with <code>serf agent -service api:9000</code>.
-    </p>
+    <div class="send notice prose">
+      <p class="text">No member provides {name}. To declare a service, run this on the agent's machine:</p>
+      <CommandLine text={registerCommand(agent?.rpcAddress ?? "", isHashiCorp(agent))} />
+    </div>
   );
 }

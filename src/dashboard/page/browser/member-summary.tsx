@@ -1,37 +1,40 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
+import { maintenanceOf } from "../../../base/cluster/services.ts";
+import { abridge } from "../../../base/text/abridge.ts";
+import { servicesOf } from "../../../services/instances.ts";
 import { failureTimes } from "../cluster-event.ts";
 import { commonTags, describeFailing, type Member, stateOf, troubleStates } from "../member.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";
+import { versionOf } from "../services.ts";
 import { useHistory } from "./answer.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
-import { StateShape } from "./state-mark.tsx";
+import { StateShape, stateLabels } from "./state-mark.tsx";
 
-const rowsMax = 12;
+/** A cluster with more members gets rows only for those in trouble. */
+export const namedMembersMax = 12;
 
-interface TroubledProps {
-  readonly members: readonly Member[];
-}
-
-/** Lists the members in trouble, the latest first, with the start of each trouble and the tags that they all share. */
-export function Troubled({ members }: TroubledProps): JSX.Element {
-  const { common, troubled } = useMemo(() => {
+/** Lists the members, the latest trouble first, with the start of each trouble and the tags that the troubled share. */
+export function MemberSummary({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
+  const hasAll = members.length <= namedMembersMax;
+  const { common, listed } = useMemo(() => {
     const found = members.filter((member) => troubleStates.includes(stateOf(member)));
-    return { common: commonTags(found, members), troubled: sortMembers(found, "state") };
+    return { common: commonTags(found, members), listed: sortMembers(hasAll ? members : found, "state") };
   }, [members]);
   const failures = failureTimes(useHistory("topic=failures&text=failed&limit=20").value?.entries ?? []);
-  const latest = troubled
+  const latest = listed
     .map((member) => ({
       member,
       sinceMs: member.status === "failed" ? failures.get(member.name) : member.suspicion?.sinceMs,
     }))
     .sort((one, other) => (other.sinceMs ?? 0) - (one.sinceMs ?? 0));
-  const rest = troubled.length - rowsMax;
+  const rest = listed.length - namedMembersMax;
+  if (listed.length === 0) return null;
   return (
     <section aria-labelledby="troubled">
-      <h2 id="troubled">Members in trouble</h2>
+      <h2 id="troubled">{hasAll ? "Members" : "Members in trouble"}</h2>
       {common.length > 0 && (
         <p class="common">
           In common:{" "}
@@ -43,7 +46,7 @@ export function Troubled({ members }: TroubledProps): JSX.Element {
         </p>
       )}
       <ul class="troubled">
-        {latest.slice(0, rowsMax).map(({ member, sinceMs }) => (
+        {latest.slice(0, namedMembersMax).map(({ member, sinceMs }) => (
           <li key={member.name}>
             <span class="cut">
               <StateShape state={stateOf(member)} /> <MemberLink name={member.name} />
@@ -65,9 +68,19 @@ export function Troubled({ members }: TroubledProps): JSX.Element {
 }
 
 function describe(member: Member): string {
-  const { address, suspicion } = member;
-  if (stateOf(member) === "unhealthy") return describeFailing(member);
-  if (suspicion === undefined) return `Failed, ${address}`;
-  const [first, ...others] = suspicion.accusers;
-  return `Suspected by ${first?.name ?? "another member"}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+  const state = stateOf(member);
+  if (state === "unhealthy") return describeFailing(member);
+  if (state === "suspected") {
+    const [first, ...others] = member.suspicion?.accusers ?? [];
+    return `Suspected by ${first?.name ?? "another member"}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+  }
+  const detail =
+    state === "maintenance" ? maintenanceOf(member) : state === "alive" ? describeServices(member) : member.address;
+  return [stateLabels[state], detail].filter(Boolean).join(" · ");
+}
+
+/** "shop 1.2, blog" */
+function describeServices(member: Member): string {
+  const names = servicesOf(member).map((one) => `${one.service} ${versionOf(one)}`.trim());
+  return abridge([...new Set(names)], 4).join(", ");
 }

@@ -257,6 +257,15 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await page.getByRole("region", { name: "Services" }).getByRole("listitem").innerText()).toMatch(wanted);
   });
 
+  test("a failed instance is in no pool, unless another member cannot confirm that", async () => {
+    const { page, server } = await open([{ ...withShop({})[0]!, status: "failed" }], "services/shop");
+    const services = [{ ...shop, node: "web-1", checks: [], balancers: [], files: [] }];
+    server.answers.set("/v1/service-details/shop", { services, problems: [], unconfirmed: ["web-1"] });
+    await page.getByText("In no pool").waitFor();
+    server.answers.set("/v1/service-details/shop", { services, problems: [], unconfirmed: ["web-1", "lb-1"] });
+    await page.getByText("In no known pool").waitFor();
+  });
+
   test("only a URL with http or https becomes a link", async () => {
     const { page } = await open(withShop({ url: "javascript:alert(1)" }), "services/shop");
     const site = page.getByRole("list", { name: "Site" });

@@ -72,6 +72,13 @@ test("the headline names a site that is down, even if another service's pool is 
   expect(verdict).toMatchObject({ text: "The service shop is unavailable", more: "It fails" });
 });
 
+test("an empty pool is not called an outage while its service serves", () => {
+  const pools = { empty: [{ label: "api", reason: "", services: ["api"] }], unknown: [] };
+  const statuses = [{ service: "api", status: "degraded", code: "pool-fails", cause: "" } as const];
+  expect(clusterHeadline({ members: [alive(up)], statuses, pools })).not.toHaveProperty("isOutage");
+  expect(headlineOf([alive(down)], 0).isOutage).toBe(true);
+});
+
 test("the headline of maintenance has its reason", () => {
   expect(headlineSince([alive({ ...up, "serf.maint": "new disk" })], { isPlanned: true })).toMatchObject({
     text: "The service api is in maintenance",

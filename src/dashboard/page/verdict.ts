@@ -36,11 +36,13 @@ export interface ClusterFacts {
   readonly pools?: PoolTroubles | undefined;
 }
 
-/** The cluster's headline. "failed" is red, for an outage. "suspected" is yellow: something needs attention. */
+/** The cluster's headline. "failed" is red, for an outage or an empty pool. "suspected" is yellow: something needs attention. */
 export interface Verdict {
   readonly state: "failed" | "suspected" | "alive";
   readonly text: string;
   readonly more: string;
+  /** Set if a service is down. An empty pool alone is red too, but its service may still serve. */
+  readonly isOutage?: true;
   /** Set if the text is about one service. */
   readonly service?: string;
 }
@@ -102,7 +104,7 @@ export function clusterHeadline(facts: ClusterFacts): Verdict {
   if (worst === undefined) return describeHealth(total - leaving, maintenance, facts, more);
   const verdict = { state: worst[1], text: worst[2], ...(service && { service }) };
   // The other findings are usually consequences of an outage, so the outage stands alone.
-  if (down.length > 0) return { ...verdict, more: explainOutages(down, facts) };
+  if (down.length > 0) return { ...verdict, isOutage: true, more: explainOutages(down, facts) };
   const isPlanned = paused.length > 0 && empty.length === 0;
   return { ...verdict, more: isPlanned ? [explainOutages(paused, facts), ...further].join(" · ") : more };
 }

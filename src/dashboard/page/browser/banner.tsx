@@ -4,12 +4,16 @@ import { linkTo } from "./place.ts";
 import { StateShape } from "./state-mark.tsx";
 
 /** Repeats the overview's headline as a banner on all other views. It shows nothing while all is well. */
-export function Banner({ verdict: { service, state, text } }: { readonly verdict: Verdict }): JSX.Element | null {
+export function Banner({
+  verdict: { isOutage, service, state, text },
+}: {
+  readonly verdict: Verdict;
+}): JSX.Element | null {
   if (state === "alive") return null;
   return (
     <a class={`banner ${state}`} href={linkTo(service === undefined ? [] : ["services", service])} aria-live="polite">
       <StateShape state={state} />
-      <span class="text">{`${state === "failed" ? "Outage" : "Needs attention"}: ${text}`}</span>
+      <span class="text">{`${isOutage ? "Outage" : "Needs attention"}: ${text}`}</span>
     </a>
   );
 }

@@ -58,6 +58,9 @@ export function InstanceTable({
 }: InstancesProps & { readonly details: ServiceDetails | undefined }) {
   const [shown, more] = useSorted(instances, 20);
   const known = new Map(details?.services.map((one) => [`${one.node} ${one.id}`, one]));
+  // A failed member cannot confirm its routes. If it runs a balancer, that is among the problems.
+  const failed = new Set(instances.flatMap(({ health, node }) => (health === "failed" ? node : [])));
+  const isComplete = details?.problems.length === 0 && details.unconfirmed.every((name) => failed.has(name));
   return (
     <>
       <table class="facts">
@@ -88,7 +91,7 @@ export function InstanceTable({
                   {versionOf(one)}
                 </td>
                 <td>{detailed && <CheckResults checks={detailed.checks} />}</td>
-                <td>{detailed && <Routes instance={detailed} unconfirmed={details!.unconfirmed} />}</td>
+                <td>{detailed && <Routes instance={detailed} isComplete={isComplete} />}</td>
               </tr>
             );
           })}
@@ -115,11 +118,11 @@ function CheckResults({ checks }: Pick<Detailed, "checks">): JSX.Element {
   );
 }
 
-function Routes({ instance, unconfirmed }: { readonly instance: Detailed } & Pick<ServiceDetails, "unconfirmed">) {
+function Routes({ instance, isComplete }: { readonly instance: Detailed; readonly isComplete: boolean }) {
   const { balancers, files, port } = instance;
   const routes = [...balancers, ...files];
   if (routes.length === 0)
-    return port === 0 ? null : <span class="muted text">In no {unconfirmed.length > 0 && "known "}pool</span>;
+    return port === 0 ? null : <span class="muted text">{isComplete ? "In no pool" : "In no known pool"}</span>;
   return (
     <>
       {routes.map((one) => (

@@ -17,6 +17,8 @@ import { Headline, StateMark } from "./state-mark.tsx";
 import { TagTable } from "./tag-table.tsx";
 
 const eventsMax = 12;
+/** Each deploy adds and removes instances, so that topic would push out all other events. */
+const eventTopics = ["failures", "health", "members", "messages", "runs"].map((topic) => `topic=${topic}`).join("&");
 const servicesMax = 10;
 
 interface OverviewProps {
@@ -29,7 +31,7 @@ interface OverviewProps {
 export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Element {
   const { agent, view } = connection;
   const { members } = view;
-  const history = useHistory(`limit=${4 * eventsMax}`);
+  const history = useHistory(`${eventTopics}&limit=${4 * eventsMax}`);
   const services = useServices(connection);
   const deploys = useOpenDeploys(members);
   const isCurrent = connection.doubt === undefined;
@@ -51,11 +53,9 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
               />
             )}
           </Shown>
-          {(history.value?.entries.length ?? 0) > eventsMax && (
-            <p class="more">
-              <a href={linkTo(["events"])}>Show all events</a>
-            </p>
-          )}
+          <p class="more">
+            <a href={linkTo(["events"])}>Show all events</a>
+          </p>
         </section>
         <div>
           {deploys.length > 0 && (

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import type { RunEntry } from "../../src/dashboard/page/run.ts";
 import { describeDeploy } from "../../src/dashboard/page/run-wording.ts";
-import { askJson } from "../support/fakes/dashboard.ts";
+import { ask, askJson } from "../support/fakes/dashboard.ts";
 import { quick, startSites } from "./deploy-cluster.ts";
 import { gate } from "./run-cluster.ts";
 
@@ -31,20 +31,20 @@ async function start(script: string) {
 test("a deploy that the members refuse is listed with their reason", { timeout: 60_000 }, async () => {
   const { client, openGate, post, texts, untilFile } = await start(gate);
   const first = client.deploy("shop", "1", quick);
-  await untilFile("order");
+  // If the first deploy ends before its script begins, the failure shows its report.
+  expect(await Promise.race([first, untilFile("order")])).toBe(true);
   await post("2", "", 502);
   expect((await texts())[0]).toMatch(/^The deploy of 2 was refused: web-1: busy with run/);
   openGate();
   await first;
 });
 
-test("a deploy that waits says why, and stays listed after it has given up", { timeout: 60_000 }, async () => {
-  const { post, texts } = await start("true");
-  await post("1", "wait=false&minAvailable=2&healthTimeout=6s");
+test("a deploy that waits says why, and stays listed after it was stopped", { timeout: 60_000 }, async () => {
+  const { post, texts, url } = await start("true");
+  const { id } = await post("1", "wait=false&minAvailable=2");
   await expect.poll(texts, soon).toEqual([expect.stringMatching(/^Deploying 1: 0 of 2 members done. Waiting: .*shop/)]);
-  await expect
-    .poll(texts, soon)
-    .toEqual([expect.stringMatching(/^The deploy of 1 has failed: .*stopped after waiting/)]);
+  await ask(`${url}/v1/runs/${id}`, { method: "DELETE" });
+  await expect.poll(texts, soon).toEqual(["The deploy of 1 has failed: web-1: interrupted."]);
 });
 
 test("a deploy stays listed after its only member has failed", { timeout: 60_000 }, async () => {

@@ -160,7 +160,7 @@ withPeers(
     await see("The state of the cluster is unknown");
     await sandbox.startAgent({ kind: "ours", name: "web-1", place: agents[0]!.place, join: [agents[1]!] });
     sandbox.startCommand("ours", ["dashboard", ...flags]);
-    await see("1 of 3 members failed");
+    await see("agent failed on web-3");
     await go("members/web-3");
     await see("Connection refused");
   },

@@ -67,6 +67,24 @@ const onlyHintOfEncryption =
 export const differences: readonly Difference[] = [
   {
     versions: ["0.8.0"],
+    reason: "wording",
+    what: 'The dashboard writes "(unsigned)" for "claimed:". Its headline has only the cause of an outage.',
+    failures: [
+      ["test/interop/dashboard-deploy.test.ts > a service's page follows a deploy", "cancelled by claimed:dashboard"],
+      ["test/interop/dashboard-nginx.test.ts > the dashboard shows a failed deploy", "1 of 3 members failed"],
+    ],
+  },
+  {
+    versions: ["0.8.0"],
+    reason: "an addition",
+    what: "The dashboard's strip begins with ten minutes, and a URL is a link.",
+    failures: [
+      ["test/interop/dashboard-deploy.test.ts > each page shows an outage", "Last 10 min: no outage seen, 1 deploy"],
+      ["test/interop/dashboard-instances.test.ts > the page shows a URL as text", "expected 1 to be +0"],
+    ],
+  },
+  {
+    versions: ["0.8.0"],
     reason: "a corrected wrong result",
     what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
     failures: [

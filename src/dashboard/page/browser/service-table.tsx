@@ -122,8 +122,10 @@ function ServiceRow({ past, running, service }: ServiceRowProps): JSX.Element {
 }
 
 /** An instance that should get requests is not called ready if nothing checks it, or if clients may not reach it. */
-function describeReadiness({ instances, isUnchecked, serving, status }: ShownService): string {
-  const isInDoubt = isUnchecked || status === "unknown" || (status === "down" && serving > 0);
+function describeReadiness(service: ShownService): string {
+  const { instances, isUnchecked, serving, status } = service;
+  const stage = failingStage(service);
+  const isInDoubt = isUnchecked || status === "unknown" || stage === "site" || stage === "balancers";
   if (isInDoubt) return count(instances.length, "instance");
   return `${serving.toLocaleString("en")} of ${instances.length.toLocaleString("en")} ready`;
 }

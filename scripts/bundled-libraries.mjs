@@ -45,6 +45,12 @@ const permitted = {
   "src/testing/index.ts": ["jsonc-parser", "re2js", "valibot"],
 };
 
+/** The libraries of the dashboard's page, which runs in a browser. */
+const ofPage = ["anser", "preact"];
+
+/** All packages that the build of the command imports. `./serf` installs only these, and their dependencies. */
+export const importedByBuild = new Set(["esbuild", ...ofPage, ...Object.values(permitted).flat()]);
+
 /** Throws if an entry point of an esbuild result loads a library that is not in its list. */
 export function checkLibraries({ outputs }, bundle) {
   for (const [path, { entryPoint }] of Object.entries(outputs)) {

@@ -1,6 +1,7 @@
 // Prepares a clone for use: installs the dependencies of the lockfile and builds outdated files. `./serf` and `npm
 // test` call it. If everything is up to date, it does nothing. It only uses Node's own modules, because no packages may
 // be installed yet.
+// With `--command` it builds only the command. If the clone lacks the tools, it installs only what that build needs.
 // With `--tools` it only installs, for the npm scripts that need no build.
 // With `--package` it only builds. npm calls it this way after `npm ci` and before it packs a clone. It also does so
 // when a project installs this package from git or from a folder. Tools that it installs for the build are removed
@@ -10,6 +11,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { installAll, installForCommand, packagesOfCommand } from "./install-packages.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const onlyCommand = process.argv.includes("--command");
@@ -26,43 +28,44 @@ if (major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1]))
 withLock(() => {
   if (onlyPackage) preparePackage();
   else {
-    const installed = join(root, "node_modules", ".package-lock.json");
-    if (!isBorrowed() && (!hasTools() || isStale(installed, [join(root, "package-lock.json")]))) install();
+    if (!isBorrowed()) updatePackages();
     if (!onlyTools && isBuildStale()) build();
   }
 });
 
+function updatePackages() {
+  // Every install writes this file last, so an interrupted one counts as outdated.
+  const isOutdated = isStale(join(root, "node_modules", ".package-lock.json"), [join(root, "package-lock.json")]);
+  if (onlyCommand && !hasTools()) {
+    if (isOutdated || !packagesOfCommand().every(isInstalled)) installForCommand();
+  } else if (isOutdated || !hasTools()) installAll();
+}
+
 function preparePackage() {
   if (!isBuildStale()) return;
-  const installs = !hasTools();
-  if (installs) install();
+  const wasBare = !isInstalled("esbuild");
+  if (!hasTools()) installAll();
   try {
     build();
   } finally {
-    if (installs) rmSync(join(root, "node_modules"), { recursive: true, force: true });
+    if (wasBare) rmSync(join(root, "node_modules"), { recursive: true, force: true });
   }
 }
 
+/** Returns whether the clone has the full install. The install for the command has no TypeScript. */
 function hasTools() {
-  return ["esbuild", "typescript"].every((name) => existsSync(join(root, "node_modules", name)));
+  return ["esbuild", "typescript"].every(isInstalled);
 }
 
-function install() {
-  console.error("serf-ts: installing dependencies (first run, or they have changed) ...");
-  // The packages' scripts are not needed, and npm would also run this file again.
-  const quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
-  // Send npm's output to stderr, because stdout belongs to the command.
-  execFileSync("npm", ["ci", "--include=dev", "--no-global", ...quiet], {
-    cwd: root,
-    stdio: ["ignore", 2, 2],
-    shell: process.platform === "win32",
-  });
+function isInstalled(name) {
+  return existsSync(join(root, "node_modules", name));
 }
 
 function isBuildStale() {
   const sources = [
     "src",
     "package.json",
+    "package-lock.json",
     "scripts/build.mjs",
     ...(onlyCommand ? [] : ["scripts/build-library.mjs", "scripts/pages"]),
   ];

@@ -6,6 +6,7 @@
 // - runs tests with it under jest
 // - installs it globally under a temporary prefix, and runs an agent
 // - packs a fresh clone, which writes the API pages and fails if something public has no docstring
+// - starts `./serf` in a fresh clone, which must build with few packages
 // `--all` also tests installations from git and folders, by npm, pnpm and yarn, and on other versions of Node. That
 // takes minutes, see check-installs.mjs.
 
@@ -16,6 +17,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { undocumentedOptions } from "../../scripts/api-pages/editor-view.mjs";
+import { checkFirstStart } from "./first-start.mjs";
 import { checkInstalls } from "./installs.mjs";
 import { checkJest } from "./jest.mjs";
 
@@ -116,6 +118,7 @@ try {
   checkJest(folder);
   await checkGlobalInstall(tarball);
   checkFreshClone();
+  await checkFirstStart(join(folder, "first-start"));
   if (process.argv.includes("--all")) checkInstalls(tarball);
 } finally {
   rmSync(folder, { recursive: true, force: true });

@@ -183,6 +183,14 @@ export const catalog = {
     "The pools of some load balancers",
     "Check that the agent runs there, and run serf plugin list. If the member is gone for good, run serf force-leave -prune NAME.",
   ),
+  // The agent has answered here, so force-leave is no remedy.
+  "plugin-pools-unexamined": {
+    ...unexamined(
+      "The pools of some balancer plugins",
+      "Run serf plugin list on the member. If the plugin is disabled, run serf plugin enable NAME there.",
+    ),
+    id: "pools-unexamined",
+  },
   "url-unexamined": unexamined("Whether some URLs work", siteAdvice.unknown),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),

@@ -118,3 +118,12 @@ describe("versions of a service", () => {
     expect(findingOf(...["1", "2"].map((version) => ({ tags: { "svc.shop": "1", version } })))).toBeUndefined();
   });
 });
+
+test("the doctor's remedy for a disabled balancer plugin is to enable it, and not force-leave", () => {
+  const problem = "the plugin is disabled, and its balancer runs";
+  const readers = [{ name: "haproxy", state: "silent" as const, problem, routes: [], isBalancer: true }];
+  const facts = { agent: "lb", nowMs: 0, stats: {}, members: [], examinations: [], silent: [], keyCounts: undefined };
+  const { findings } = judge({ ...facts, survey: [{ member: "lb", isBehind: false, readers }] });
+  const remedies = findings.flatMap(({ id, remedy }) => (id === "pools-unexamined" ? remedy : []));
+  expect(remedies).toEqual([expect.stringMatching(/^(?!.*force-leave).*serf plugin enable NAME/)]);
+});

@@ -80,6 +80,7 @@ function poolSymptoms(facts: Facts, statuses: Statuses): Symptom[] {
   const unanswered = unknown.map((note): Symptom => {
     const found = { members: [note.member], evidence: describeNote(note) };
     if (unresponsive.includes(note)) return { id: "balancer-unresponsive", ...found };
+    if (note.consumer !== "") return { id: "plugin-pools-unexamined", ...found };
     return { id: note.kind === "off" ? "balancer-down" : "pools-unexamined", ...found };
   });
   const spare = standby.map(({ member, consumer }) => [consumer, member] as const);

@@ -14,13 +14,29 @@ test("a deploy in a pipe reports each step on standard error, and takes flags af
   const steps = (node: string) =>
     ["draining", "running the script", "waiting for its checks"].map((text) => `${node}: ${text}`);
   expect(stderr.trimEnd().split("\n")).toEqual([
-    ...[...steps("web-1"), "web-1: ok (1 of 2 done)"],
-    ...[...steps("web-2"), "web-2: ok (2 of 2 done)"],
+    ...[...steps("web-1"), "web-1: installed (1 of 2 done)"],
+    ...[...steps("web-2"), "web-2: installed (2 of 2 done)"],
   ]);
   expect([code, stdout.replace(/^Run \w+/, "Run")]).toEqual([
     0,
     "Run: deploy shop 1 on 2 members\n2 ok: web-1, web-2\n",
   ]);
+});
+
+test("a deploy calls no member ok that it later reports as failed", async () => {
+  // The script of web-2 breaks web-1, and then waits for the test.
+  const breaks = "if [ $SERF_SELF_NAME = web-2 ]; then touch down-shop-web-1; until [ -e go ]; do sleep 0.05; done; fi";
+  const { client, command, deploy, path, shown } = await startSites(breaks);
+  const deploying = deploy("-health-timeout=3s", "shop", "1");
+  await expect.poll(() => shown()).toMatch(/^down 1/);
+  const { id } = (await client.listRuns()).runs[0]!;
+  const meanwhile = await command("run", "-result", id);
+  writeFileSync(path("go"), "");
+  const { code, stderr, stdout } = await deploying;
+  expect(meanwhile.stdout).toMatch(/^1 installed: web-1$/m);
+  expect(stderr).toMatch(/^web-1: installed \(1 of 2 done\)$.*^web-1: failed$/ms);
+  expect(stderr).not.toMatch(/\bok\b/);
+  expect([code, stdout]).toEqual([1, expect.stringMatching(/^1 failed: web-1 /m)]);
 });
 
 test("after a failed deploy, its result and the doctor name the version and the way back", async () => {

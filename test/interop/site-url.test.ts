@@ -162,6 +162,7 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     proxy.status = 503;
     const { code, stdout } = await deploy("2");
     expect([code, order()]).toEqual([1, "web-1 2, web-2 2"]);
+    expect(stdout).toContain("2 installed: web-1, web-2\n");
     expect(stdout).toContain(`the members have the version, but no member sees ${url} work: HTTP 503 on web-1, web-2`);
     expect(stdout).toMatch(wayBack);
   });

@@ -3,11 +3,11 @@
 import { noProblem } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { runReportJson } from "../../client/runs/report.ts";
+import { installedBut, runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
-import { describeCaller } from "../../rpc/runs.ts";
 import type { Terminal } from "../command.ts";
 import { padColumns, printableJson } from "../output.ts";
+import { wordFor } from "./summary.ts";
 
 const titles = ["ID", "HANDLER", "STARTED", "BY", "STATE", "RESULTS"];
 const namesMax = 5;
@@ -25,13 +25,26 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
   return 0;
 }
 
-function fieldsOf({ deploy, from, id, name, problem, results, signer, startedMs, state, user }: ListedRun): string[] {
+function fieldsOf(run: ListedRun): string[] {
+  const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = run;
   const counts = new Map<string, number>();
-  for (const { phase, status } of results) counts.set(phase ?? status, (counts.get(phase ?? status) ?? 0) + 1);
+  for (const word of results.map(({ phase, status }) => phase ?? wordFor(status, run)))
+    counts.set(word, (counts.get(word) ?? 0) + 1);
   const what = deploy ? `${deploy.service} ${deploy.version}: ` : "";
   const summary = what + [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
-  const caller = describeCaller({ From: from, Signer: signer, User: user });
-  return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : `${summary}. ${problem}`];
+  const caller = signer === "" ? `${user && `${user} on `}${from} (unsigned)` : `${signer} (signed)`;
+  return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : summary + asSequel(problem)];
+}
+
+/** Words a problem so that it can follow the counts. Its own text stays, because members store it and JSON has it. */
+function asSequel(problem: string): string {
+  return `. ${problem}`
+    .replace(`. ${installedBut}`, ", but ")
+    .replace(/no member sees (\S+) work/g, "$1 fails from every member")
+    .replace(
+      /The run had (\d+) targets\. Only (\d+) reported it\./,
+      (_, all, known) => `No result from ${all - known} of ${all} targets.`,
+    );
 }
 
 function runJson(run: ListedRun) {

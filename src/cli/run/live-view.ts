@@ -7,6 +7,7 @@ import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.
 import type { Terminal } from "../command.ts";
 import type { DeploySteps } from "./deploy-steps.ts";
 import { LabelledOutput } from "./output-lines.ts";
+import { installed } from "./summary.ts";
 
 /** Output that has no line break is printed in pieces of about this length. */
 const lineLengthMax = 64 * 1024;
@@ -49,8 +50,8 @@ export class LiveView {
       this.done += 1;
       if (status !== "ok") this.reportFailure(progress.result);
       this.steps?.enter(node, "waiting");
-      if (this.steps && status !== "skipped")
-        this.reportStep(`${node}: ${status} (${this.done} of ${this.total} done)`);
+      if (status !== "skipped")
+        this.reportStep(`${node}: ${status === "ok" ? installed : status} (${this.done} of ${this.total} done)`);
     } else {
       this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
       this.steps?.enter(progress.node, progress.kind === "checking" ? "checking" : "running");
@@ -65,7 +66,10 @@ export class LiveView {
     else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));
     else if (notice.kind === "phase" && notice.phase === "waiting") this.active.delete(notice.node);
     else if (notice.kind === "phase") this.active.set(notice.node, ` (${notice.phase})`);
-    else if (notice.kind === "revised" && notice.result.status === "failed") this.reportFailure(notice.result);
+    else if (notice.kind === "revised" && notice.result.status === "failed") {
+      this.reportFailure(notice.result);
+      this.reportStep(`${notice.result.node}: failed`);
+    }
     this.drawProgress();
   }
 
@@ -84,7 +88,8 @@ export class LiveView {
 
   /** Prints a deploy's step, unless a progress line is shown or `lines` is unset, as in a dry run or with JSON. */
   private reportStep(line: string): void {
-    if (this.lines !== undefined && this.ticker === undefined) this.terminal.printError(escapeUnprintable(line));
+    if (this.steps && this.lines !== undefined && this.ticker === undefined)
+      this.terminal.printError(escapeUnprintable(line));
   }
 
   /** Counts a failure, and prints it on a terminal. In a pipe, only the summary has it, because scripts read that. */

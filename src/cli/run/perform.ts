@@ -104,11 +104,11 @@ export function printReport(
   terminal: Terminal,
   advice: readonly string[],
 ): number {
-  const { notes = [], problem, results } = report;
+  const { notes = [], problem } = report;
   const lines =
     options.format === "json"
       ? [printableJson(runReportJson(report))]
-      : [...summaryLines(results, options.dryRun), ...[...notes, problem].map(escapeUnprintable), ...advice];
+      : [...summaryLines(report, options.dryRun), ...[...notes, problem].map(escapeUnprintable), ...advice];
   for (const line of lines) if (line !== "") terminal.print(line);
   return report.ok ? 0 : 1;
 }

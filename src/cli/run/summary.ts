@@ -4,20 +4,30 @@ import { formatDuration } from "../../base/go/duration.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import type { RunReport, RunResult } from "../../client/runs/types.ts";
+import { installedBut } from "../../client/runs/report.ts";
+import type { RunReport } from "../../client/runs/types.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
-import { runStatuses } from "../../rpc/runs.ts";
+import { type RunStatus, runStatuses } from "../../rpc/runs.ts";
+
+/** Stands for a member's "ok" while a deploy can still revise that status, and if the service fails at its end. */
+export const installed = "installed";
+
+/** Returns the word for a member's status. Only a final success is "ok". */
+export function wordFor(status: RunStatus, { deploy, problem, state }: RunReport): string {
+  const isUnproved = deploy !== undefined && (state === "running" || problem.startsWith(installedBut));
+  return status === "ok" && isUnproved ? installed : status;
+}
 
 /** Returns one line for each group of members with the same status and reason. */
-export function summaryLines(results: readonly RunResult[], dryRun: boolean): string[] {
+export function summaryLines(report: RunReport, dryRun: boolean): string[] {
   return runStatuses.flatMap((status) => {
     const groups = new Map<string, string[]>();
-    for (const { node, reason } of results.filter((result) => result.status === status)) {
+    for (const { node, reason } of report.results.filter((result) => result.status === status)) {
       if (!groups.has(reason)) groups.set(reason, []);
       groups.get(reason)?.push(node);
     }
     return [...groups].map(([reason, nodes]) => {
-      const word = dryRun && kindOfResult({ reason, status }) === "would-run" ? "would run" : status;
+      const word = dryRun && kindOfResult({ reason, status }) === "would-run" ? "would run" : wordFor(status, report);
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
     });
   });

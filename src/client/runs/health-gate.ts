@@ -20,6 +20,7 @@ import {
   obstacleOf,
   pauseAfterLook,
 } from "./pool-rules.ts";
+import { installedBut } from "./report.ts";
 import type { SiteProof } from "./site-proof.ts";
 import {
   countedIn,
@@ -180,7 +181,7 @@ export class HealthGate {
       await this.askConsumers();
       const obstacle = whySiteFails(this.view!, deployed());
       if (obstacle !== undefined)
-        return { ...obstacle, reason: `the members have the version, but clients may not get it: ${obstacle.reason}` };
+        return { ...obstacle, reason: `${installedBut}clients may not get it: ${obstacle.reason}` };
       const empty = findEmptyPools(this.view!);
       if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
       return undefined;

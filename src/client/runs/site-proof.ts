@@ -6,6 +6,7 @@ import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
 import { judgeFormerUrls, type UrlVisit } from "../../rpc/url-visits.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
 import { forEachTarget } from "./for-each-target.ts";
+import { installedBut } from "./report.ts";
 import type { CheckedUrl } from "./types.ts";
 
 export interface SiteProofDeps {
@@ -63,7 +64,7 @@ export class SiteProof {
     const sites = judgeSites(current, Date.now()).filter(({ url }) => urls.includes(url));
     this.checked = sites.map(toCheckedUrl);
     const problems = sites.flatMap((site) => this.judge(site) ?? []);
-    return problems.length > 0 ? `the members have the version, but ${problems.join(". ")}` : undefined;
+    return problems.length > 0 ? installedBut + problems.join(". ") : undefined;
   }
 
   private async visitAll(nodes: readonly string[]) {

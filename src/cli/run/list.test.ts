@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { emptyResult } from "../../client/runs/rollout.ts";
+import type { ListedRun } from "../../client/runs/types.ts";
+import type { Terminal } from "../command.ts";
+import { printRunList } from "./list.ts";
+
+const deployed: ListedRun = {
+  ...{ id: "1", name: "deploy", ok: true, state: "ok", problem: "", startedMs: 0 },
+  ...{ signer: "", user: "root", from: "lb-1" },
+  deploy: { service: "shop", version: "2" },
+  results: [emptyResult("web-1", "ok", "")],
+};
+
+function print(change: Partial<ListedRun>, format: string): string {
+  const lines: string[] = [];
+  const terminal = { print: (line: string) => void lines.push(line) } as Terminal;
+  printRunList({ runs: [{ ...deployed, ...change }], unanswered: [] }, format, terminal);
+  return lines.join("\n");
+}
+
+test.each<[Partial<ListedRun>, string]>([
+  [{}, "root on lb-1 (unsigned)  ok  shop 2: 1 ok"],
+  [{ signer: "ann" }, "ann (signed)  ok  shop 2: 1 ok"],
+  [{ state: "running", user: "" }, "lb-1 (unsigned)  running  shop 2: 1 installed"],
+  [
+    {
+      state: "failed",
+      problem: "the members have the version, but no member sees http://shop/ work: HTTP 502 on web-1",
+    },
+    "failed  shop 2: 1 installed, but http://shop/ fails from every member: HTTP 502 on web-1",
+  ],
+  [
+    { state: "unknown", problem: "The run had 3 targets. Only 1 reported it." },
+    "unknown  shop 2: 1 ok. No result from 2 of 3 targets.",
+  ],
+])("serf run -list words the run %j for a reader, and keeps its JSON", (change, end) => {
+  expect(print(change, "text").replace(/ {2,}/g, "  ").slice(-end.length)).toBe(end);
+  expect(JSON.parse(print(change, "json")).runs[0]).toMatchObject({
+    problem: change.problem ?? "",
+    results: [{ status: "ok" }],
+  });
+});

@@ -18,6 +18,31 @@ export const rpcPortAdvice = [
  */
 const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? "sudo systemctl start serf" : "serf agent";
 
+const keyAdvice = 'Use a key from "serf keygen".';
+
+/** Returns advice if an option is refused because it is not an encryption key. */
+export function adviseOnKey(problem: string): string | undefined {
+  return /must be (16, 24 or 32 bytes in )?base64/.test(problem) ? keyAdvice : undefined;
+}
+
+/** Advice for a command that users try to aim at another member. */
+export const runItThere = "This command acts only on the agent that it connects to. Run it on that member.";
+
+/** The `flagAdvice` of such a command. */
+export function adviseOnNodeFlag(flag: string): string | undefined {
+  return flag === "node" ? runItThere : undefined;
+}
+
+/** Advice for a command that lists without a subcommand. */
+export function adviseOnListWord(word: string): string | undefined {
+  return word === "list" || word === "ls" ? `Omit "${word}" to list them all.` : undefined;
+}
+
+/** The `wordAdvice` of a command with the flag -nodes. */
+export function adviseOnNodeCount(word: string): string | undefined {
+  return /^\d+$/.test(word) ? `To set the number of nodes, use -nodes ${word}.` : undefined;
+}
+
 /**
  * The advice for each error message. Advice gets a line of its own, because scripts expect the error messages to be
  * exactly those of HashiCorp Serf.
@@ -38,6 +63,8 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
     'The agent runs with a "protocol" below 4, which has no queries. Remove that option, and restart it.',
   ],
   [/: this agent runs no plugins$/, 'Plugins need "serf agent". For the dashboard alone, run "serf dashboard".'],
+  [/: This node declares no service .* lists them$/, runItThere],
+  [/^Error installing key: .*(illegal base64 data|key size must be)/, keyAdvice],
   [/: Authentication required$/, "Set the key with -rpc-auth or SERF_RPC_AUTH."],
   [/: Invalid authentication token$/, "The agent has another key than the one in -rpc-auth or SERF_RPC_AUTH."],
   [/: Unknown log level: .*$/, "Use trace, debug, info, warn or err."],

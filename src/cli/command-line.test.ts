@@ -54,6 +54,10 @@ describe("command line parsing", () => {
       "Unexpected argument after -encrypt=\nThere must be no space after the equals sign.",
     ],
     [["members", "web-1"], 'Unexpected argument "web-1".\nTo show only this member, use -name=web-1.'],
+    [["members", "list"], 'Unexpected argument "list".\nOmit "list" to list them all.'],
+    [["keys", "list"], 'Unexpected argument "list".\nDid you mean -list?'],
+    [["dev", "5"], 'Unexpected argument "5".\nTo set the number of nodes, use -nodes 5.'],
+    [["wait", "3"], 'Unexpected argument "3".\nDid you mean -members 3?'],
     [["members", "--", "-name=x"], 'Unexpected argument "-name=x".'],
     [
       ["event", "deploy", "-coalesce=false"],
@@ -77,6 +81,23 @@ describe("command line parsing", () => {
     [["rtt", "a", "-x"]],
   ])("the command line %j is accepted although an argument begins with a dash", async (words) => {
     expect((await run(...words)).out).toMatch(/^Error connecting to Serf agent/);
+  });
+
+  test.each([
+    ["maint -enable web-1", "Run it on that member."],
+    ["maint -enable -node web-1", "Run it on that member."],
+    ["leave web-1", "Run it on that member."],
+    ["tags -node=web-1", "Run it on that member."],
+    ["plugin list -node web-1", "Run it on that member."],
+    ["plugin install nginx --service shop", "without dashes: service=shop\n"],
+    ["plugin configure nginx --max-fails=3", "without dashes: max_fails=3\n"],
+    ["plugin install dashboard --token s3cret", "without dashes: token=VALUE\n"],
+    ["plugin install nginx --fromat json", "Did you mean -format?"],
+    ["agent -encrypt=secret", 'Use a key from "serf keygen".'],
+    ["agent -encrypt=YWJj", 'Use a key from "serf keygen".'],
+  ])("the error for serf %s names the next step", async (typed, advice) => {
+    const { exitCode, out, errors } = await run(...typed.split(" "));
+    expect([exitCode, out + errors]).toEqual([1, expect.stringContaining(advice)]);
   });
 
   test("the version of the CLI equals the version in package.json", () => {

@@ -90,7 +90,7 @@ function loadAll(): Promise<Command[]> {
 
 async function runCommand(command: Command, typed: readonly string[], terminal: Terminal): Promise<number> {
   const args = command.takesLateFlags ? moveFlagsFirst(command.options, typed) : typed;
-  const parsed = parseFlags(command.options, args);
+  const parsed = parseFlags(command.options, args, command.flagAdvice);
   if ("problem" in parsed) return refuse(command, parsed, terminal);
   const stray = findStrayWord(command, args, parsed.rest);
   if (stray !== undefined) return refuse(command, stray, terminal);

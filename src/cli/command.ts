@@ -1,6 +1,7 @@
 /** Declares a command. The parsing of flags, the help and the overview of commands are derived from it. */
 
 import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } from "../base/options/options.ts";
+import type { FlagAdvice } from "./flags.ts";
 
 export interface Command {
   readonly name: string;
@@ -28,7 +29,9 @@ export interface Command {
   /** How a shell completes the second argument, keyed by the first. If set, `argument` completes just the first. */
   readonly secondArgument?: Readonly<Record<string, Suggestion>>;
   /** For a command that takes only flags: given a stray argument, suggests the flag that the user probably meant. */
-  wordAdvice?(word: string): string;
+  wordAdvice?(word: string): string | undefined;
+  /** Advises on an unknown flag that resembles none of the command's flags. */
+  readonly flagAdvice?: FlagAdvice;
   /** Resolves to the exit code. Rejects with a SerfError only if the command prints no better message itself. */
   run(invocation: Invocation, terminal: Terminal): Promise<number>;
 }

@@ -8,6 +8,7 @@ import {
   type OptionType,
 } from "../base/options/options.ts";
 import { nearestWord } from "../base/text/nearest-word.ts";
+import { adviseOnKey } from "./advice.ts";
 
 export interface ParsedFlags {
   /** The given options by name. */
@@ -23,26 +24,33 @@ export interface FlagMistake {
   readonly advice?: string | undefined;
 }
 
+/** Given an unknown flag and the word that would be its value, says what to do instead. */
+export type FlagAdvice = (flag: string, value: string | undefined) => string | undefined;
+
 /**
  * Parses flags up to the first argument that is not a flag, or up to "--". Flags have one or two dashes. The value
  * follows an equals sign, or is the next argument if the flag is not a switch. If that next argument is another flag of
  * the command, the value counts as missing, perhaps because a shell variable is empty.
  */
-export function parseFlags(declarations: OptionDeclarations, args: readonly string[]): ParsedFlags | FlagMistake {
+export function parseFlags(
+  declarations: OptionDeclarations,
+  args: readonly string[],
+  flagAdvice?: FlagAdvice,
+): ParsedFlags | FlagMistake {
   const given: OptionSource = {};
   let next = 0;
   while (next < args.length) {
     const argument = args[next]!;
     if (!argument.startsWith("-") || argument === "-") break;
     if (argument === "--") return { given, rest: args.slice(next + 1) };
-    const read = readFlag(declarations, argument, args[next + 1]);
+    const read = readFlag(declarations, argument, args[next + 1], flagAdvice);
     if ("problem" in read) return read;
     const { flag, name, value } = read;
     const wrong = addText(declarations, given, name, value);
     if (wrong !== undefined) {
       const { type } = declarations[name]!;
       // The message, which matches Go's, does not show what a valid duration looks like. So add an example.
-      const advice = type.name === "duration" ? "Write a duration such as 500ms, 30s or 1h30m." : undefined;
+      const advice = type.name === "duration" ? "Write a duration such as 500ms, 30s or 1h30m." : adviseOnKey(wrong);
       return { problem: describeProblem(flag, value, type, wrong), advice };
     }
     next += read.words;
@@ -76,11 +84,16 @@ interface Flag {
   readonly words: 1 | 2;
 }
 
-function readFlag(declarations: OptionDeclarations, word: string, following: string | undefined): Flag | FlagMistake {
+function readFlag(
+  declarations: OptionDeclarations,
+  word: string,
+  following: string | undefined,
+  flagAdvice?: FlagAdvice,
+): Flag | FlagMistake {
   const [, flag, value] = flagSyntax.exec(word) ?? [];
   if (flag === undefined) return { problem: `bad flag syntax: ${word}` };
   const name = findOption(declarations, "flag", flag);
-  if (name === undefined) return unknownFlag(declarations, flag);
+  if (name === undefined) return unknownFlag(declarations, flag, flagAdvice?.(flag, value ?? following));
   if (value !== undefined) return { flag, name, value, words: 1 };
   if (declarations[name]!.type.isSwitch) return { flag, name, value: "true", words: 1 };
   if (following === undefined) return { problem: `flag needs an argument: -${flag}` };
@@ -110,10 +123,10 @@ function nearestFlag(declarations: OptionDeclarations, flag: string): string | u
   );
 }
 
-function unknownFlag(declarations: OptionDeclarations, flag: string): FlagMistake {
+function unknownFlag(declarations: OptionDeclarations, flag: string, otherAdvice: string | undefined): FlagMistake {
   const format = ["format", "log-format"].find((name) => findOption(declarations, "flag", name) !== undefined);
   const nearest = flag === "json" && format !== undefined ? `${format}=json` : nearestFlag(declarations, flag);
-  const advice = nearest === undefined ? undefined : `Did you mean -${nearest}?`;
+  const advice = nearest === undefined ? otherAdvice : `Did you mean -${nearest}?`;
   return { problem: `flag provided but not defined: -${flag}`, advice };
 }
 

@@ -31,6 +31,7 @@ function unexpectedWord(command: Command, word: string, before: string): FlagMis
 
 function adviseOn({ options, wordAdvice }: Command, word: string, before: string): string | undefined {
   if (/^(true|false)$/i.test(word) && flagGiven(options, before) !== undefined) return `Write ${before}=${word}.`;
+  if (flagGiven(options, `-${word}`) === word) return `Did you mean -${word}?`;
   return word.startsWith("-") ? undefined : wordAdvice?.(word);
 }
 

@@ -80,6 +80,11 @@ export function isBelowMinimum({ reason }: { readonly reason: string }): boolean
   return reason.includes(belowMinimum);
 }
 
+/** Whether a target has refused because it has neither the handler nor one with a similar name. */
+export function lacksHandler({ reason }: { readonly reason: string }): boolean {
+  return /^no handler run:.*=SCRIPT$/s.test(reason);
+}
+
 /** Returns why the run may start no more scripts, or undefined if this reply lets the run continue. */
 export function whyRunStops(step: CallerStep, node: string, reply: RunRecord): string | undefined {
   const { Cancelled, Reason } = reply;

@@ -27,6 +27,8 @@ test("the dashboard plugin serves after its install and an agent restart, and st
   expect((await ask(url)).text).toContain("<title>");
   expect((await askJson(`${url}/v1/members`)).members).toMatchObject([{ name: "a", status: "alive" }]);
   expect((await askJson(`${url}/v1/plugins`)).plugins).toMatchObject([{ instance: "dashboard", state: "running" }]);
+  const beside = await serfCommand("ours", ["dashboard", `-rpc-addr=${agent.rpcAddress}`, `-http-addr=${listen}`]);
+  expect(beside).toMatchObject({ code: 1, stderr: `The agent's dashboard plugin already runs. Open ${url}\n` });
   const logs = await EventStream.open(`${url}/v1/logs?level=debug`);
   expect((await logs.next()).data.line).toMatch(/\[(DEBUG|INFO)\]/);
 

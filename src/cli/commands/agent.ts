@@ -17,7 +17,7 @@ import type { Option, OptionSource } from "../../base/options/options.ts";
 import { setOrigin } from "../../host/processes/process-origin.ts";
 import type { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";
-import { rpcPortAdvice } from "../advice.ts";
+import { adviseOnKey, rpcPortAdvice } from "../advice.ts";
 import { restorePluginServices, startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
@@ -225,7 +225,8 @@ function explain(error: unknown): string {
 
 /** Prints the next step, if the error has one. It goes to stderr, because scripts match the text on stdout. */
 function printHint(error: unknown): void {
-  if (error instanceof SerfError && error.hint !== undefined) process.stderr.write(`${error.hint}\n`);
+  const hint = error instanceof SerfError ? (error.hint ?? adviseOnKey(error.message)) : undefined;
+  if (hint !== undefined) process.stderr.write(`${hint}\n`);
 }
 
 /**

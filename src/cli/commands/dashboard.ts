@@ -1,12 +1,15 @@
 import { spawn } from "node:child_process";
+import { untilAborted } from "../../api/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { boolean, type ResolvedOptions, text } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { DashboardServer } from "../../dashboard/index.ts";
 import { reconnect } from "../../dashboard/limits.ts";
+import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { agentKey, failed, withAgent } from "../with-agent.ts";
+import { agentKey, withAgent } from "../with-agent.ts";
 
 const openers: Readonly<Record<string, readonly [program: string, ...args: string[]]>> = {
   darwin: ["open"],
@@ -93,7 +96,8 @@ export const dashboardCommand = defineCommand({
 });
 
 async function serve(client: SerfClient, flags: DashboardFlags, terminal: Terminal): Promise<number> {
-  const server = await start(client, flags, terminal).catch(failed("Error starting the dashboard"));
+  const server = await start(client, flags, terminal).catch((error: unknown) => failToStart(error, client, terminal));
+  if (typeof server === "number") return server;
   terminal.print(server.url);
   if (server.isOpen && agentKey(flags, terminal) !== "")
     terminal.printError("Everyone on this machine can now use the agent without its key. Set -token to prevent that.");
@@ -123,6 +127,16 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
     readOnly,
     tls: readTls(tlsCert, tlsKey),
   });
+}
+
+/** Prints the error. If the port is taken, the agent's `dashboard` plugin is the likely cause. */
+async function failToStart(error: unknown, client: SerfClient, terminal: Terminal): Promise<number> {
+  const isTaken = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "EADDRINUSE";
+  const ask = async () => (await client.plugin("list", {})).plugins;
+  const plugins = isTaken ? await untilAborted(AbortSignal.timeout(2_000), ask).catch(() => []) : [];
+  const running = plugins.find(({ plugin, state }) => plugin === "dashboard" && state === "running");
+  const hint = running && escapeUnprintable(`The agent's dashboard plugin already runs. Open ${running.status}`);
+  return fail(`Error starting the dashboard: ${messageOf(error)}`, terminal, hint);
 }
 
 /** Opens a page in the browser of this desktop. Calls `failed` if no browser can be started. */

@@ -1,6 +1,6 @@
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, misused } from "../command.ts";
-import { stepsAfterDeploy } from "../run/next-steps.ts";
+import { printGuesses, stepsAfterDeploy } from "../run/next-steps.ts";
 import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
 import { describeCheckedUrls } from "../run/summary.ts";
@@ -37,12 +37,10 @@ export const deployCommand = defineCommand({
         (shared) => client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
       for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
-      return printReport(
-        report,
-        invocation,
-        terminal,
-        dryRun ? [] : await stepsAfterDeploy(report, invocation, client),
-      );
+      const steps = dryRun ? [] : await stepsAfterDeploy(report, invocation, client);
+      const code = printReport(report, invocation, terminal, steps);
+      if (report.results.length === 0) await printGuesses(invocation, service, client, terminal);
+      return code;
     });
   },
 });

@@ -2,6 +2,7 @@ import { type Endpoint, parseEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { LocalCluster } from "../../local-cluster/local-cluster.ts";
+import { adviseOnKey, adviseOnNodeCount } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { percentage, split } from "../dev/option-types.ts";
 import { DevSession } from "../dev/session.ts";
@@ -95,6 +96,7 @@ export const devCommand = defineCommand({
     "For virtual time and repeatable faults, use `serf simulate`. With more than 250 nodes, fast failure detection is off, as with `serf agent -disable-fast-failure`.",
   ],
   example: "dev -nodes 100 -kill 5% -partition 30s",
+  wordAdvice: adviseOnNodeCount,
   options,
   run: ({ options }, terminal) => runDev(options, terminal),
 });
@@ -118,6 +120,8 @@ async function runDev(options: DevOptions, terminal: Terminal): Promise<number> 
   } catch (error) {
     if (!(error instanceof SerfError)) throw error;
     view.report("error", `${error.message}${hintFor(error)}`, { code: error.code, message: error.message });
+    const advice = adviseOnKey(error.message);
+    if (advice !== undefined) terminal.printError(advice);
     await session?.stop();
     return 1;
   }

@@ -1,5 +1,6 @@
 import { byName } from "../../base/go/by-name.ts";
 import type { AgentStats } from "../../rpc/views.ts";
+import { adviseOnNodeFlag, runItThere } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -14,6 +15,8 @@ export const infoCommand = defineCommand({
     "The values event_time, member_time and query_time are Lamport times. Queues are counted in messages. With serf-ts, goroutines is the number of open sockets, timers and child processes.",
   ],
   example: "info -format=json",
+  wordAdvice: () => runItThere,
+  flagAdvice: adviseOnNodeFlag,
   options: {
     format: formatOption("Output format: text or json."),
     ...rpcOptions,

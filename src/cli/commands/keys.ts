@@ -128,7 +128,7 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
     if (failures.length > 0)
       terminal.print(columnize(failures.map(([node, message]) => `failed: | ${node} | ${message}`)));
     terminal.print("");
-    terminal.print(`${failing}: ${messageOf(error)}`);
+    fail(`${failing}: ${messageOf(error)}`, terminal);
     if (failures.length > 0 && failures.every(([, message]) => message.endsWith("(encryption not enabled)")))
       terminal.printError(
         'This cluster is not encrypted. To add a key without a stop, follow "Encrypt a running cluster" in the manual.',

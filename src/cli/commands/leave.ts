@@ -1,3 +1,4 @@
+import { adviseOnNodeFlag, runItThere } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -11,6 +12,8 @@ export const leaveCommand = defineCommand({
     "The other members list it as left, not as failed.",
   ],
   example: "leave",
+  wordAdvice: () => runItThere,
+  flagAdvice: adviseOnNodeFlag,
   options: { ...rpcOptions },
   async run({ options }, terminal) {
     return withAgent(options, terminal, "Error leaving", async (client) => {

@@ -2,8 +2,9 @@ import { whyNotJoined } from "../../base/cluster/join-state.ts";
 import { maintenanceTag } from "../../base/cluster/services.ts";
 import { boolean, choice, text } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { SerfClient } from "../../client/client.ts";
 import type { AgentStats } from "../../rpc/views.ts";
-import { fail } from "../advice.ts";
+import { adviseOnNodeFlag, fail, runItThere } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange, describeUnsaved } from "../instance-change.ts";
 import { warnOfEndedServices } from "../last-instances.ts";
@@ -20,7 +21,8 @@ export const maintCommand = defineCommand({
     "With -service, only the instances of that service on this node are meant.",
   ],
   example: 'maint -enable -reason "new disk"',
-  wordAdvice: () => "Use -enable or -disable, and quote the text of -reason.",
+  flagAdvice: adviseOnNodeFlag,
+  wordAdvice: () => `${runItThere}\nUse -enable or -disable, and quote the text of -reason.`,
   options: {
     enable: { type: boolean(), default: false, doc: "Begin maintenance.", flag: "enable" },
     disable: { type: boolean(), default: false, doc: "End maintenance.", flag: "disable" },
@@ -62,7 +64,9 @@ export const maintCommand = defineCommand({
       return withAgent(options, terminal, "Error setting maintenance", async (client) => {
         const change = enable !== disable && client.setMaintenance(service, enable, { ...(id && { id }), reason });
         const isKnown = !change || (await awaitChange(change, client, terminal, enable));
-        printReport(maintenanceReport(await client.stats(), service, id), options.format, terminal);
+        const stats = await client.stats();
+        printReport(maintenanceReport(stats, service, id), options.format, terminal);
+        if (!change && (await isElsewhere(client, service, stats))) terminal.printError(runItThere);
         if (enable) await warnOfEndedServices(client, service, terminal);
         return isKnown ? 0 : 1;
       });
@@ -85,6 +89,12 @@ export const maintCommand = defineCommand({
     });
   },
 });
+
+/** Whether only other members have the service. */
+async function isElsewhere(client: SerfClient, service: string, stats: AgentStats): Promise<boolean> {
+  const instances = await client.services(service).catch(() => []);
+  return instances.length > 0 && instances.every(({ node }) => node !== stats["agent"]?.["name"]);
+}
 
 const notSupported =
   'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';

@@ -5,8 +5,9 @@ import { byName } from "../../base/go/by-name.ts";
 import { boolean, text, texts } from "../../base/options/options.ts";
 import type { MemberFilter, SerfClient } from "../../client/client.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
-import { fail } from "../advice.ts";
+import { adviseOnListWord, fail } from "../advice.ts";
 import { defineCommand, takesColour } from "../command.ts";
+import { guessMistakes } from "../guesses.ts";
 import { membersTable, suspicionText, tagsText } from "../members-table.ts";
 import { columnize, formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -25,7 +26,7 @@ export const membersCommand = defineCommand({
     "On a terminal, the list has a header, is sorted by name, and shows failed and left members in colour. NO_COLOR=1 turns colours off. In a pipe, it has the format of HashiCorp Serf.",
   ],
   example: "members -status=alive -tag role=web",
-  wordAdvice: (word) => `To show only this member, use -name=${word}.`,
+  wordAdvice: (word) => adviseOnListWord(word) ?? `To show only this member, use -name=${word}.`,
   options: {
     detailed: {
       type: boolean(),
@@ -83,7 +84,11 @@ export const membersCommand = defineCommand({
     return withAgent(options, terminal, "Error retrieving members", async (client) => {
       const members = await findMembers(client, { name, noPrograms, status }, tagFilters);
       // Print to stderr, because stdout matches HashiCorp Serf.
-      if (members.length === 0) terminal.printError(noMatchText(status));
+      if (members.length === 0) {
+        terminal.printError(noMatchText(status));
+        for (const line of await guessMistakes(client, { names: [name], tags: options.tags }))
+          terminal.printError(line);
+      }
       const { screen } = terminal;
       if (screen === undefined || options.format !== "text") {
         return printReport(membersReport(members, options.detailed), options.format, terminal);

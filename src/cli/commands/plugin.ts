@@ -2,8 +2,10 @@ import { resolve } from "node:path";
 import { SerfError } from "../../base/errors.ts";
 import { boolean, type ResolvedOptions, resolveOptions, text } from "../../base/options/options.ts";
 import { nearestWord, suggestWord } from "../../base/text/nearest-word.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { PluginChange } from "../../rpc/plugin-actions.ts";
+import { adviseOnNodeFlag } from "../advice.ts";
 import { defineCommand, type Invocation, misused, type Terminal } from "../command.ts";
 import { parseFlags } from "../flags.ts";
 import { fitReport, formatOption, printReport, type Report } from "../output.ts";
@@ -133,6 +135,7 @@ export const pluginCommand = defineCommand({
     "Changes take effect at once, and the agent keeps them for its next start. It checks each change first. If the check fails, the plugin keeps its old options. Put -- before words that begin with a dash.",
   ],
   example: "plugin install haproxy -as web bind=:8080 tag=role=web",
+  flagAdvice: adviseOnNodeFlag,
   options,
   argument: Object.keys(subcommands),
   secondArgument: {
@@ -175,11 +178,12 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
   const words: string[] = [];
   let all = { ...given };
   let rest = args;
+  const takesOptions = args[0] === "install" || args[0] === "configure";
   while (rest.length > 0) {
     const [word = "", ...following] = rest;
     words.push(word);
     const endsFlags = following[0] === "--";
-    const parsed = parseFlags(options, following);
+    const parsed = parseFlags(options, following, takesOptions ? adviseOnOption : adviseOnNodeFlag);
     if ("problem" in parsed) return [parsed.problem, parsed.advice].filter(Boolean).join("\n");
     all = { ...all, ...parsed.given };
     if (endsFlags) {
@@ -189,6 +193,13 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
     rest = parsed.rest;
   }
   return { words, options: resolveOptions(options, all) };
+}
+
+/** Turns a flag into an option of a plugin. A value that may be a secret is not shown. */
+function adviseOnOption(flag: string, value = "VALUE"): string {
+  const shown = /token|secret|pass|key|auth|url/.test(flag) || value.startsWith("-") ? "VALUE" : value;
+  const option = shellQuote(`${flag.replaceAll("-", "_")}=${shown}`);
+  return adviseOnNodeFlag(flag) ?? `Write a plugin's option without dashes: ${option}`;
 }
 
 /** Resolves to a list of the plugin's actions, or to undefined if the agent lacks the plugin or does not answer. */

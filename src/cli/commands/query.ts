@@ -105,6 +105,7 @@ async function printAbsentNodes(client: SerfClient, names: readonly string[], te
   const alive = await client.members({ status: "alive" }).catch(() => undefined);
   const absent = names.filter((name) => alive?.every((member) => member.name !== name));
   for (const name of absent) terminal.printError(`No live member named ${JSON.stringify(name)}.`);
+  if (absent.some((name) => /[,*|]/.test(name))) terminal.printError("Use one -node for each exact name.");
 }
 
 interface AnswerPrinter {

@@ -5,7 +5,7 @@ import type { SerfClient } from "../../client/client.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import { instanceKey, instancesOf, weightMax } from "../../services/instances.ts";
 import { type Declaration, readService, serviceToJson, warnOfReservedIds } from "../../services/own/declaration.ts";
-import { fail } from "../advice.ts";
+import { adviseOnNodeFlag, fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange } from "../instance-change.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
@@ -31,6 +31,7 @@ export const registerCommand = defineCommand({
     "For other checks, give a JSON object as in the configuration. Only the agent's owner can register.",
   ],
   example: "register -id blue -tag version=1.2 shop:8001/health",
+  flagAdvice: adviseOnNodeFlag,
   options: {
     id,
     address: {
@@ -101,6 +102,7 @@ export const deregisterCommand = defineCommand({
     "The exit code is 1 while the agent is cut off from its cluster, because others may still send requests. In the script of a deploy, that is only a warning.",
   ],
   example: "deregister -id blue shop",
+  flagAdvice: adviseOnNodeFlag,
   options: { id, format, ...rpcOptions },
   async run({ options, args }, terminal) {
     if (args.length !== 1)

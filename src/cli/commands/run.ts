@@ -1,14 +1,18 @@
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { planRollback, rollbackCommand } from "../../client/runs/rollback.ts";
-import type { RunReport } from "../../client/runs/types.ts";
+import type { RunReport, RunTargets } from "../../client/runs/types.ts";
+import { lacksHandler } from "../../rpc/run-replies.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
 import { printRunList } from "../run/list.ts";
-import { stepsAfterRun } from "../run/next-steps.ts";
-import { findMistake, runOptions } from "../run/options.ts";
+import { printGuesses, stepsAfterRun } from "../run/next-steps.ts";
+import { findMistake, type RunInvocation, runOptions } from "../run/options.ts";
 import { LabelledOutput } from "../run/output-lines.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
+
+const handlerAdvice =
+  'A run starts a handler, not a command. Declare one on each agent with -event-handler=run:NAME=SCRIPT, and use "serf run NAME".';
 
 export const runCommand = defineCommand({
   name: "run",
@@ -25,12 +29,17 @@ export const runCommand = defineCommand({
   async run(invocation, terminal) {
     const mistake = findMistake(invocation);
     if (mistake !== undefined) return misused(mistake, invocation, terminal);
-    const { cancel, dryRun, format, list, result, service, sign, waitRestart } = invocation.options;
+    const { cancel, format, list, result, service, sign } = invocation.options;
     const failure = cancel ? "Nothing was cancelled" : list || result ? "Error reading results" : "Nothing was run";
     const print = (report: RunReport, ...advice: string[]) => printReport(report, invocation, terminal, advice);
     return withTargets(invocation, terminal, failure, async (client, chosen) => {
       const targets = { ...chosen, ...(service !== "" && { service }) };
-      if (list) return printRunList(await client.listRuns(targets), format, terminal);
+      if (list) {
+        const found = await client.listRuns(targets);
+        const code = printRunList(found, format, terminal);
+        if (found.runs.length === 0) await printGuesses(invocation, service, client, terminal);
+        return code;
+      }
       if (cancel) return print(await client.cancelRun(cancel, { ...targets, sign: sign || undefined }));
       if (result) {
         const report = await client.runResult(result, targets);
@@ -40,15 +49,23 @@ export const runCommand = defineCommand({
         await describeDeploy(report, client, terminal);
         return code;
       }
-      const [name = "", argument] = invocation.args;
-      const payload = argument === "-" ? await readInput() : argument;
-      const report = await follow({ title: name }, invocation, terminal, (options) =>
-        client.run(name, payload, { ...options, ...targets, waitRestart }),
-      );
-      return print(report, ...(dryRun ? [] : await stepsAfterRun(report, invocation, client)));
+      return runHandler(client, targets, invocation, terminal);
     });
   },
 });
+
+async function runHandler(client: SerfClient, targets: RunTargets, invocation: RunInvocation, terminal: Terminal) {
+  const { dryRun, service, waitRestart } = invocation.options;
+  const [name = "", argument] = invocation.args;
+  const payload = argument === "-" ? await readInput() : argument;
+  const report = await follow({ title: name }, invocation, terminal, (options) =>
+    client.run(name, payload, { ...options, ...targets, waitRestart }),
+  );
+  const code = printReport(report, invocation, terminal, dryRun ? [] : await stepsAfterRun(report, invocation, client));
+  if (report.results.length === 0) await printGuesses(invocation, service, client, terminal);
+  else if (report.results.every(lacksHandler)) terminal.printError(handlerAdvice);
+  return code;
+}
 
 async function readInput(): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];

@@ -25,7 +25,7 @@ import { serviceStatuses } from "../../services/status/service-status.ts";
 import { describeStatus, type ServiceStatus } from "../../services/status/status.ts";
 import { type ReportedSite, remarksOn, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
-import { fail } from "../advice.ts";
+import { adviseOnListWord, fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { fitReport, formatOption, padColumns, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -115,6 +115,7 @@ function printDetailRemarks(shown: readonly ListedInstance[], details: Details |
   for (const site of details?.sites ?? [])
     for (const remark of remarksOn(site).filter(({ kind }) => kind !== "works"))
       terminal.printError(escapeUnprintable(`${site.service}: ${withAdvice(remark)}`));
+  if (details?.services.some(isInNoPool) && details.unconfirmed.length > 0) terminal.printError(noRouteAdvice);
   if (terminal.screen !== undefined && details === undefined && shown.some(({ health }) => health === "down"))
     terminal.printError('"serf services -detailed" shows why an instance is down.');
 }
@@ -132,6 +133,13 @@ function printOutdatedLists(members: readonly ServiceProvider[], terminal: Termi
     );
 }
 
+const noRouteAdvice =
+  'An instance with "no known route" is in no pool. If a member that cannot confirm that has a balancer, check it there.';
+
+function isInNoPool(one: DetailedInstance): boolean {
+  return hasPort(one) && one.balancers.length + one.files.length === 0;
+}
+
 function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): string[] {
   const ofChecks = one.checks.flatMap(({ name, output = "", result, service, state }) => [
     `${service === "" ? `check ${name} of the node` : "check"}: ${state}${result && `, ${result}`}`,
@@ -141,7 +149,7 @@ function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): st
       .flatMap((line) => (line === "" ? [] : `  ${line.trimEnd()}`)),
   ]);
   const routes = [...one.balancers.map(describeBalancer), ...one.files.map(describeFile)];
-  const none = hasPort(one) && routes.length === 0 ? [describeNoRoute(unconfirmed)] : [];
+  const none = isInNoPool(one) ? [describeNoRoute(unconfirmed)] : [];
   return [...ofChecks, ...routes, ...none, ...urlLines(one)].map((line) => `    ${escapeUnprintable(line)}`);
 }
 
@@ -193,7 +201,8 @@ function problemOf(name: string | undefined, all: readonly ServiceInstance[]): s
   const instances = all.filter(({ service }) => service === name);
   if (name === undefined || instances.some(isAvailable)) return undefined;
   if (instances.length > 0) return `No instance of ${name} is available. "serf doctor" shows why checks fail.`;
-  const advice = suggestWord(name, [...new Set(all.map(({ service }) => service))], declareAdvice);
+  const advice =
+    adviseOnListWord(name) ?? suggestWord(name, [...new Set(all.map(({ service }) => service))], declareAdvice);
   return `No member has the service ${JSON.stringify(name)}. ${advice}`;
 }
 

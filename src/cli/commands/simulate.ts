@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
+import { adviseOnNodeCount } from "../advice.ts";
 import { defineCommand, misused } from "../command.ts";
 import { simulateOptions } from "../simulate/options.ts";
 
@@ -12,6 +13,7 @@ export const simulateCommand = defineCommand({
     "With -scenario, the command runs a scenario from a file and checks every node. The exit code is 1 if a check fails. Ctrl-C stops the run, prints the results so far and exits with code 130.",
   ],
   example: "simulate -nodes 200 -profile lan -loss 5% -kill 10 -event",
+  wordAdvice: adviseOnNodeCount,
   options: simulateOptions,
   async run(invocation, terminal) {
     const { options, given, args } = invocation;

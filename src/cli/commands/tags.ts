@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { texts } from "../../base/options/options.ts";
-import { fail } from "../advice.ts";
+import { adviseOnNodeFlag, fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { parseTags } from "../tags.ts";
@@ -12,6 +12,7 @@ export const tagsCommand = defineCommand({
   synopsis: "Change the tags of an agent",
   description: ["Change the tags of a running agent's own node.", "The other members receive the event member-update."],
   example: "tags -set role=web -delete maintenance",
+  flagAdvice: adviseOnNodeFlag,
   wordAdvice: (word) =>
     word.includes("=")
       ? `To set this tag, use -set ${word}.`

@@ -9,6 +9,7 @@ import { InstanceFiles } from "../../plugin-host/instance-files.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { validatePlugins } from "../../plugin-host/validate-plugins.ts";
 import { builtInPlugins } from "../../plugins/built-in/index.ts";
+import { adviseOnKey } from "../advice.ts";
 import { pluginThreads } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { defineCommand } from "../command.ts";
@@ -37,7 +38,7 @@ export const validateCommand = defineCommand({
         isComplete = false;
         report.warn(text);
       },
-      refuse({ message, hint }) {
+      refuse({ message, hint = adviseOnKey(message) }) {
         isValid = false;
         banner.announce(message, "ERR");
         if (hint !== undefined) terminal.printError(hint);

@@ -9,6 +9,7 @@ import type { ConnectOptions } from "../../client/options.ts";
 import { parseRpcAddress, rpcAddressDefault } from "../../rpc/address.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
+import { guessMistakes } from "../guesses.ts";
 import { printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { separateTags } from "../tags.ts";
@@ -28,6 +29,7 @@ export const waitCommand = defineCommand({
     "Filters work as in `serf members`. Without -members, one matching member is enough.",
   ],
   example: "wait -joined -members 3 -tag role=web",
+  wordAdvice: (word) => `Did you mean ${/^\d+$/.test(word) ? "-members" : "-service"} ${word}?`,
   options: {
     timeoutMs: {
       type: durationMs(0, 24 * 24 * 3_600_000),
@@ -83,32 +85,42 @@ export const waitCommand = defineCommand({
   async run({ options }, terminal) {
     const address = agentAddress(options, terminal);
     const authKey = agentKey(options, terminal);
-    let missing: readonly string[];
+    let outcome: Outcome;
+    let hasShownWait = false;
+    const showWait = (text: string) => {
+      hasShownWait = true;
+      terminal.printError(text);
+    };
     try {
       if (address !== "") parseRpcAddress(address);
       separateTags(options.tags);
-      missing = await waitFor(options, { address, authKey }, (line) => {
-        if (terminal.screen !== undefined) terminal.printError(`Waiting: ${line}`);
-      });
+      outcome = await waitFor(options, { address, authKey }, terminal.screen && showWait);
     } catch (error) {
       return fail(`Error: ${messageOf(error)}`, terminal);
     }
+    const { missing, guesses } = outcome;
     const ready = missing.length === 0;
     if (options.format === "json") terminal.print(printableJson({ ready, missing }));
     else if (!ready) terminal.print(`Not ready after ${formatDuration(options.timeoutMs)}: ${describe(missing)}`);
+    if (ready && hasShownWait) terminal.printError("Ready.");
+    for (const line of guesses) terminal.printError(line);
     return ready ? 0 : 1;
   },
 });
 
-/**
- * Polls the agent, and resolves with the conditions that are still unmet at the timeout, or with none. Rejects if the
- * agent refuses a request, because waiting would not change that.
- */
+interface Outcome {
+  /** The conditions that are still unmet at the timeout. */
+  readonly missing: readonly string[];
+  /** Likely mistakes in the flags. */
+  readonly guesses: readonly string[];
+}
+
+/** Polls the agent until the timeout. Rejects if the agent refuses a request, because waiting would not change that. */
 async function waitFor(
   conditions: WaitConditions & { readonly timeoutMs: number },
   agent: ConnectOptions,
-  showProgress: (line: string) => void,
-): Promise<readonly string[]> {
+  showWait?: (text: string) => void,
+): Promise<Outcome> {
   const deadlineMs = performance.now() + conditions.timeoutMs;
   const leftMs = () => Math.ceil(deadlineMs - performance.now());
   let client: SerfClient | undefined;
@@ -125,11 +137,13 @@ async function waitFor(
       return [`no agent answers at ${agent.address || rpcAddressDefault}${signal.aborted ? "" : ` (${cause})`}`];
     }
   };
+  const guess = async () => (client ? guessMistakes(client, { ...conditions, names: [conditions.name] }) : []);
   try {
     for (let shown = ""; ; await sleep(Math.max(0, Math.min(askEveryMs, leftMs())))) {
       const missing = await ask(AbortSignal.timeout(Math.max(attemptMsMin, leftMs())));
-      if (missing.length === 0 || leftMs() <= 0) return missing;
-      if (describe(missing) !== shown) showProgress(describe(missing));
+      if (missing.length === 0) return { missing, guesses: [] };
+      if (leftMs() <= 0) return { missing, guesses: await guess() };
+      if (describe(missing) !== shown) showWait?.([`Waiting: ${describe(missing)}`, ...(await guess())].join("\n"));
       shown = describe(missing);
     }
   } finally {

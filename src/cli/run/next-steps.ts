@@ -10,9 +10,21 @@ import type { SerfClient } from "../../client/client.ts";
 import { changesOf, planRollback } from "../../client/runs/rollback.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { isBelowMinimum } from "../../rpc/run-replies.ts";
-import type { Invocation } from "../command.ts";
-import { deployOptions, type RunInvocation, runOptions } from "./options.ts";
+import type { Invocation, Terminal } from "../command.ts";
+import { guessExpression, guessMistakes } from "../guesses.ts";
+import { deployOptions, type RunInvocation, runOptions, type SharedInvocation } from "./options.ts";
 import { formatRunCommand } from "./summary.ts";
+
+/** Prints likely mistakes in the flags to standard error. Call it if they have selected nothing. */
+export async function printGuesses(
+  { options }: SharedInvocation,
+  service: string,
+  client: SerfClient,
+  terminal: Terminal,
+) {
+  for (const line of await guessMistakes(client, { names: options.nodes, tags: options.tags, service }))
+    terminal.printError(line);
+}
 
 export async function stepsAfterRun(report: RunReport, { args, given, options }: RunInvocation, client: SerfClient) {
   const rest = report.results.filter(({ status }) => status !== "ok");
@@ -41,7 +53,10 @@ export async function stepsAfterDeploy(
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
   const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
-  if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
+  const first = options.nodes.some(guessExpression)
+    ? ""
+    : "For the first instance of a service, name its members with -node.";
+  if (results.length === 0) return [lacking, first];
   const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
   if (rest.length === 0) return isInDoubt ? [await describeRollback(report, invocation, client)] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };

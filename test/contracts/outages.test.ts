@@ -136,7 +136,9 @@ test.each(Object.entries(cases))("commands, dashboard and metrics agree about %s
   await expect.poll(metrics, { timeout: 20_000 }).toBe(wanted.metrics);
   expect(await headline()).toBe(wanted.headline ?? "alive");
   expect(await doctor()).toBe(wanted.doctor ?? "");
-  expect((await serf("services", "-detailed")).stdout).toContain(wanted.detailed);
+  const { stdout, stderr } = await serf("services", "-detailed");
+  expect(stdout).toContain(wanted.detailed);
+  expect(stderr.includes("is in no pool")).toBe(wanted.detailed === unconfirmed);
   const printError = vi.fn();
   await warnOfEndedServices(client, "", { screen: {}, printError } as unknown as Terminal);
   expect(printError.mock.calls.join("\n")).toMatch(wanted.maint ?? /^$/);

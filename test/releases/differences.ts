@@ -85,6 +85,22 @@ export const differences: readonly Difference[] = [
   },
   {
     versions: ["0.8.0"],
+    reason: "wording",
+    what: "The steps of a deploy call a member `installed`, because it can still fail.",
+    failures: [
+      ["test/contracts/deploy-messages.test.ts > a deploy in a pipe reports each step", "web-1: installed (1 of"],
+    ],
+  },
+  {
+    versions: between("0.4.0", "0.8.0"),
+    reason: "wording",
+    what: "The table of `serf run -list` marks an unverified caller as unsigned.",
+    failures: [
+      ["test/contracts/run-records.test.ts > run records > the last 64 run records", "ann on web-1 (unsigned)"],
+    ],
+  },
+  {
+    versions: ["0.8.0"],
     reason: "a corrected wrong result",
     what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
     failures: [
@@ -414,13 +430,13 @@ export const differences: readonly Difference[] = [
     versions: ["0.6.0"],
     reason: "an addition",
     what: stepsOfDeploy,
-    failures: [[`${pages} 'docs/guides/GETTING-STARTED.md'`, "alpha: ok (1 of 2 done)"]],
+    failures: [[`${pages} 'docs/guides/GETTING-STARTED.md'`, "alpha: installed (1 of 2 done)"]],
   },
   {
     versions: ["0.7.0"],
     reason: "an addition",
     what: stepsOfDeploy,
-    failures: [[`${pages} 'docs/guides/FIRST-DEPLOY.md'`, "alpha: ok (1 of 2 done)"]],
+    failures: [[`${pages} 'docs/guides/FIRST-DEPLOY.md'`, "alpha: installed (1 of 2 done)"]],
   },
   {
     versions: between("0.1.0", "0.7.0"),

@@ -1,7 +1,6 @@
 /** Declares a command. The parsing of flags, the help and the overview of commands are derived from it. */
 
 import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } from "../base/options/options.ts";
-import type { FlagAdvice } from "./flags.ts";
 
 export interface Command {
   readonly name: string;
@@ -35,6 +34,9 @@ export interface Command {
   /** Resolves to the exit code. Rejects with a SerfError only if the command prints no better message itself. */
   run(invocation: Invocation, terminal: Terminal): Promise<number>;
 }
+
+/** Given an unknown flag and the word that would be its value, says what to do instead. */
+export type FlagAdvice = (flag: string, value: string | undefined) => string | undefined;
 
 export interface OptionGroup {
   readonly title: string;

@@ -9,6 +9,7 @@ import {
 } from "../base/options/options.ts";
 import { nearestWord } from "../base/text/nearest-word.ts";
 import { adviseOnKey } from "./advice.ts";
+import type { FlagAdvice } from "./command.ts";
 
 export interface ParsedFlags {
   /** The given options by name. */
@@ -23,9 +24,6 @@ export interface FlagMistake {
   /** A suggestion of what was probably meant. */
   readonly advice?: string | undefined;
 }
-
-/** Given an unknown flag and the word that would be its value, says what to do instead. */
-export type FlagAdvice = (flag: string, value: string | undefined) => string | undefined;
 
 /**
  * Parses flags up to the first argument that is not a flag, or up to "--". Flags have one or two dashes. The value

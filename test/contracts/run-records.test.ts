@@ -145,7 +145,7 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
     expect(runs).toHaveLength(64);
     expect(runs[0]).toMatchObject({ id, name: "job", state: "ok", signer: null, claimed_user: "ann" });
     expect((await serf("-list")).stdout).toMatch(
-      new RegExp(`^ID .*\\n${id}  job +20\\S+Z  ann on web-1 \\(unsigned\\) +ok +1 ok\\n`),
+      new RegExp(`^ID .*\\n${id}  job +20\\S+Z  claimed:ann@web-1 +ok +1 ok\\n`),
     );
     expect((await serf(`-result=${id}`)).stdout).toBe("web-2 | out\n1 ok: web-2\n");
     const files = readdirSync(path("d2/runs")).map((name) => readFileSync(path(`d2/runs/${name}`), "utf8"));

@@ -92,14 +92,6 @@ export const differences: readonly Difference[] = [
     ],
   },
   {
-    versions: between("0.4.0", "0.8.0"),
-    reason: "wording",
-    what: "The table of `serf run -list` marks an unverified caller as unsigned.",
-    failures: [
-      ["test/contracts/run-records.test.ts > run records > the last 64 run records", "ann on web-1 (unsigned)"],
-    ],
-  },
-  {
     versions: ["0.8.0"],
     reason: "a corrected wrong result",
     what: "A suggested rollback changed members that the deploy had not touched. It names its members.",

@@ -11,9 +11,9 @@ const deployed: ListedRun = {
   results: [emptyResult("web-1", "ok", "")],
 };
 
-function print(change: Partial<ListedRun>, format: string): string {
+function print(change: Partial<ListedRun>, format: string, screen?: object): string {
   const lines: string[] = [];
-  const terminal = { print: (line: string) => void lines.push(line) } as Terminal;
+  const terminal = { screen, print: (line: string) => void lines.push(line) } as Terminal;
   printRunList({ runs: [{ ...deployed, ...change }], unanswered: [] }, format, terminal);
   return lines.join("\n");
 }
@@ -34,9 +34,13 @@ test.each<[Partial<ListedRun>, string]>([
     "unknown  shop 2: 1 ok. No result from 2 of 3 targets.",
   ],
 ])("serf run -list words the run %j for a reader, and keeps its JSON", (change, end) => {
-  expect(print(change, "text").replace(/ {2,}/g, "  ").slice(-end.length)).toBe(end);
+  expect(print(change, "text", {}).replace(/ {2,}/g, "  ").slice(-end.length)).toBe(end);
   expect(JSON.parse(print(change, "json")).runs[0]).toMatchObject({
     problem: change.problem ?? "",
     results: [{ status: "ok" }],
   });
+});
+
+test("serf run -list in a pipe has an unsigned caller as one word", () => {
+  expect(print({}, "text").split("\n")[1]!.split(/ +/).slice(3, 5)).toEqual(["claimed:root@lb-1", "ok"]);
 });

@@ -5,6 +5,7 @@ import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { installedBut, runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
+import { describeCaller } from "../../rpc/runs.ts";
 import type { Terminal } from "../command.ts";
 import { padColumns, printableJson } from "../output.ts";
 import { wordFor } from "./summary.ts";
@@ -16,7 +17,7 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
   if (format === "json") terminal.print(printableJson({ runs: runs.map(runJson), unanswered }));
   else if (runs.length === 0) terminal.print("No member that answered remembers a run.");
   else {
-    const rows = padColumns([titles, ...runs.map((run) => fieldsOf(run).map(escapeUnprintable))]);
+    const rows = padColumns([titles, ...runs.map((run) => fieldsOf(run, terminal).map(escapeUnprintable))]);
     terminal.print(rows.map((row) => row.join("  ")).join("\n"));
   }
   const reasons = unanswered.map(({ node, reason }) => `${node} (${reason})`);
@@ -25,14 +26,18 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
   return 0;
 }
 
-function fieldsOf(run: ListedRun): string[] {
+function fieldsOf(run: ListedRun, { screen }: Terminal): string[] {
   const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = run;
   const counts = new Map<string, number>();
   for (const word of results.map(({ phase, status }) => phase ?? wordFor(status, run)))
     counts.set(word, (counts.get(word) ?? 0) + 1);
   const what = deploy ? `${deploy.service} ${deploy.version}: ` : "";
   const summary = what + [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
-  const caller = signer === "" ? `${user && `${user} on `}${from} (unsigned)` : `${signer} (signed)`;
+  // In a pipe, an unsigned caller stays one word, because scripts count the columns.
+  const caller =
+    screen && signer === ""
+      ? `${user && `${user} on `}${from} (unsigned)`
+      : describeCaller({ From: from, Signer: signer, User: user });
   return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : summary + asSequel(problem)];
 }
 

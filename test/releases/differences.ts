@@ -85,14 +85,6 @@ export const differences: readonly Difference[] = [
   },
   {
     versions: ["0.8.0"],
-    reason: "wording",
-    what: "The steps of a deploy call a member `installed`, because it can still fail.",
-    failures: [
-      ["test/contracts/deploy-messages.test.ts > a deploy in a pipe reports each step", "web-1: installed (1 of"],
-    ],
-  },
-  {
-    versions: ["0.8.0"],
     reason: "a corrected wrong result",
     what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
     failures: [

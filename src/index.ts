@@ -73,6 +73,16 @@ export { ownersOf } from "./embed/owners.ts";
 export type { QueryOptions, QueryResults } from "./embed/query-results.ts";
 export type { SerfNode } from "./embed/serf-node.ts";
 export type { ProvidedInstance, ProvideOptions, Service, ServiceCallOptions } from "./embed/services/types.ts";
+export {
+  type CallDefinition,
+  defineCall,
+  type ReceivedTypedCall,
+  type TypedCallOptions,
+} from "./embed/typed/define-call.ts";
+export { defineEvent, type EventDefinition } from "./embed/typed/define-event.ts";
+export { defineQuery, type QueryDefinition, type TypedAnswer } from "./embed/typed/define-query.ts";
+export { type DataIssue, InvalidDataError } from "./embed/typed/invalid-data.ts";
+export type { StandardSchema } from "./embed/typed/standard-schema.ts";
 export { createLogger, type MethodLogger } from "./host/loggers.ts";
 export { createNodeHost, type NodeHost, type NodeHostOptions } from "./host/node-host.ts";
 export { type MemberlistOptions, type MemberlistProfile, memberlistProfiles } from "./memberlist/options.ts";

@@ -35,6 +35,10 @@ export const errorCodes = {
   CALL_RESULT_UNKNOWN: "The connection or the member failed during a call or stream. The handler may have run.",
   CALL_TOO_LARGE: "The payload of a call exceeds callBytesMax. Use a stream.",
   NO_INSTANCE: "No instance of a service took the call or request. Nothing has run, so it is safe to try again.",
+  INVALID_PAYLOAD:
+    "The data of a typed event, query or call is not JSON, or does not match its schema. The handler did not run. The property `issues` has the fields and reasons.",
+  INVALID_ANSWER:
+    "The answer to a typed query or call is not JSON, or does not match its schema. The handler has run. The property `issues` has the fields and reasons.",
   TAGS_TOO_LARGE: "The encoded tags exceed 512 bytes. Use fewer or shorter tags.",
   SEND_FAILED: "A message could not be sent over a TCP connection.",
   UNKNOWN_MEMBER: "The cluster has no member with this name.",

@@ -37,6 +37,7 @@ import type { FuzzTarget } from "./fuzz.ts";
 import { labelTargets } from "./label-targets.ts";
 import { asPacket, asStream, nodeTarget } from "./node-targets.ts";
 import { runTargets } from "./run-targets.ts";
+import { typedTargets } from "./typed-targets.ts";
 
 const golden = readGolden();
 const plain = { label: createLabel(""), keys: [], verifyIncoming: true };
@@ -122,6 +123,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
   ...runTargets,
   ...labelTargets,
   ...fileTargets,
+  ...typedTargets,
   "rpc-frame": {
     inputBytesMax: 16_384,
     seeds: [

@@ -1,0 +1,72 @@
+/** Converts the data of typed messages to JSON and back, and validates it. */
+
+import { utf8DecodeStrict } from "../../base/bytes.ts";
+import { messageOf } from "../../base/errors.ts";
+import { InvalidDataError, type Part } from "./invalid-data.ts";
+import type { SchemaResult, StandardSchema } from "./standard-schema.ts";
+
+/** Received data, or the reason why no handler may get it. */
+export type Checked<T> = { readonly data: T; readonly error?: undefined } | { readonly error: InvalidDataError };
+
+const byteOrderMark = "\ufeff";
+
+/** Returns an empty string for undefined. Throws an InvalidDataError for a BigInt or a cycle. */
+export function writeJson(part: Part, data: unknown): string {
+  try {
+    return JSON.stringify(data) ?? "";
+  } catch (cause) {
+    throw new InvalidDataError(part, [{ message: `cannot be converted to JSON: ${messageOf(cause)}` }], { cause });
+  }
+}
+
+/** Accepts what scripts print: a byte order mark, white space around the value, and no value for undefined. */
+export function readJson(part: Part, bytes: Uint8Array): Checked<unknown> {
+  const text = utf8DecodeStrict(bytes);
+  if (text === undefined) return { error: new InvalidDataError(part, [{ message: "not UTF-8" }]) };
+  if (text.trim() === "") return { data: undefined };
+  try {
+    return { data: JSON.parse(text.startsWith(byteOrderMark) ? text.slice(1) : text) };
+  } catch (error) {
+    return { error: new InvalidDataError(part, [{ message: `not JSON: ${messageOf(error)}` }]) };
+  }
+}
+
+/**
+ * Returns a promise only if the schema does. Never throws or rejects: a schema that throws, as a transformation may on
+ * unexpected data, has refused the data.
+ */
+export function validate<T>(
+  part: Part,
+  schema: StandardSchema<unknown, T> | undefined,
+  data: unknown,
+): Checked<T> | Promise<Checked<T>> {
+  if (schema === undefined) return { data: data as T };
+  try {
+    const result = schema["~standard"].validate(data);
+    // `instanceof` would miss a promise of another realm, which would then count as a result without issues.
+    if (!("then" in result)) return toChecked(part, result);
+    return Promise.resolve(result)
+      .then((settled) => toChecked(part, settled))
+      .catch((error) => toRefusal(part, error));
+  } catch (error) {
+    return toRefusal(part, error);
+  }
+}
+
+/** Parses and validates the payload of an event or query, or the answer to a query. */
+export function readData<T>(
+  part: Part,
+  schema: StandardSchema<unknown, T> | undefined,
+  bytes: Uint8Array,
+): Checked<T> | Promise<Checked<T>> {
+  const json = readJson(part, bytes);
+  return json.error ? json : validate(part, schema, json.data);
+}
+
+function toChecked<T>(part: Part, result: SchemaResult<T>): Checked<T> {
+  return result.issues ? { error: new InvalidDataError(part, result.issues) } : { data: result.value };
+}
+
+function toRefusal(part: Part, cause: unknown): Checked<never> {
+  return { error: new InvalidDataError(part, [{ message: `the schema failed: ${messageOf(cause)}` }], { cause }) };
+}

@@ -1,0 +1,112 @@
+import { untilAborted } from "../../api/abort.ts";
+import { expectFunction, expectText, expectTexts } from "../../api/arguments.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { CallHandler, CallOptions, ReceivedCall, ServeOptions } from "../calls/types.ts";
+import type { Service, ServiceCallOptions } from "../services/types.ts";
+import { readCallPayload } from "./call-payload.ts";
+import { validate, writeJson } from "./data.ts";
+import { InvalidDataError, type Part } from "./invalid-data.ts";
+import { expectSchemas, type Schemas } from "./standard-schema.ts";
+
+/** A node, or an agent of `createAgent`. */
+interface NodeWithCalls {
+  serve(name: string, handler: CallHandler, options?: ServeOptions): () => void;
+  call(member: string, name: string, payload: string, options: CallOptions): Promise<Uint8Array>;
+}
+
+/** The options of a typed call. */
+export interface TypedCallOptions extends CallOptions {
+  /** Strings that the handler gets beside the data, such as the context of a trace. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+}
+
+/** The second argument for the handler of a typed call. */
+export interface ReceivedTypedCall extends Omit<ReceivedCall, "payload"> {
+  /** The caller's option `headers`, or an empty object. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** A call with types. The received types differ from the sent ones if a schema transforms the data. */
+export interface CallDefinition<
+  Request = void,
+  Response = void,
+  ReceivedRequest = Request,
+  ReceivedResponse = Response,
+> {
+  readonly name: string;
+  /**
+   * Runs `handler` for each valid call, and answers with its result. Returns a function that removes the handler.
+   * Throws as `node.serve` does.
+   */
+  serve(
+    node: NodeWithCalls,
+    handler: (data: ReceivedRequest, call: ReceivedTypedCall) => Response | Promise<Response>,
+    options?: ServeOptions,
+  ): () => void;
+  /**
+   * Calls an instance of the service. Rejects as `service.call` does, or with an InvalidDataError: the handler did not
+   * run after INVALID_PAYLOAD, and it ran after INVALID_ANSWER.
+   */
+  call(service: Service, data: Request, options?: TypedCallOptions & ServiceCallOptions): Promise<ReceivedResponse>;
+  /** Calls one member, or this node. Rejects as `node.call` does, or with an InvalidDataError. */
+  callMember(node: NodeWithCalls, member: string, data: Request, options?: TypedCallOptions): Promise<ReceivedResponse>;
+}
+
+/**
+ * Declares a call for its callers and its handler: `defineCall("get-user", { request, response })`. With only types, as
+ * in `defineCall<number, User>("get-user")`, receivers accept any data. Throws INVALID_OPTION.
+ */
+export function defineCall<Request = void, Response = void, ReceivedRequest = Request, ReceivedResponse = Response>(
+  name: string,
+  schemas: Schemas<Request, Response, ReceivedRequest, ReceivedResponse> = {},
+): CallDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
+  expectText("the name of a call", name);
+  expectSchemas(schemas);
+  const subject = `the call "${name}"`;
+  const payloadPart: Part = { code: "INVALID_PAYLOAD", subject };
+  const answerPart: Part = { code: "INVALID_ANSWER", subject };
+
+  const writeRequest = (data: Request, headers: TypedCallOptions["headers"]): string => {
+    if (headers !== undefined) expectTexts("headers", headers);
+    return writeJson(payloadPart, { data, headers: headers ?? {} });
+  };
+  const readAnswer = async (bytes: Uint8Array, signal: AbortSignal | undefined): Promise<ReceivedResponse> => {
+    const { data, issues } = readCallPayload(answerPart, bytes);
+    if (Array.isArray(issues)) throw new InvalidDataError(payloadPart, issues);
+    const result = validate(answerPart, schemas.response, data);
+    const checked = "then" in result ? await untilAborted(signal, () => result) : result;
+    if (checked.error) throw checked.error;
+    return checked.data;
+  };
+
+  return {
+    name,
+    serve(node, handler, options) {
+      expectFunction("handler", handler);
+      const answer = async (call: ReceivedCall): Promise<string> => {
+        const { data, headers } = readCallPayload(payloadPart, call.payload);
+        const checked = await validate(payloadPart, schemas.request, data);
+        // This is an answer, because a thrown INVALID_PAYLOAD can also come from a call that the handler has made.
+        if (checked.error) return writeJson(answerPart, { issues: checked.error.issues, headers: {} });
+        const result = await handler(checked.data, {
+          headers,
+          sourceNode: call.sourceNode,
+          // The node creates the signal only if the handler reads it.
+          get signal() {
+            return call.signal;
+          },
+        });
+        return writeJson(answerPart, { data: result, headers: {} });
+      };
+      return node.serve(name, answer, options);
+    },
+    async call(service, data, { headers, ...options } = {}) {
+      if ("serve" in service)
+        throw new SerfError("INVALID_OPTION", "call takes node.service(name). To call a member, use callMember");
+      return readAnswer(await service.call(name, writeRequest(data, headers), options), options.signal);
+    },
+    async callMember(node, member, data, { headers, ...options } = {}) {
+      return readAnswer(await node.call(member, name, writeRequest(data, headers), options), options.signal);
+    },
+  };
+}

@@ -1,0 +1,110 @@
+import type { QueryAnswer } from "../../api/answers.ts";
+import { expectFunction, expectText } from "../../api/arguments.ts";
+import type { MemberEvent, UserEvent } from "../../serf/events/events.ts";
+import type { QueryOptions } from "../query-results.ts";
+import { readData, writeJson } from "./data.ts";
+import type { InvalidDataError, Part } from "./invalid-data.ts";
+import { expectSchemas, type Schemas, type StandardSchema } from "./standard-schema.ts";
+import { createWarnings, type InvalidOptions } from "./warnings.ts";
+
+/** A node, an agent of `createAgent`, or a client of `connectSerf`, which lacks `answer`. */
+interface NodeOrClient {
+  ask(name: string, payload: string, options?: QueryOptions): AsyncIterable<QueryAnswer>;
+  answer?(name: string, answerer: (query: { readonly payload: Uint8Array }) => Promise<string | undefined>): () => void;
+  on(kind: "query", listener: (event: Query | MemberEvent | UserEvent) => void): () => void;
+}
+
+interface Query {
+  readonly kind: "query";
+  readonly name: string;
+  readonly payload: Uint8Array;
+  respond(payload: string): { readonly error: unknown } | Promise<{ readonly error: unknown }>;
+}
+
+/** A member's reply to a typed query. Acknowledgements come only with the option `requestAck`. */
+export type TypedAnswer<Data> =
+  | { readonly kind: "response"; readonly from: string; readonly data: Data }
+  | { readonly kind: "invalid"; readonly from: string; readonly error: InvalidDataError }
+  | { readonly kind: "ack"; readonly from: string };
+
+/** A query with types. The received types differ from the sent ones if a schema transforms the data. */
+export interface QueryDefinition<
+  Request = void,
+  Response = void,
+  ReceivedRequest = Request,
+  ReceivedResponse = Response,
+> {
+  readonly name: string;
+  /**
+   * Sends the data as JSON through a node or a client, and returns the replies for a `for await` loop. Throws as their
+   * `ask` does, or INVALID_PAYLOAD if the data cannot be converted to JSON.
+   */
+  ask(node: NodeOrClient, data: Request, options?: QueryOptions): AsyncIterable<TypedAnswer<ReceivedResponse>>;
+  /**
+   * Answers each valid query with the result of `handler`. If the handler fails or returns undefined, no answer is
+   * sent. Returns a function that removes the handler.
+   */
+  answer(
+    node: NodeOrClient,
+    handler: (data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>,
+    options?: InvalidOptions,
+  ): () => void;
+}
+
+/**
+ * Declares a query for the members that ask and answer: `defineQuery("stock", { request, response })`. With only types,
+ * as in `defineQuery<string, number>("stock")`, receivers accept any JSON. Throws INVALID_OPTION.
+ */
+export function defineQuery<Request = void, Response = void, ReceivedRequest = Request, ReceivedResponse = Response>(
+  name: string,
+  schemas: Schemas<Request, Response, ReceivedRequest, ReceivedResponse> = {},
+): QueryDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
+  expectText("the name of a query", name);
+  expectSchemas(schemas);
+  const subject = `the query "${name}"`;
+  const payloadPart: Part = { code: "INVALID_PAYLOAD", subject };
+  const answerPart: Part = { code: "INVALID_ANSWER", subject };
+  const warnings = createWarnings(subject);
+  return {
+    name,
+    ask: (node, data, options) =>
+      readReplies(answerPart, schemas.response, node.ask(name, writeJson(payloadPart, data), options)),
+    answer(node, handler, { onInvalid = warnings.invalid } = {}) {
+      expectFunction("handler", handler);
+      expectFunction("onInvalid", onInvalid);
+      const answerer = async ({ payload }: Pick<Query, "payload">): Promise<string | undefined> => {
+        const checked = await readData(payloadPart, schemas.request, payload);
+        if (!checked.error) return writeJson(answerPart, await handler(checked.data)) || undefined;
+        await onInvalid(checked.error);
+        return undefined;
+      };
+      if (node.answer !== undefined) return node.answer(name, answerer);
+      const respond = async (query: Query): Promise<void> => {
+        const answer = await answerer(query);
+        const error = answer && (await query.respond(answer)).error;
+        if (error) throw error;
+      };
+      return node.on("query", (event) => {
+        if (event.kind === "query" && event.name === name) respond(event).catch(warnings.failed);
+      });
+    },
+  };
+}
+
+async function* readReplies<Data>(
+  part: Part,
+  schema: StandardSchema<unknown, Data> | undefined,
+  replies: AsyncIterable<QueryAnswer>,
+): AsyncIterable<TypedAnswer<Data>> {
+  for await (const reply of replies) {
+    if (reply.kind === "ack") {
+      yield reply;
+      continue;
+    }
+    const { from, payload } = reply;
+    const checked = await readData(part, schema, payload);
+    yield checked.error
+      ? { kind: "invalid", from, error: checked.error }
+      : { kind: "response", from, data: checked.data };
+  }
+}

@@ -42,3 +42,23 @@ test("a member that reads invalidation events too slowly empties its cache", asy
   await Promise.all(Array.from({ length: 10 }, (_, index) => invalidate(node, `other-${index}`)));
   await cluster.until(() => cache.size === 0);
 });
+
+test("a starting member empties its cache when it joins, but not when others join later", async () => {
+  await using cluster = await createTestCluster({ nodes: 1 });
+  const node = await cluster.createSerf({ join: cluster.addresses });
+  cluster.partition([node]);
+  const cache = new Map<string, unknown>();
+  void followInvalidations(node, cache);
+  await cluster.advance(1_000);
+  cache.set("x", "old");
+  await invalidate(cluster.nodes[0], "x");
+  await cluster.advance(60_000);
+  cluster.heal();
+  await node.joined;
+  await cluster.advance(5_000);
+  assert.equal(cache.size, 0);
+  cache.set("x", "new");
+  await cluster.createSerf({ join: cluster.addresses });
+  await cluster.advance(5_000);
+  assert.deepEqual([node.members().length, cache.size], [3, 1]);
+});

@@ -22,6 +22,7 @@ export async function followInvalidations(
   options: { readonly signal?: AbortSignal; readonly waitingMax?: number } = {},
 ): Promise<void> {
   const failed = new Set<string>();
+  let hasJoined = node.joinStatus.state === "joined";
   for await (const event of node.events(options)) {
     switch (event.kind) {
       case "user":
@@ -33,8 +34,9 @@ export async function followInvalidations(
       case "member-failed":
         for (const { name } of event.members) failed.add(name);
         break;
-      case "member-join": // The network was cut between that member and this one, on either side.
-        if (event.members.some(({ name }) => failed.delete(name))) cache.clear();
+      case "member-join": // This node was not in the cluster yet, or the network was cut between that member and this one.
+        if (event.members.some(({ name }) => failed.delete(name)) || !hasJoined) cache.clear();
+        hasJoined = node.joinStatus.state === "joined";
         break;
     }
   }

@@ -32,3 +32,34 @@ test("each half of a partition has its own leader until the partition heals", as
   cluster.heal();
   await cluster.until(() => leaderOf(b, "worker") === "a");
 });
+
+test("a starting node does not lead while it looks for its cluster, or if it ends before the join", async () => {
+  await using cluster = await createTestCluster({ nodes: [{ nodeName: "a", tags }] });
+  const join = cluster.addresses;
+  const changes: string[] = [];
+  const start = async (nodeName: string) => {
+    const node = await cluster.createSerf({ nodeName, tags, join });
+    cluster.partition([node]);
+    watchLeadership(node, "worker", (isLeader) => changes.push(`${nodeName} ${isLeader}`));
+    return node;
+  };
+  const [b, c] = [await start("b"), await start("c")];
+  await cluster.advance(60_000);
+  assert.deepEqual(changes, []);
+  await c.leave();
+  cluster.heal();
+  await b.joined;
+  await cluster.advance(1_000);
+  assert.deepEqual(changes, ["c false", "b false"]);
+});
+
+test("a leader that shuts down stops leading", async () => {
+  await using cluster = await createTestCluster({ nodes: [{ tags }] });
+  const [node] = cluster.nodes;
+  const changes: boolean[] = [];
+  watchLeadership(node, "worker", (isLeader) => changes.push(isLeader));
+  await cluster.advance(1_000);
+  await node.shutdown();
+  await cluster.advance(1_000);
+  assert.deepEqual(changes, [true, false]);
+});

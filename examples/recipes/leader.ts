@@ -8,13 +8,16 @@
 
 import type { SerfNode } from "serf-ts";
 
-/** The leader among the living members with this `role`, as `node` sees them. */
+/** The leader among the living members with this `role`, as `node` sees them. Await `node.joined` first: a starting node sees only itself. */
 export function leaderOf(node: SerfNode, role: string): string | undefined {
   const candidates = node.members().filter(({ status, tags }) => status === "alive" && tags["role"] === role);
   return candidates.map(({ name }) => name).sort()[0];
 }
 
-/** Calls `changed` now, and whenever this node becomes the leader or stops being it, until the signal fires. */
+/**
+ * Calls `changed` once the node has joined, and whenever it becomes the leader or stops being it, until the signal fires.
+ * Create the node with the option `join`. Without that option, it is a cluster of its own, and leads immediately.
+ */
 export function watchLeadership(
   node: SerfNode,
   role: string,
@@ -23,11 +26,15 @@ export function watchLeadership(
 ): void {
   let wasLeader: boolean | undefined;
   const look = (): void => {
-    const isLeader = leaderOf(node, role) === node.localMember.name;
+    if (options.signal?.aborted) return;
+    const isLeader = node.state === "alive" && leaderOf(node, role) === node.localMember.name;
     if (isLeader !== wasLeader) changed(isLeader);
     wasLeader = isLeader;
   };
-  for (const kind of ["member-join", "member-leave", "member-failed", "member-update"] as const)
-    node.on(kind, look, options);
-  look();
+  void node.joined.then(() => {
+    for (const kind of ["member-join", "member-leave", "member-failed", "member-update"] as const)
+      node.on(kind, look, options);
+    node.on("ended", look, options);
+    look();
+  });
 }

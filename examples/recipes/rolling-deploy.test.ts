@@ -47,3 +47,10 @@ test("a rolling deploy fails if a member crashes during its update", async () =>
   });
   await assert.rejects(deployToAll(admin!, "web", "v2"), /^Error: web-1 did not become healthy/);
 });
+
+test("a node that has just started deploys to all members", async () => {
+  await using cluster = await createTestCluster({ nodes: [{ nodeName: "web-1", ...web }] });
+  acceptDeploys(cluster.nodes[0], async () => undefined);
+  const admin = await cluster.createSerf({ join: cluster.addresses });
+  assert.deepEqual(await deployToAll(admin, "web", "v2"), ["web-1"]);
+});

@@ -35,6 +35,8 @@ export async function deployToAll(
   version: string,
   timeoutMs = 300_000,
 ): Promise<string[]> {
+  // A starting node knows no members, and would report success without a deploy.
+  await node.joined;
   const members = node.members().filter(({ status, tags }) => status === "alive" && tags["role"] === role);
   const names = members.map(({ name }) => name).sort();
   for (const name of names) {

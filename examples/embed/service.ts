@@ -7,7 +7,11 @@
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { createSerf, ownersOf } from "serf-ts";
+import { createSerf, defineCall, defineEvent, defineQuery, ownersOf } from "serf-ts";
+
+const access = defineCall<{ key: string; value?: string | undefined }, string | undefined>("access");
+const count = defineQuery<void, number>("count");
+const flush = defineEvent("flush");
 
 const { NAME = "a", PORT = "8081", BIND = "127.0.0.1:7946", JOIN, KEY, SNAPSHOT } = process.env;
 const node = await createSerf({
@@ -20,13 +24,12 @@ const node = await createSerf({
 });
 
 const cache = new Map<string, string>();
-node.serve("cache", ({ payload }) => {
-  const { key, value } = JSON.parse(payload.toString());
+access.serve(node, ({ key, value }) => {
   if (value !== undefined) cache.set(key, value);
-  return JSON.stringify(cache.get(key) ?? null);
+  return cache.get(key);
 });
-node.answer("count", () => String(cache.size));
-node.on("user", ({ name }) => name === "flush" && cache.clear());
+count.answer(node, () => cache.size);
+flush.on(node, () => cache.clear());
 for (const kind of ["member-join", "member-leave", "member-failed"] as const)
   node.on(kind, ({ members }) => console.log(`${NAME}: ${kind} ${members.map(({ name }) => name).join(" ")}`));
 
@@ -58,7 +61,7 @@ async function handle(request: IncomingMessage): Promise<[number, string]> {
     case "GET /count":
       return [200, JSON.stringify(await countEverywhere())];
     case "POST /flush":
-      await node.userEvent("flush");
+      await flush.send(node);
       return [202, "flushing"];
     default:
       return [404, "GET /members, GET /count, POST /flush, GET or PUT /cache/KEY"];
@@ -71,15 +74,14 @@ async function callOwner(key: string, value?: string): Promise<[number, string]>
   const [owner] = ownersOf(key, caches);
   if (owner === undefined) return [503, "no copy is alive"];
   const signal = AbortSignal.timeout(10_000);
-  const answer = await node.call(owner.name, "cache", JSON.stringify({ key, value }), { signal });
-  const stored = JSON.parse(answer.toString());
-  return stored === null ? [404, `no ${key}`] : [200, `${stored} (from ${owner.name})`];
+  const stored = await access.callMember(node, owner.name, { key, value }, { signal });
+  return stored === undefined ? [404, `no ${key}`] : [200, `${stored} (from ${owner.name})`];
 }
 
 /** Asks every live copy how many entries it has. */
 async function countEverywhere(): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};
-  for await (const answer of node.ask("count", "", { filterTags: { role: "^cache$" } }))
-    if (answer.kind === "response") counts[answer.from] = Number(answer.payload.toString());
+  for await (const answer of count.ask(node, undefined, { filterTags: { role: "^cache$" } }))
+    if (answer.kind === "response") counts[answer.from] = answer.data;
   return counts;
 }

@@ -1,7 +1,7 @@
 /** Feature flags that every copy of a service has in memory. A tag shows their hash, and a call exchanges them. */
 
 import { createHash } from "node:crypto";
-import type { SerfMember, SerfNode } from "serf-ts";
+import { defineCall, type SerfMember, type SerfNode } from "serf-ts";
 
 interface Flag {
   readonly name: string;
@@ -10,6 +10,8 @@ interface Flag {
   readonly version: number;
 }
 
+const exchangeFlags = defineCall<Flag[], Flag[]>("exchange-flags");
+
 export class Flags {
   private readonly node: SerfNode;
   private readonly flags = new Map<string, Flag>();
@@ -17,9 +19,9 @@ export class Flags {
   /** The node must start with the tag `flags`, so that other copies find it. */
   constructor(node: SerfNode) {
     this.node = node;
-    node.serve("flags", ({ payload }) => {
-      this.merge(JSON.parse(payload.toString()));
-      return this.encode();
+    exchangeFlags.serve(node, (flags) => {
+      this.merge(flags);
+      return this.sorted();
     });
     const timer = setInterval(() => this.repair(), 1_000);
     void node.ended.then(() => clearInterval(timer));
@@ -44,7 +46,7 @@ export class Flags {
 
   /** Publishes this copy's hash, and exchanges flags with one copy that has another. */
   private repair(): void {
-    const flags = createHash("sha256").update(this.encode()).digest("hex").slice(0, 16);
+    const flags = createHash("sha256").update(JSON.stringify(this.sorted())).digest("hex").slice(0, 16);
     if (this.node.tags["flags"] !== flags) this.node.updateTags({ flags }).catch(console.error);
     const differing = this.others().filter(({ tags }) => tags["flags"] !== flags);
     void this.exchange(differing.splice(Math.floor(Math.random() * differing.length), 1));
@@ -53,8 +55,8 @@ export class Flags {
   /** Resolves with the names of the members that answered. */
   private async exchange(members: readonly SerfMember[]): Promise<string[]> {
     const calls = members.map(async ({ name }) => {
-      const answer = await this.node.call(name, "flags", this.encode(), { signal: AbortSignal.timeout(10_000) });
-      this.merge(JSON.parse(answer.toString()));
+      const signal = AbortSignal.timeout(10_000);
+      this.merge(await exchangeFlags.callMember(this.node, name, this.sorted(), { signal }));
       return name;
     });
     return (await Promise.allSettled(calls)).flatMap((call) => (call.status === "fulfilled" ? [call.value] : []));
@@ -67,8 +69,8 @@ export class Flags {
     }
   }
 
-  private encode(): string {
-    return JSON.stringify([...this.flags.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  private sorted(): Flag[] {
+    return [...this.flags.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   private others(): SerfMember[] {

@@ -22,3 +22,17 @@ test("rooms keep their users when a worker is added, and when one stops", async 
   await a.leave();
   await expectRooms(["b"]);
 });
+
+test("a worker that has not joined does not report a room as empty", async () => {
+  await using cluster = await createTestCluster({ nodes: 1 });
+  await serveRooms(cluster.nodes[0]);
+  await enter(cluster.nodes[0], "lobby", "Ada");
+  const late = await cluster.createSerf({ join: cluster.addresses });
+  cluster.partition([late]);
+  const serving = serveRooms(late);
+  await assert.rejects(usersIn(late, "lobby"), { code: "NO_INSTANCE" });
+  cluster.heal();
+  await serving;
+  await cluster.advance(5_000);
+  assert.deepEqual(await usersIn(late, "lobby"), ["Ada"]);
+});

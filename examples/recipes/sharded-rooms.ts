@@ -6,21 +6,25 @@
  * worker that crashes are lost: keep what must last in a database.
  */
 
-import type { SerfNode } from "serf-ts";
+import { defineCall, type SerfNode } from "serf-ts";
 
+const addUsers = defineCall<{ room: string; users: string[] }>("rooms.add-users");
+const listUsers = defineCall<string, string[]>("rooms.list-users");
 const handOverEveryMs = 1_000;
 
 /** Any node can call these two. The `key` takes the call to the room's owner. */
 export async function enter(node: SerfNode, room: string, user: string): Promise<void> {
-  await node.service("rooms").call("rooms.add", JSON.stringify([room, [user]]), { key: room });
+  await addUsers.call(node.service("rooms"), { room, users: [user] }, { key: room });
 }
 
 export async function usersIn(node: SerfNode, room: string): Promise<string[]> {
-  return JSON.parse(String(await node.service("rooms").call("rooms.list", room, { key: room })));
+  return listUsers.call(node.service("rooms"), room, { key: room });
 }
 
-/** Makes the node a worker. Await the returned function before the node leaves. */
+/** Makes the node a worker once it has joined. Await the returned function before the node leaves. */
 export async function serveRooms(node: SerfNode): Promise<() => Promise<void>> {
+  // Until it has joined, this worker would own all rooms, and report them as empty.
+  await node.joined;
   const service = node.service("rooms");
   const rooms = new Map<string, ReadonlySet<string>>();
   const add = (room: string, users: readonly string[]) =>
@@ -32,12 +36,12 @@ export async function serveRooms(node: SerfNode): Promise<() => Promise<void>> {
     if (owner === undefined || owner === node.localMember.name) return;
     const users = [...rooms.get(room)!];
     rooms.delete(room);
-    await node.call(owner, "rooms.add", JSON.stringify([room, users])).catch(() => add(room, users));
+    await addUsers.callMember(node, owner, { room, users }).catch(() => add(room, users));
   };
   const handOverAll = () => Promise.all([...rooms.keys()].map(handOver));
 
-  node.serve("rooms.add", ({ payload }) => void add(...(JSON.parse(String(payload)) as [string, string[]])));
-  node.serve("rooms.list", ({ payload }) => JSON.stringify([...(rooms.get(String(payload)) ?? [])].sort()));
+  addUsers.serve(node, ({ room, users }) => void add(room, users));
+  listUsers.serve(node, (room) => [...(rooms.get(room) ?? [])].sort());
   const stopFollowing = service.onChange(handOverAll);
   // For the calls of nodes that learn of a change later, and for handovers that have failed.
   const timer = setInterval(handOverAll, handOverEveryMs).unref();

@@ -1,7 +1,7 @@
 /** What the documentation shows compiles, and prints what it says. */
 
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -29,6 +29,8 @@ describe("example programs in the documentation", () => {
     const settings = { extends: join(root, "tsconfig.json"), compilerOptions, include: ["."] };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(settings));
     writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
+    mkdirSync(join(folder, "node_modules"));
+    symlinkSync(join(root, "node_modules/zod"), join(folder, "node_modules/zod"));
     for (const program of programs) writeFileSync(fileOf(program), program.code);
   });
 

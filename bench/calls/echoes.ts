@@ -5,6 +5,7 @@ import { Agent, request } from "node:https";
 import { createSecureContext } from "node:tls";
 import { Client, credentials } from "@grpc/grpc-js";
 import { compare, grpcEcho, startNode, startServer, stopServers } from "./setup.ts";
+import { benchTyped } from "./typed.ts";
 
 /** Sends bytes to another process and back. Resolves with the number of suspicions. */
 export async function benchEchoes(): Promise<number> {
@@ -51,6 +52,7 @@ export async function benchEchoes(): Promise<number> {
       await compare(`calls by service of ${payload.length} bytes`, width, width, side(callService), byMember, 31);
     }
   }
+  await benchTyped(service);
   grpc.close();
   const count = suspicions() + (await stopServers([server]));
   await node.shutdown();

@@ -10,6 +10,7 @@ import { Redis } from "ioredis";
 import { Server } from "socket.io";
 import { createAdapter } from "../../examples/socket-io/adapter.ts";
 import { grpcEcho, startNode } from "./setup.ts";
+import { serveTyped } from "./typed.ts";
 
 const [role, argument = ""] = process.argv.slice(2);
 const { node, address, suspicions } = await startNode(role === "serf" ? argument : "");
@@ -22,6 +23,7 @@ process.send!({ address, grpcPort, port: (server.address() as AddressInfo).port 
 
 function serveEchoes() {
   node.serve("echo", ({ payload }) => payload);
+  serveTyped(node);
   return createHttpsServer({ key: argument, cert: argument, keepAliveTimeout: 60_000 }, (request, response) => {
     const chunks: Buffer[] = [];
     request.on("data", (chunk) => chunks.push(chunk)).on("end", () => response.end(Buffer.concat(chunks)));

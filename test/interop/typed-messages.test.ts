@@ -69,6 +69,10 @@ for (const kind of ["ours", "debian"] as const) {
       expect((await agent.command(["query", "-node=node", "stock", '"abcd"'])).stdout).toContain("from 'node': 4");
       stock.ask(node, "bad");
       await expect.poll(() => warnings).toEqual([expect.stringContaining('"stock" failed: Error: no database')]);
+      const large = defineQuery<void, string>("large");
+      large.answer(client, () => "x".repeat(2_000));
+      large.ask(client, undefined, { timeoutMs: 30_000 });
+      await expect.poll(() => warnings[1]).toMatch(/"large" failed: .*exceeds/);
     });
   });
 }

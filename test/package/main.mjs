@@ -31,7 +31,7 @@ const expectedFiles =
 
 /** A sample program that uses each entry point as its documentation shows. */
 const sampleProgram = `
-import { createLogger, createNodeHost, createSerf } from "serf-ts";
+import { createLogger, createNodeHost, createSerf, defineCall, defineEvent, defineQuery } from "serf-ts";
 import { createAgent } from "serf-ts/agent";
 import { connectSerf } from "serf-ts/client";
 import { Memberlist } from "serf-ts/memberlist";
@@ -52,6 +52,12 @@ const agent = await createAgent({ rpcAddress: "127.0.0.1:0" });
 agent.onEvent((event) => console.log(event.kind));
 const client = await connectSerf({ address: agent.rpcAddress });
 for await (const event of await client.stream("user")) if (event.kind === "user") console.log(event.payload.length);
+
+for (const one of [node, agent, client]) {
+  defineEvent<string>("said").on(one, (text) => console.log(text.length));
+  defineQuery<string, number>("length").answer(one, (text) => text.length);
+}
+console.log((await defineCall<number, string>("name").call(node.service("users"), 7, { key: "7" })).length);
 
 const plugin = definePlugin({
   name: "counter",

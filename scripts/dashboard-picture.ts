@@ -1,6 +1,6 @@
 /**
  * Writes the picture in README.md, a screenshot of `serf demo`: `node --import tsx scripts/dashboard-picture.ts`.
- * Needs Debian's package `chromium`, and `script` for a terminal.
+ * It takes ten minutes, and needs Debian's package `chromium`, and `script` for a terminal.
  */
 
 import { spawn } from "node:child_process";
@@ -32,8 +32,12 @@ function press(key: string, answer: RegExp): Promise<string> {
 
 const url = await printed(/(?<=dashboard +)http:\S+(?=\s)/);
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-const tab = await browser.newPage({ viewport: { width: 1280, height: 720 }, colorScheme: "light" });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 500 }, colorScheme: "light" });
 await tab.goto(url);
+await sleep(60_000);
+await press("d", /3 ok/);
+// The strip of a service shows ten minutes.
+await sleep(8 * 60_000);
 await press("k", /noticed after/);
 await sleep(5_000);
 await press("r", /serf agent/);

@@ -31,7 +31,7 @@ test.each<[Partial<ListedRun>, string]>([
   ],
   [
     { state: "unknown", problem: "The run had 3 targets. Only 1 reported it." },
-    "unknown  shop 2: 1 ok. No result from 2 of 3 targets.",
+    "unknown  shop 2: 1 ok. No result from 2 of 3 targets",
   ],
 ])("serf run -list words the run %j for a reader, and keeps its JSON", (change, end) => {
   expect(print(change, "text", {}).replace(/ {2,}/g, "  ").slice(-end.length)).toBe(end);

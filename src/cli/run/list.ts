@@ -1,9 +1,10 @@
 /** The output of `serf run -list`. */
 
+import { installedBut, rewordProblem } from "../../base/cluster/run-problem.ts";
 import { noProblem } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { installedBut, runReportJson } from "../../client/runs/report.ts";
+import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Terminal } from "../command.ts";
@@ -41,15 +42,9 @@ function fieldsOf(run: ListedRun, { screen }: Terminal): string[] {
   return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : summary + asSequel(problem)];
 }
 
-/** Words a problem so that it can follow the counts. Its own text stays, because members store it and JSON has it. */
+/** Words a problem so that it can follow the counts. */
 function asSequel(problem: string): string {
-  return `. ${problem}`
-    .replace(`. ${installedBut}`, ", but ")
-    .replace(/no member sees (\S+) work/g, "$1 fails from every member")
-    .replace(
-      /The run had (\d+) targets\. Only (\d+) reported it\./,
-      (_, all, known) => `No result from ${all - known} of ${all} targets.`,
-    );
+  return `${problem.startsWith(installedBut) ? "," : "."} ${rewordProblem(problem, "but ")}`;
 }
 
 function runJson(run: ListedRun) {

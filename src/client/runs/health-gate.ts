@@ -1,6 +1,7 @@
 /** Chooses each batch of a run by the health of the cluster, and notices deployed members that go down again. */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
+import { installedBut } from "../../base/cluster/run-problem.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
@@ -20,7 +21,6 @@ import {
   obstacleOf,
   pauseAfterLook,
 } from "./pool-rules.ts";
-import { installedBut } from "./report.ts";
 import type { SiteProof } from "./site-proof.ts";
 import {
   countedIn,

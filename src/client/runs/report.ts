@@ -3,9 +3,6 @@ import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 
-/** Begins the problem of a deploy whose service fails at the end. Members store it in their records. */
-export const installedBut = "the members have the version, but ";
-
 /** Returns the state of a finished run. Targets skipped after an unknown result do not make the state "failed". */
 export function stateOf(ok: boolean, results: readonly RunResult[], isComplete = true): RunState {
   if (ok) return "ok";

@@ -1,12 +1,12 @@
 /** Decides whether the URLs of the deployed instances work for visitors. Each target requests its own URLs. */
 
+import { installedBut } from "../../base/cluster/run-problem.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
 import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
 import { judgeFormerUrls, type UrlVisit } from "../../rpc/url-visits.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
 import { forEachTarget } from "./for-each-target.ts";
-import { installedBut } from "./report.ts";
 import type { CheckedUrl } from "./types.ts";
 
 export interface SiteProofDeps {

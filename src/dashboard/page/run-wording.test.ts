@@ -6,7 +6,7 @@ test.each([
   ["claimed:root@lb-1", "root on lb-1 (unsigned)"],
   ["cancelled by claimed:lb-1", "cancelled by lb-1 (unsigned)"],
   ["ann (signed)", "ann (signed)"],
-  ["1 ok. The run had 2 targets. Only 1 reported it.", "1 ok. No result from 1 member"],
+  ["1 ok. The run had 2 targets. Only 1 reported it.", "1 ok. No result from 1 of 2 targets"],
   [`shop ${"3f2a9c1d".repeat(5)}`, "shop 3f2a9c1"],
   ["shop 20270101120000", "shop 20270101120000"],
 ])("the page shows %j as %j", (text, wanted) => {
@@ -18,7 +18,7 @@ const progress = { targets: 2, done: 0, phases: [] };
 test.each<[Partial<RunEntry>, string]>([
   [
     { summary: "2 ok. the members have the version, but no member sees http://a/ work: HTTP 502 on web-1" },
-    "Version 1.3 is installed, but http://a/ fails: HTTP 502 on web-1.",
+    "Version 1.3 is installed, but http://a/ fails from every member: HTTP 502 on web-1.",
   ],
   [{ summary: "2 refused", reason: "web-1: busy" }, "The deploy of 1.3 was refused: web-1: busy."],
   [{ state: "unknown", reason: "no result from web-2" }, "The deploy of 1.3 is not confirmed: no result from web-2."],

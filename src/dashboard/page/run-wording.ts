@@ -1,21 +1,17 @@
 /** The page's words for runs. The API and the history have texts that programs read, so the page rewords those. */
 
+import { rewordProblem } from "../../base/cluster/run-problem.ts";
 import { count, shortVersion } from "./format.ts";
 import type { RunEntry } from "./run.ts";
 
+const installed = "The version is installed, but ";
+
 /** Rewords a run's title, caller, summary or reason. */
 export function reword(text: string): string {
-  return shortVersion(text)
-    .replace(
-      /\bclaimed:(?:([^\s@]+)@)?([^\s,)]+)/g,
-      (_, user, node) => `${user ? `${user} on ` : ""}${node} (unsigned)`,
-    )
-    .replace(
-      /The run had (\d+) targets\. Only (\d+) reported it\./,
-      (_, all, known) => `No result from ${count(all - known, "member")}`,
-    )
-    .replace(/the members have the version, but no member sees (\S+) work/, "The version is installed, but $1 fails")
-    .replace("the members have the version, but", "The version is installed, but");
+  return rewordProblem(shortVersion(text), installed).replace(
+    /\bclaimed:(?:([^\s@]+)@)?([^\s,)]+)/g,
+    (_, user, node) => `${user ? `${user} on ` : ""}${node} (unsigned)`,
+  );
 }
 
 /** Describes a deploy that has not succeeded, or not yet, or a plain run that has followed a deploy. */
@@ -28,7 +24,7 @@ export function describeDeploy({ deploy, name, progress, reason, state, summary 
     return `Deploying ${version}: ${done} of ${count(targets, "member")} done.${describeWait(progress)}`;
   }
   const why = reword(reason ?? summary).replace(/\.$/, "");
-  const [, flaw] = why.split("The version is installed, but ");
+  const [, flaw] = why.split(installed);
   if (flaw !== undefined) return `Version ${version} is installed, but ${flaw}.`;
   const failure = /^\d+ refused/.test(summary) ? "was refused" : "has failed";
   return `The deploy of ${version} ${state === "failed" ? failure : "is not confirmed"}: ${why}.`;

@@ -71,7 +71,8 @@ describe("secrets in error messages", () => {
 
   test("the error for an invalid -encrypt flag does not reveal the key", () => {
     const parsed = parseFlags(agentOptions, ["-encrypt=hush-no-key"]);
-    expect(parsed).toEqual({ problem: expect.not.stringContaining("hush") });
+    expect(parsed).toHaveProperty("problem");
+    expect(JSON.stringify(parsed)).not.toContain("hush");
   });
 
   test("the error for an invalid SERF_ENCRYPT_KEY does not reveal the key", async () => {

@@ -3,7 +3,7 @@
 import { utf8DecodeStrict } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { InvalidDataError, type Part } from "./invalid-data.ts";
-import type { SchemaResult, StandardSchema } from "./standard-schema.ts";
+import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard-schema.ts";
 
 /** Received data, or the reason why no handler may get it. */
 export type Checked<T> = { readonly data: T; readonly error?: undefined } | { readonly error: InvalidDataError };
@@ -32,7 +32,7 @@ export function readJson(part: Part, bytes: Uint8Array): Checked<unknown> {
 }
 
 /**
- * Returns a promise only if the schema does. Never throws or rejects: a schema that throws, as a transformation may on
+ * Returns a promise only if the schema does, or is Zod's. Never throws or rejects: a schema that throws, as a transformation may on
  * unexpected data, has refused the data.
  */
 export function validate<T>(
@@ -42,7 +42,7 @@ export function validate<T>(
 ): Checked<T> | Promise<Checked<T>> {
   if (schema === undefined) return { data: data as T };
   try {
-    const result = schema["~standard"].validate(data);
+    const result = isZod(schema) ? validateWithZod(schema, data) : schema["~standard"].validate(data);
     // `instanceof` would miss a promise of another realm, which would then count as a result without issues.
     if (!("then" in result)) return toChecked(part, result);
     return Promise.resolve(result)
@@ -61,6 +61,23 @@ export function readData<T>(
 ): Checked<T> | Promise<Checked<T>> {
   const json = readJson(part, bytes);
   return json.error ? json : validate(part, schema, json.data);
+}
+
+interface ZodSchema<T> {
+  safeParseAsync(data: unknown): Promise<{ data: T; error?: { issues: readonly SchemaIssue[] } }>;
+}
+
+function isZod<T>(schema: StandardSchema<unknown, T>): schema is StandardSchema<unknown, T> & ZodSchema<T> {
+  return Object(schema["~standard"]).vendor === "zod" && "safeParseAsync" in schema;
+}
+
+/**
+ * Zod's `validate` first tries a schema synchronously, and abandons any asynchronous check that this has started. If
+ * that check rejects, the process ends. So any member could end it with one message.
+ */
+async function validateWithZod<T>(schema: ZodSchema<T>, data: unknown): Promise<SchemaResult<T>> {
+  const { data: value, error } = await schema.safeParseAsync(data);
+  return error ? { issues: error.issues } : { value };
 }
 
 function toChecked<T>(part: Part, result: SchemaResult<T>): Checked<T> {

@@ -92,7 +92,9 @@ describe("payloads", () => {
     const at = new Date(0);
     const seen: unknown[] = [];
     defineEvent<Date>("e").on(node, (data) => seen.push(data));
-    defineEvent("e", z.coerce.date<Date>()).on(node, (data) => seen.push(data));
+    const asInTheGuide = z.union([z.date(), z.iso.datetime()]).pipe(z.coerce.date());
+    defineEvent("e", asInTheGuide).on(node, (data) => seen.push(data));
+    expect(await receive(asInTheGuide, "null")).toMatchObject({ data: [] });
     defineEvent("e", z.date()).on(node, (data) => seen.push(data), { onInvalid: ({ code }) => seen.push(code) });
     await defineEvent<Date>("e").send(node, at);
     await settle();
@@ -114,6 +116,8 @@ describe("payloads", () => {
         v.transformAsync(async (text) => new URL(text).host),
       ),
     ],
+    // An unhandled rejection would fail the run.
+    ["rejects in Zod", z.string().transform(async (text) => new URL(text).host)],
   ])("a schema that %s has refused the data", async (_how, schema) => {
     expect(await receive(schema, '"?"', '"http://a"')).toMatchObject({
       data: ["a"],

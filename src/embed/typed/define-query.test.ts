@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { recordWarnings } from "../../../test/support/runner/process-warnings.ts";
-import { createLogger, defineQuery, type TypedAnswer } from "../../index.ts";
+import { defineQuery, type TypedAnswer } from "../../index.ts";
 import { createFakeNode, createTestCluster } from "../../testing/index.ts";
 
 const stock = defineQuery("stock", {
@@ -67,14 +67,13 @@ test.each<[string, () => unknown, string]>([
   ["rejects", () => Promise.reject(new Error("no database")), "no database"],
   ["returns a BigInt", () => 1n, "has an invalid answer: cannot be converted to JSON"],
   ["returns too much", () => "x".repeat(2_000), "exceeds"],
-])("a handler that %s sends no answer, and the node logs why", async (_what, handler, reason) => {
-  const lines: string[] = [];
-  const logger = createLogger("WARN", (_level, line) => lines.push(line));
-  await using cluster = await createTestCluster({ nodes: [{ logger }] });
+])("a handler that %s sends no answer, and a warning says why", async (_what, handler, reason) => {
+  const warnings = recordWarnings();
+  await using cluster = await createTestCluster({ nodes: 1 });
   const query = defineQuery<void, unknown>("q");
-  query.answer(cluster.nodes[0], handler);
-  expect(await collect(query.ask(cluster.nodes[0]))).toEqual([]);
-  expect(lines.join()).toContain(reason);
+  query.answer(cluster.nodes[0]!, handler);
+  expect(await collect(query.ask(cluster.nodes[0]!))).toEqual([]);
+  expect(warnings.join()).toContain(reason);
 });
 
 test("ask throws for data that is too large or not JSON, and answer throws for a second handler", async () => {

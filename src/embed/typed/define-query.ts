@@ -10,7 +10,7 @@ import { createWarnings, type InvalidOptions } from "./warnings.ts";
 /** A node, an agent of `createAgent`, or a client of `connectSerf`, which lacks `answer`. */
 interface NodeOrClient {
   ask(name: string, payload: string, options?: QueryOptions): AsyncIterable<QueryAnswer>;
-  answer?(name: string, answerer: (query: { readonly payload: Uint8Array }) => Promise<string | undefined>): () => void;
+  answer?(name: string, answerer: (query: Query) => undefined): () => void;
   on(kind: "query", listener: (event: Query | MemberEvent | UserEvent) => void): () => void;
 }
 
@@ -41,8 +41,8 @@ export interface QueryDefinition<
    */
   ask(node: NodeOrClient, data: Request, options?: QueryOptions): AsyncIterable<TypedAnswer<ReceivedResponse>>;
   /**
-   * Answers each valid query with the result of `handler`. If the handler fails or returns undefined, no answer is
-   * sent. Returns a function that removes the handler.
+   * Answers each valid query with the result of `handler`. If the handler returns undefined, no answer is sent. If
+   * it fails, a process warning is emitted too. Returns a function that removes the handler.
    */
   answer(
     node: NodeOrClient,
@@ -72,20 +72,18 @@ export function defineQuery<Request = void, Response = void, ReceivedRequest = R
     answer(node, handler, { onInvalid = warnings.invalid } = {}) {
       expectFunction("handler", handler);
       expectFunction("onInvalid", onInvalid);
-      const answerer = async ({ payload }: Pick<Query, "payload">): Promise<string | undefined> => {
-        const checked = await readData(payloadPart, schemas.request, payload);
-        if (!checked.error) return writeJson(answerPart, await handler(checked.data)) || undefined;
-        await onInvalid(checked.error);
-        return undefined;
-      };
-      if (node.answer !== undefined) return node.answer(name, answerer);
       const respond = async (query: Query): Promise<void> => {
-        const answer = await answerer(query);
+        const checked = await readData(payloadPart, schemas.request, query.payload);
+        if (checked.error) return onInvalid(checked.error);
+        const answer = writeJson(answerPart, await handler(checked.data));
         const error = answer && (await query.respond(answer)).error;
         if (error) throw error;
       };
+      // A node would report a failure only to its logger, and most nodes have none.
+      const answerer = (query: Query): undefined => void respond(query).catch(warnings.failed);
+      if (node.answer !== undefined) return node.answer(name, answerer);
       return node.on("query", (event) => {
-        if (event.kind === "query" && event.name === name) respond(event).catch(warnings.failed);
+        if (event.kind === "query" && event.name === name) answerer(event);
       });
     },
   };

@@ -32,7 +32,7 @@ function press(key: string, answer: RegExp): Promise<string> {
 
 const url = await printed(/(?<=dashboard +)http:\S+(?=\s)/);
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-const tab = await browser.newPage({ viewport: { width: 1280, height: 500 }, colorScheme: "light" });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 480 }, colorScheme: "light" });
 await tab.goto(url);
 await sleep(60_000);
 await press("d", /3 ok/);

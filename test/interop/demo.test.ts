@@ -104,6 +104,19 @@ describe.skipIf(!canOpenShellSession())("serf demo", () => {
     expect(shell.remains()).toEqual([]);
   });
 
+  test("the demo names an agent that the user has started with its files", async () => {
+    const shell = await openShell();
+    await shell.run("serf demo >out 2>&1 & demo=$!");
+    await shell.printed(/kill -9 \d+/);
+    await shell.run(/kill -9 \d+/.exec(shell.output())![0]);
+    await shell.printed(/web-1 failed/);
+    await shell.run(`serf agent -config-file=${shellQuote(shell.demoFolder())}/web-1/agent.json >agent.log 2>&1 &`);
+    await shell.printed(/web-1 failed.*web-1 alive/s);
+    await shell.run("kill $demo; wait $demo");
+    expect(shell.output()).toContain("You have started web-1 yourself");
+    expect(shell.output()).not.toContain("has removed its files");
+  });
+
   // Only root can give the shell's namespace a /proc of its own.
   test.skipIf(process.getuid?.() !== 0)("a demo that is killed during a deploy leaves nothing", async () => {
     const shell = await openShell();

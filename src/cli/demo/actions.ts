@@ -68,7 +68,9 @@ export class DemoActions {
   private run(command: string, ...args: string[]): Promise<number | undefined> {
     const words = [command, ...this.connectionFlags, ...args];
     this.log.command(this.quote(words));
-    return this.cluster.processes.start(words, (line) => this.log.output(line)).ended;
+    // The output can suggest further commands, and the `serf` in the user's PATH may be another program.
+    const respell = (line: string) => line.replace(/(?<=^ +)serf(?= )/, () => shellQuote(this.programName));
+    return this.cluster.processes.start(words, (line) => this.log.output(respell(line))).ended;
   }
 
   private quote(words: readonly string[]): string {

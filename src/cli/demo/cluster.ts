@@ -59,6 +59,12 @@ export class DemoCluster {
     await this.until("an answer of each member", () => this.visitor.last.size === webMembers.length);
   }
 
+  /** Returns the members that have returned without the demo, because the user has typed their command. */
+  startedByUser(): readonly string[] {
+    const isForeign = ({ endedAtMs, process, status }: WebMember) => status === "alive" && !process && !endedAtMs;
+    return this.members.filter(isForeign).map(({ name }) => name);
+  }
+
   agentWords(name: string): readonly string[] {
     return ["agent", `-config-file=${configPath(this.processes.folder, name)}`];
   }

@@ -22,21 +22,25 @@ export async function runDemo(isOnce: boolean, terminal: Terminal): Promise<numb
   terminal.onTerminate?.(quit);
   const ended = new Promise<never>((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
   let processes: DemoProcesses | undefined;
+  let cluster: DemoCluster | undefined;
   const play = async () => {
     if (process.platform === "win32") throw new Error("It needs a POSIX shell. Run it in WSL");
     processes = new DemoProcesses(terminal.environment);
-    const cluster = await startCluster(processes, terminal, ending);
+    cluster = await startCluster(processes, terminal, ending);
     if (isOnce) await playSteps(cluster, terminal);
     else if (terminal.screen && process.stdin.isTTY) await followKeys(cluster, terminal, terminal.screen, quit);
     else await followWithoutKeys(cluster, terminal);
   };
   const outcome = await Promise.race([ended, play()]).catch((error: unknown) => error);
   ending.abort();
+  const strangers = cluster?.startedByUser() ?? [];
   const stopped = await processes?.stop().catch((error: unknown) => error);
+  for (const name of strangers)
+    terminal.printError(`You have started ${name} yourself. End its agent, and then remove ${processes?.folder}.`);
   const failures = [outcome, stopped].filter((one) => one instanceof Error);
   for (const failure of failures) terminal.printError(`Error in the demo: ${messageOf(failure)}`);
   if (failures.length > 0) return 1;
-  terminal.print("\nThe demo has stopped, and has removed its files. Next steps:");
+  terminal.print(`\nThe demo has stopped${strangers.length > 0 ? "" : ", and has removed its files"}. Next steps:`);
   terminal.print(`  The same with HAProxy:  ${findPage("examples/web-load-balancer/README.md")}`);
   terminal.print(`  Your first server:      ${findPage("docs/guides/FIRST-SERVER.md")}`);
   return 0;

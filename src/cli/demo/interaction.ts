@@ -36,6 +36,7 @@ export async function followKeys(cluster: DemoCluster, terminal: Terminal, scree
     running.add(kind);
     await act().catch((error: unknown) => print(messageOf(error)));
     running.delete(kind);
+    if (kind === "kill" && running.has("deploy")) print("The deploy may now wait a minute for that member. Press r.");
   });
   signal.addEventListener("abort", stopReading);
   print(`In a second terminal, try: ${actions.spell("members")}`);

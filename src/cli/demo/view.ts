@@ -29,13 +29,14 @@ export function drawCluster(cluster: DemoCluster, paint: Paint): readonly string
   const { members, visitor } = cluster;
   const [shop, dashboard] = describeSites(cluster);
   const recent = visitor.recent();
+  const isLast = members.filter(({ status }) => status === "alive").length === 1;
   const rows = members.map((member) => {
     const { name, status } = member;
     const last = visitor.last.get(name);
     const share = recent.filter((answer) => answer.member === name).length / Math.max(1, recent.length);
     const bar = "▇".repeat(Math.ceil(share * barWidth)).padEnd(barWidth);
     const state = paint(status === "alive" ? "green" : "red", status.padEnd(7));
-    return `  ${name}   ${state}  ${(last?.version ?? "").padEnd(7)}  ${bar}  ${remarkOn(member, last, paint)}`;
+    return `  ${name}   ${state}  ${(last?.version ?? "").padEnd(7)}  ${bar}  ${remarkOn(member, last, isLast, paint)}`;
   });
   const keys = ["kill", "revive", "event", "deploy"].map((name) => `${paint("bold", name[0]!)} ${name}`);
   return [
@@ -50,11 +51,12 @@ export function drawCluster(cluster: DemoCluster, paint: Paint): readonly string
   ];
 }
 
-function remarkOn(member: WebMember, last: ShopAnswer | undefined, paint: Paint): string {
+/** The failure of the last web member takes longer to detect, because only the load balancer is left to see it. */
+function remarkOn(member: WebMember, last: ShopAnswer | undefined, isLast: boolean, paint: Paint): string {
   const { endedAtMs, instances, noticedAfterMs, status } = member;
   if (endedAtMs !== undefined && member.process !== undefined) return paint("yellow", "starting");
   if (status !== "alive") return noticedAfterMs === undefined ? "" : `noticed after ${seconds(noticedAfterMs)}`;
-  if (endedAtMs !== undefined) return paint("yellow", "killed, not noticed yet");
+  if (endedAtMs !== undefined) return paint("yellow", isLast ? "killed, no witness left" : "killed, not noticed yet");
   if (instances.length > 1) return paint("yellow", "a new version starts");
   return last?.banner ? `shows "${escapeUnprintable(last.banner)}"` : "";
 }

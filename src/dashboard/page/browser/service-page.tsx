@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { unknownVersion } from "../../../base/cluster/services.ts";
-import { failingStage, type Status } from "../../../services/status/status.ts";
+import { failingStage } from "../../../services/status/status.ts";
 import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { asSentence, clockTime, length, shortVersion } from "../format.ts";
@@ -9,6 +9,7 @@ import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
 import type { RollbackStep, RunEntry } from "../run.ts";
 import { describeDeploy } from "../run-wording.ts";
 import { siteRemarks } from "../services.ts";
+import type { ShownService } from "../shown-service.ts";
 import type { Outage, Past } from "../strip.ts";
 import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
@@ -22,7 +23,7 @@ import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
 import { RunForm } from "./run-form.tsx";
-import { type ShownService, useServices } from "./service-table.tsx";
+import { useServices } from "./service-table.tsx";
 import { NoService } from "./services-page.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 import { Strip, StripScale, usePast } from "./strip-view.tsx";
@@ -31,14 +32,6 @@ interface ServicePageProps {
   readonly name: string;
   readonly connection: Connection;
 }
-
-const stateTexts: Readonly<Record<Status, string>> = {
-  down: "is down",
-  maintenance: "is in maintenance",
-  degraded: "is up, but needs attention",
-  unknown: "has an unknown status",
-  up: "is up",
-};
 
 /** The page of one service: the path of its requests, and below it the instances, the deploys and the outages. */
 export function ServicePage({ connection, name }: ServicePageProps): JSX.Element {
@@ -74,7 +67,7 @@ interface PartProps extends Pick<ServicePageProps, "connection"> {
 
 /** Shows the state of the service, and the buttons to deploy a version or to roll back. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
-  const { explanation, instances, isUnchecked, name, state, status } = service;
+  const { explanation, headline, instances, isUnchecked, name, state } = service;
   const [choice, setChoice] = useState<RollbackStep>();
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
@@ -90,7 +83,7 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
       <div class="service-head">
         <Headline
           state={state}
-          text={`${name} ${isUnchecked ? "is not checked" : stateTexts[status]}`}
+          text={headline}
           more={explanation || (isUnchecked ? "Add a health check to see whether it works." : "")}
         />
         {mayDeploy && running === undefined && (
@@ -162,7 +155,7 @@ function Present({ connection: { doubt, view }, deploys, service }: PartProps): 
   );
   const running = findRunning(deploys);
   const stops = {
-    site: siteStops(instances, Date.now(), stage !== undefined),
+    site: siteStops(instances, Date.now(), service.isInterrupted),
     balancers: pools && balancerStops(name, pools, details?.services ?? []),
     instances: instanceStops(instances, details?.services ?? [], running),
   };

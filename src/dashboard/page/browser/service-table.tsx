@@ -1,13 +1,12 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { failingStage, type ServiceStatus, statuses } from "../../../services/status/status.ts";
-import { capitalize, count, shortVersion } from "../format.ts";
-import type { MemberState } from "../member.ts";
+import { failingStage, statuses } from "../../../services/status/status.ts";
+import { count, shortVersion } from "../format.ts";
 import { siteStops, worstFirst } from "../request-way.ts";
 import type { RunEntry } from "../run.ts";
-import { groupServices, isUnchecked, type Service, statusMarks, versionsOf } from "../services.ts";
+import { groupServices, versionsOf } from "../services.ts";
+import { type ShownService, showService } from "../shown-service.ts";
 import type { Past } from "../strip.ts";
-import { explainStatus } from "../verdict.ts";
 import type { Connection } from "./connection.ts";
 import { ServiceLink, SiteLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
@@ -15,34 +14,24 @@ import { useRows } from "./rows.tsx";
 import { StateMark, StateShape } from "./state-mark.tsx";
 import { Strip, StripScale, usePast } from "./strip-view.tsx";
 
-export interface ShownService extends Service, ServiceStatus {
-  /** No failure is known, but nothing shows that it works. */
-  readonly isUnchecked: boolean;
-  readonly state: MemberState;
-  readonly explanation: string;
-}
-
 const vanished = { instances: [], available: 0, serving: 0, left: [] };
 
 /** Returns the services, those in trouble first, and then by name. */
-export function useServices({ starts, statuses: found, view: { members } }: Connection): readonly ShownService[] {
+export function useServices({
+  agent,
+  starts,
+  statuses: found,
+  view: { members },
+}: Connection): readonly ShownService[] {
   const present = useMemo(() => new Map(groupServices(members).map((one) => [one.name, one])), [members]);
+  const pools = agent?.statusInputs?.pools;
   return useMemo(
     () =>
       found
-        .map((one): ShownService => {
-          const service = { ...(present.get(one.service) ?? vanished), ...one, name: one.service };
-          const lacksProof = one.status === "up" && isUnchecked(service.instances);
-          const state = lacksProof ? "left" : statusMarks[one.status];
-          return {
-            ...service,
-            isUnchecked: lacksProof,
-            state,
-            explanation: explainStatus(one, service.instances, starts),
-          };
-        })
+        .map((one) => ({ ...(present.get(one.service) ?? vanished), ...one, name: one.service }))
+        .map((service) => showService(service, pools ?? [], starts))
         .sort((one, other) => statuses.indexOf(one.status) - statuses.indexOf(other.status)),
-    [present, found, starts],
+    [present, found, pools, starts],
   );
 }
 
@@ -83,8 +72,8 @@ interface ServiceRowProps {
 }
 
 function ServiceRow({ past, running, service }: ServiceRowProps): JSX.Element {
-  const { explanation, instances, isUnchecked, name, state, status } = service;
-  const [site] = siteStops(instances, Date.now(), failingStage(service) !== undefined).sort(worstFirst);
+  const { explanation, instances, isInterrupted, isUnchecked, label, name, state, status } = service;
+  const [site] = siteStops(instances, Date.now(), isInterrupted).sort(worstFirst);
   const versions = versionsOf(instances).join(", ");
   return (
     <li>
@@ -96,7 +85,7 @@ function ServiceRow({ past, running, service }: ServiceRowProps): JSX.Element {
           </span>
         )}
       </span>
-      <StateMark state={state} label={isUnchecked ? "Not checked" : capitalize(status)} />
+      <StateMark state={state} label={label} />
       <span class="version cut">
         {running ? (
           <a class="sent" href={linkTo(["runs", running.id])}>
@@ -116,16 +105,17 @@ function ServiceRow({ past, running, service }: ServiceRowProps): JSX.Element {
       ) : (
         <span class="past" />
       )}
-      {explanation !== "" && <span class={`cause text ${status === "up" ? "muted" : state}`}>{explanation}</span>}
+      {explanation !== "" && (
+        <span class={`cause text ${status === "up" && !isInterrupted ? "muted" : state}`}>{explanation}</span>
+      )}
     </li>
   );
 }
 
 /** An instance that should get requests is not called ready if nothing checks it, or if clients may not reach it. */
 function describeReadiness(service: ShownService): string {
-  const { instances, isUnchecked, serving, status } = service;
-  const stage = failingStage(service);
-  const isInDoubt = isUnchecked || status === "unknown" || stage === "site" || stage === "balancers";
+  const { instances, isInterrupted, isUnchecked, serving, status } = service;
+  const isInDoubt = isUnchecked || status === "unknown" || (isInterrupted && failingStage(service) !== "instances");
   if (isInDoubt) return count(instances.length, "instance");
   return `${serving.toLocaleString("en")} of ${instances.length.toLocaleString("en")} ready`;
 }

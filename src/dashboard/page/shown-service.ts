@@ -1,0 +1,63 @@
+/** How the page presents the status of a service. No I/O. */
+
+import type { PoolHealth } from "../../services/status/pool-survey.ts";
+import { failingStage, isServing, type ServiceStatus, type Status } from "../../services/status/status.ts";
+import { capitalize } from "./format.ts";
+import type { MemberState } from "./member.ts";
+import { isUnchecked, type Service, statusMarks } from "./services.ts";
+import { type ClusterFacts, explainStatus } from "./verdict.ts";
+
+export interface ShownService extends Service, ServiceStatus {
+  /** No failure is known, but nothing shows that it works. */
+  readonly isUnchecked: boolean;
+  /** Requests fail on their way, so a URL that has worked may not work any more. */
+  readonly isInterrupted: boolean;
+  readonly state: MemberState;
+  /** The state in a word or two, for a table. */
+  readonly label: string;
+  readonly headline: string;
+  readonly explanation: string;
+}
+
+const stateTexts: Readonly<Record<Status, string>> = {
+  down: "is down",
+  maintenance: "is in maintenance",
+  degraded: "is up, but needs attention",
+  unknown: "has an unknown status",
+  up: "is up",
+};
+
+export function showService(
+  service: Service & ServiceStatus,
+  pools: readonly PoolHealth[],
+  starts: ClusterFacts["starts"],
+): ShownService {
+  const { instances, name, status } = service;
+  const lacksProof = status === "up" && isUnchecked(instances);
+  const shown: ShownService = {
+    ...service,
+    isUnchecked: lacksProof,
+    isInterrupted: failingStage(service) !== undefined,
+    state: lacksProof ? "left" : statusMarks[status],
+    label: lacksProof ? "Not checked" : capitalize(status),
+    headline: `${name} ${lacksProof ? "is not checked" : stateTexts[status]}`,
+    explanation: explainStatus(service, instances, starts),
+  };
+  const own = pools.filter((pool) => pool.service === name);
+  const isCutOff = isServing(service) && own.length > 0 && own.every(({ state }) => state === "down");
+  return isCutOff ? withPoolsDown(shown, own.length) : shown;
+}
+
+/** The status trusts a URL that works more than the pools. But that result can be older than the pools' failure. */
+function withPoolsDown(shown: ShownService, pools: number): ShownService {
+  const { explanation, instances, name } = shown;
+  const hasWorked = instances.some(({ urlResult }) => urlResult?.state === "works");
+  return {
+    ...shown,
+    isInterrupted: true,
+    state: "failed",
+    label: pools === 1 ? "Pool down" : "Pools down",
+    headline: pools === 1 ? `The pool of ${name} is down` : `All pools of ${name} are down`,
+    explanation: [hasWorked && "Its URL worked at the last check", explanation].filter(Boolean).join(". "),
+  };
+}

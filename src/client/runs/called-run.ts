@@ -3,6 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
+import { describeMissed } from "../../base/cluster/run-problem.ts";
 import { messageOf, noProblem } from "../../base/errors.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
 import { decodeFormerPools } from "../../rpc/former-pools.ts";
@@ -323,8 +324,7 @@ export class CalledRun {
     const hasStopped = this.results.some(({ status }) => status === "failed" || status === "timeout");
     const isMissed = ({ status }: RunResult) => (status === "skipped" && !hasStopped) || status === "unreachable";
     const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);
-    const missed = [...new Set([...targets.failed, ...others])];
-    return missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "";
+    return describeMissed([...new Set([...targets.failed, ...others])]);
   }
 
   private writeReport(): RunReport {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { describeMissed, missedIn } from "../../base/cluster/run-problem.ts";
 import {
   type RunFacts,
   type RunRecord,
@@ -55,6 +56,36 @@ test("the report of a run with a missing target lists every silent member as unk
     name: "job",
     results: [{ status: "ok" }, { status: "unknown" }],
   });
+});
+
+const noRecord = resultRecord("unknown", "no record");
+
+test.each([
+  ["has returned", noRecord],
+  ["is still silent", silent],
+])("the report of a run lists only its targets if the one that it has missed %s", async (_, missed) => {
+  const { link, selected } = membersWith([noRecord, missed, target("ok", { Problem: describeMissed(["1"]) }), silent]);
+  expect(await recall(link, "1", selected)).toMatchObject({
+    ok: false,
+    state: "failed",
+    problem: `The run has missed 1. ${missing}`,
+    results: [
+      { node: "1", status: "unknown" },
+      { node: "2", status: "ok" },
+    ],
+  });
+});
+
+test("the report of a run lists all members if the missed ones do not explain each missing record", async () => {
+  const oneOfThree = { ...target("ok", { Problem: describeMissed(["1"]) }), Targets: 3 };
+  const { link, selected } = membersWith([noRecord, noRecord, oneOfThree, silent]);
+  expect((await recall(link, "1", selected)).results).toHaveLength(4);
+});
+
+test("the names of missed members are read from a problem with other sentences", () => {
+  const names = ["web-1.example", "web-2"];
+  expect(missedIn(`No pool. ${describeMissed(names)} It was stopped.`)).toEqual(names);
+  expect(missedIn("No pool.")).toEqual([]);
 });
 
 test("the report of a run explains why no member was asked", async () => {

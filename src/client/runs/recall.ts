@@ -1,5 +1,6 @@
 /** Lets any client list runs, read their results and cancel them. All facts come from the targets' records. */
 
+import { missedIn } from "../../base/cluster/run-problem.ts";
 import { noProblem, SerfError } from "../../base/errors.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
@@ -96,7 +97,7 @@ function reportOf(
       : `The run had ${count} targets. Only ${known.length} reported it.`;
   const ofCaller = facts.find(({ Problem }) => Problem !== noProblem)?.Problem ?? noProblem;
   // If records are missing, a member without a record gets the status "unknown", because it may have run the script.
-  const results = (isComplete ? known : answers).map(([node, record]) =>
+  const results = (isComplete ? known : possibleTargets(answers, known, ofCaller)).map(([node, record]) =>
     new MemberOutput(answers.length).conclude(node, record.Targets > 0 ? record : { ...record, Status: "unknown" }),
   );
   const isRunning = facts.some(({ Held }) => Held) || results.some(({ phase }) => phase !== undefined);
@@ -118,6 +119,15 @@ function reportOf(
     ...(deploy && { deploy: former.size > 0 ? deploy : { service: deploy.service, version: deploy.version } }),
     ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
+}
+
+/**
+ * Returns the answers of the members that may have been targets of a run that lacks records. That is every member,
+ * unless the members that the caller has reported as missed explain all the missing records.
+ */
+function possibleTargets(answers: readonly Answer[], known: readonly Answer[], ofCaller: string): readonly Answer[] {
+  const names = new Set([...known.map(([node]) => node), ...missedIn(ofCaller)]);
+  return names.size === known[0]?.[1].Targets ? answers.filter(([node]) => names.has(node)) : answers;
 }
 
 function isWaiting(record: RunRecord): boolean {

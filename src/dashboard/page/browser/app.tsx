@@ -113,7 +113,7 @@ function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Elemen
     return name === undefined ? (
       <RunsPage agent={connection.agent} />
     ) : (
-      <RunPage key={name} id={name} agent={connection.agent} />
+      <RunPage key={name} id={name} agent={connection.agent} members={connection.view.members} />
     );
   if (view === "doctor") return <DoctorPage cluster={verdict} />;
   if (view === "log") return <LogPage key={parts.get("text")} wanted={parts.get("text") ?? ""} />;

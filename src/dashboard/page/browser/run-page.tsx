@@ -1,7 +1,9 @@
 import type { JSX } from "preact";
+import { listServices } from "../../../services/instances.ts";
 import { rollbackStepCommand } from "../command-line.ts";
 import { asSentence, fullTime } from "../format.ts";
-import { type MemberState, memberStates } from "../member.ts";
+import { type Member, type MemberState, memberStates } from "../member.ts";
+import { offerRollback } from "../rollback-offer.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
@@ -16,17 +18,24 @@ import { Headline, StateMark } from "./state-mark.tsx";
 
 const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed", unknown: "is not confirmed" };
 
+interface ClusterProps {
+  readonly agent: AgentInfo | undefined;
+  /** Without the members, a rollback is offered whatever version serves. */
+  readonly members?: readonly Member[] | undefined;
+}
+
 /** The page of one run or deploy: the status and output of each member, failures first. */
-export function RunPage({ agent, id }: { readonly id: string; readonly agent: AgentInfo | undefined }): JSX.Element {
+export function RunPage({ agent, id, members }: ClusterProps & { readonly id: string }): JSX.Element {
   const answer = useAnswer<Run>(`/v1/runs/${encodeURIComponent(id)}`, {
     againMs: (run) =>
       run === undefined || run.state === "unknown" ? 15_000 : run.state === "running" ? 1_000 : undefined,
   });
-  return <Shown answer={answer}>{(run) => <RunResults run={run} agent={agent} />}</Shown>;
+  return <Shown answer={answer}>{(run) => <RunResults run={run} agent={agent} members={members} />}</Shown>;
 }
 
-function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentInfo | undefined }): JSX.Element {
-  const { by, deploy, dryRun, id, notes = [], results, rollback = [], startedMs, state, stoppable } = run;
+function RunResults({ agent, members = [], run }: ClusterProps & { readonly run: Run }): JSX.Element {
+  const { by, deploy, dryRun, id, notes = [], results, startedMs, state, stoppable } = run;
+  const { note, steps: rollback } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
@@ -57,6 +66,7 @@ function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentIn
         </p>
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
+      {note !== "" && <p class="text">{note}</p>}
       {rollback.length > 0 && <p>To roll back, deploy the previous version:</p>}
       {rollback.map((step) => (
         <CommandLine key={step.version} text={rollbackStepCommand(step, agent?.rpcAddress ?? "")} />

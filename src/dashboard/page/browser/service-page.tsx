@@ -6,6 +6,7 @@ import { withAdvice } from "../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { asSentence, clockTime, length, shortVersion } from "../format.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
+import { offerRollback } from "../rollback-offer.ts";
 import type { RollbackStep, RunEntry } from "../run.ts";
 import { describeDeploy } from "../run-wording.ts";
 import { siteRemarks } from "../services.ts";
@@ -71,6 +72,8 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
   const [choice, setChoice] = useState<RollbackStep>();
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
+  const undoable = deploys.find(({ rollback }) => rollback);
+  const offer = undoable && offerRollback(undoable, instances);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
   const blank = { service: name, handler: last?.name ?? "deploy", version: "", from: "", nodes: [] };
   const toggle = (next: RollbackStep) => setChoice(choice?.version === next.version ? undefined : next);
@@ -88,18 +91,16 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
         />
         {mayDeploy && running === undefined && (
           <p class="check">
-            {deploys
-              .find(({ rollback }) => rollback)
-              ?.rollback?.map((step) => (
-                <button
-                  key={step.version}
-                  type="button"
-                  aria-expanded={choice?.version === step.version}
-                  onClick={() => toggle(step)}
-                >
-                  Roll back to {shortVersion(step.version)}
-                </button>
-              ))}
+            {offer?.steps.map((step) => (
+              <button
+                key={step.version}
+                type="button"
+                aria-expanded={choice?.version === step.version}
+                onClick={() => toggle(step)}
+              >
+                Roll back to {shortVersion(step.version)}
+              </button>
+            ))}
             <button type="button" class="main" aria-expanded={choice?.version === ""} onClick={() => toggle(blank)}>
               Deploy
             </button>
@@ -112,7 +113,9 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
         </section>
       )}
       {running && <DeployState run={running} />}
-      {last && deploys[0] !== running && <DeployState run={deploys[0]!} />}
+      {last && deploys[0] !== running && (
+        <DeployState run={deploys[0]!} note={deploys[0] === undoable ? offer?.note : undefined} />
+      )}
     </>
   );
 }
@@ -122,14 +125,21 @@ function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined {
 }
 
 /** Shows the progress or the trouble of the last deploy or plain run. Shows nothing after a successful deploy. */
-function DeployState({ run }: { readonly run: RunEntry }): JSX.Element | null {
+function DeployState({
+  note,
+  run,
+}: {
+  readonly run: RunEntry;
+  readonly note?: string | undefined;
+}): JSX.Element | null {
   const { deploy, id, progress, state } = run;
   if (deploy && state === "ok") return null;
   return (
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {describeDeploy(run)} <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
+        {describeDeploy(run)} {note && `${note} `}
+        <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>
   );

@@ -85,6 +85,14 @@ describe.skipIf(process.platform === "win32")("a repair", () => {
     expect([report.ok, statuses(report)]).toEqual([false, "ok unreachable"]);
   });
 
+  test("that has missed a machine is recalled without the members that were no targets", async () => {
+    const member = { services: [shop], profile: "local" as const };
+    const { agents, client } = await start("true", [member, member, { profile: "local" }]);
+    await agents[1]!.shutdown();
+    const { id } = await client.deploy("shop", "2", { ...options, drainMs: 0 });
+    expect(await client.runResult(id)).toMatchObject({ ok: false, results: [{ node: "web-1" }, { node: "web-2" }] });
+  });
+
   test("does not wait for the minimum time of a drain", async () => {
     const { client } = await start("true", [{ services: [broken] }, { services: [shop] }]);
     await expect.poll(async () => (await client.services()).map(({ health }) => health)).toContain("down");

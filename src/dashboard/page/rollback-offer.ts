@@ -1,7 +1,7 @@
 /** Decides whether the page offers the rollback of a deploy. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { versionTag } from "../../base/cluster/services.ts";
+import { servesOnly } from "../../services/view/versions.ts";
 import { shortVersion } from "./format.ts";
 import type { RollbackStep, Run } from "./run.ts";
 
@@ -16,16 +16,8 @@ export function offerRollback(
   { rollback: steps = [], state }: Pick<Run, "rollback" | "state">,
   instances: readonly ListedInstance[],
 ): RollbackOffer {
-  if (steps.length === 0 || !steps.every((step) => isInEffect(step, instances))) return { steps, note: "" };
+  if (steps.length === 0 || !steps.every((step) => servesOnly(step, instances))) return { steps, note: "" };
   const versions = steps.map(({ version }) => shortVersion(version)).join(" and ");
   const note = steps.length === 1 ? `Version ${versions} still serves.` : `The versions ${versions} still serve.`;
   return { steps: [], note: state === "ok" ? "" : note };
-}
-
-/** A member on which nothing serves needs the rollback. */
-function isInEffect({ nodes, service, version }: RollbackStep, instances: readonly ListedInstance[]): boolean {
-  const planned = new Set(nodes);
-  const serving = instances.filter((one) => one.serving && one.service === service && planned.has(one.node));
-  const served = new Set(serving.map(({ node }) => node));
-  return served.size === planned.size && serving.every(({ tags }) => tags[versionTag] === version);
 }

@@ -1,7 +1,7 @@
 /** Which versions of a service run. A version is the tag `version` of an instance, never the tag of its member. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { lacksList } from "../../base/cluster/services.ts";
+import { lacksList, versionTag } from "../../base/cluster/services.ts";
 import { plural } from "../../base/text/plural.ts";
 import { listServices, type ServiceProvider } from "../instances.ts";
 
@@ -23,4 +23,19 @@ export function countVersions(members: readonly ServiceProvider[]): ReadonlyMap<
 
 export function describeVersions(versions: Versions): string {
   return versions.map(([version, all]) => `${version || "no version"} (${plural(all.length, "instance")})`).join(", ");
+}
+
+/** Whether this version of the service, and no other, serves on each of `nodes`. False if nothing serves on one. */
+export function servesOnly(
+  {
+    nodes,
+    service,
+    version,
+  }: { readonly nodes: readonly string[]; readonly service: string; readonly version: string },
+  instances: readonly ListedInstance[],
+): boolean {
+  const wanted = new Set(nodes);
+  const serving = instances.filter((one) => one.serving && one.service === service && wanted.has(one.node));
+  const served = new Set(serving.map(({ node }) => node));
+  return served.size === wanted.size && serving.every(({ tags }) => tags[versionTag] === version);
 }

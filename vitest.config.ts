@@ -19,11 +19,11 @@ const unprivileged =
 
 /**
  * These files run one at a time.
- * - `deploy-faults` starts so many agents that tests beside it run out of time.
+ * - `demo` and `deploy-faults` start so many agents that tests beside them run out of time.
  * - `nginx-routes` stops its nginx, and the plugin can then take that of another test for its own.
  * - In `pools`, DNS clients wait 5 seconds for an agent's restart. On a busy machine, that takes longer.
  */
-const alone = "test/interop/{deploy-faults,nginx-routes,pools}.test.ts";
+const alone = "test/interop/{demo,deploy-faults,nginx-routes,pools}.test.ts";
 
 const fixedSeed = "test/support/runner/fixed-seed.ts";
 const noIo = "test/support/runner/no-io.ts";

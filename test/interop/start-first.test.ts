@@ -139,7 +139,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
       "2",
       expect.stringMatching(/^failed.*cutover has failed: shop\/second/s),
     ]);
-  }, 60_000);
+  });
 
   test("if a balancer stops answering during the drain, the cutover fails, and the old instance stays", async (context) => {
     const { expect } = context;
@@ -209,7 +209,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     const beganMs = performance.now();
     context.expect(await deploy("2")).toMatch(/^ok: the drain is not confirmed, because dns on web-1 cannot/);
     context.expect(performance.now() - beganMs).toBeGreaterThan(10_000);
-  }, 60_000);
+  });
 
   test("an HAProxy that asks DNS as in the guide fails no request", async (context) => {
     const { deploy, folder, sandbox, serf, write } = await startSite(context);
@@ -227,7 +227,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     context.expect(await deploy("2", { drainMs: 4_000 })).toMatch(/^ok/);
     await load.stop();
     context.expect([load.failures, await ask(front)]).toEqual([[], "2"]);
-  }, 60_000);
+  });
 
   test("a version that fails only HAProxy's own check does not replace the old one", async (context) => {
     const { deploy, front, sandbox, serf, shown, write } = await startSite(context);

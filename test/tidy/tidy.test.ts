@@ -31,17 +31,29 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   memberlist: ["base", "wire"],
   serf: ["base", "wire", "memberlist", "coordinate"],
   host: ["base"],
-  /** Streams with a bound and signals, for both kinds of public face. */
-  api: ["base"],
+  /** Helpers for promises, signals, streams and arguments, which the node and the client share. */
+  "library-support": ["base"],
   /** Health checks, for the services of an agent and for plugins. */
   checks: ["base", "host"],
   /** A node's own instances, and its view of the cluster's. Of `host`, the programs of checks. */
   services: ["base", "memberlist", "serf", "checks", "host"],
   rpc: ["base", "coordinate"],
   /** Of `host`, the probe of a port. */
-  client: ["base", "host", "services", "coordinate", "rpc", "api"],
+  client: ["base", "host", "services", "coordinate", "rpc", "library-support"],
   /** Of `embed`, the events and queries that an agent in a program has in common with a node. */
-  agent: ["base", "services", "api", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "checks"],
+  agent: [
+    "base",
+    "services",
+    "library-support",
+    "wire",
+    "memberlist",
+    "coordinate",
+    "serf",
+    "host",
+    "rpc",
+    "embed",
+    "checks",
+  ],
   /** Many agents in one process. */
   "local-cluster": ["base", "memberlist", "serf", "host", "agent"],
   /** What plugins are made of, and what runs in their threads. The plugin `dashboard` starts the command's server. */
@@ -50,12 +62,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "plugin-host": ["base", "services", "host", "rpc", "serf", "agent", "plugins"],
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],
   /** Finds what is wrong with a cluster, over an agent's RPC. */
-  doctor: ["base", "services", "api", "rpc", "client"],
+  doctor: ["base", "services", "library-support", "rpc", "client"],
   /** A page, an HTTP API and metrics for any agent. Of `serf`, the filters of queries; of `host`, files. */
-  dashboard: ["base", "services", "host", "serf", "api", "coordinate", "rpc", "client", "doctor"],
+  dashboard: ["base", "services", "host", "serf", "library-support", "coordinate", "rpc", "client", "doctor"],
   cli: [
     "base",
-    "api",
+    "library-support",
     "wire",
     "memberlist",
     "coordinate",
@@ -73,9 +85,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "services",
   ],
   /** A node for whoever embeds one: the protocol with promises. */
-  embed: ["base", "services", "checks", "api", "wire", "memberlist", "coordinate", "serf", "host"],
+  embed: ["base", "services", "checks", "library-support", "wire", "memberlist", "coordinate", "serf", "host"],
   /** src/index.ts, what the library exports. */
-  "index.ts": ["embed", "api", "base", "wire", "memberlist", "coordinate", "serf", "host"],
+  "index.ts": ["embed", "library-support", "base", "wire", "memberlist", "coordinate", "serf", "host"],
   /** Clusters in memory and made-up nodes, for tests of what is built on the library. */
   testing: ["base", "memberlist", "serf", "host", "embed", "index.ts", "simulator"],
 };

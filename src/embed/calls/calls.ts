@@ -1,10 +1,10 @@
-import { onAbort, untilAborted } from "../../api/abort.ts";
-import { expectFunction, expectText, viewOfPayload } from "../../api/arguments.ts";
-import { captureContext } from "../../api/own-context.ts";
-import { type Payload, toOwnBuffer } from "../../api/payload.ts";
-import { warnOfWrongTypes } from "../../api/wrong-types.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
+import { onAbort, untilAborted } from "../../library-support/abort.ts";
+import { expectFunction, expectText, viewOfPayload } from "../../library-support/arguments.ts";
+import { captureContext } from "../../library-support/own-context.ts";
+import { type Payload, toOwnBuffer } from "../../library-support/payload.ts";
+import { warnOfWrongTypes } from "../../library-support/wrong-types.ts";
 import type { Channel } from "../../memberlist/channels/channel.ts";
 import { CallClient } from "../../serf/calls/call-client.ts";
 import { CallServer } from "../../serf/calls/call-server.ts";

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { untilAborted } from "../../api/abort.ts";
-import { expectFunction, expectRecord, expectText } from "../../api/arguments.ts";
-import type { Payload } from "../../api/payload.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
+import { untilAborted } from "../../library-support/abort.ts";
+import { expectFunction, expectRecord, expectText } from "../../library-support/arguments.ts";
+import type { Payload } from "../../library-support/payload.ts";
 import type { Route } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";

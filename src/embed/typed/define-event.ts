@@ -1,5 +1,5 @@
-import { onAbort, untilAborted } from "../../api/abort.ts";
-import { expectFunction, expectText } from "../../api/arguments.ts";
+import { onAbort, untilAborted } from "../../library-support/abort.ts";
+import { expectFunction, expectText } from "../../library-support/arguments.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { ListenOptions } from "../node-emitter.ts";
 import { type Checked, readData, writeJson } from "./data.ts";

@@ -1,9 +1,9 @@
 /** docs/reference/HTTP.md, made from the declarations of the routes. */
 
-import { limitsDefault } from "../../src/dashboard/limits.ts";
-import type { Route } from "../../src/dashboard/route.ts";
+import { limitsDefault } from "../../src/dashboard/http/limits.ts";
+import type { Route } from "../../src/dashboard/http/route.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
-import { outputCharactersMax, runsAtOnceMax } from "../../src/dashboard/served-runs.ts";
+import { outputCharactersMax, runsAtOnceMax } from "../../src/dashboard/runs/served-runs.ts";
 
 const address = "http://127.0.0.1:7380";
 const lineLengthMax = 120;

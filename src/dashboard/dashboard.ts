@@ -1,15 +1,15 @@
-import type { Cluster } from "./cluster.ts";
-import type { ClusterWatch } from "./cluster-watch.ts";
-import type { ConnectionPool } from "./connection-pool.ts";
-import type { Coordinates } from "./coordinates.ts";
-import type { Diagnostics } from "./diagnostics.ts";
+import type { Cluster } from "./cluster/cluster.ts";
+import type { ClusterWatch } from "./cluster/cluster-watch.ts";
+import type { ConnectionPool } from "./cluster/connection-pool.ts";
+import type { Coordinates } from "./cluster/coordinates.ts";
+import type { Diagnostics } from "./cluster/diagnostics.ts";
+import type { LogFeed } from "./cluster/log-feed.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import type { OutageLog } from "./history/outage-log.ts";
-import type { LogFeed } from "./log-feed.ts";
-import type { ClusterMetrics } from "./metrics.ts";
-import type { PoolWatch } from "./pool-watch.ts";
-import type { ServedRuns } from "./served-runs.ts";
-import type { ServiceWatch } from "./service-watch.ts";
+import type { ClusterMetrics } from "./metrics/metrics.ts";
+import type { ServedRuns } from "./runs/served-runs.ts";
+import type { PoolWatch } from "./services/pool-watch.ts";
+import type { ServiceWatch } from "./services/service-watch.ts";
 
 /** The state and the components of the server, which every route handler receives. */
 export interface Dashboard {

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SerfError } from "../../src/base/errors.ts";
-import type { Cluster } from "../../src/dashboard/cluster.ts";
+import type { Cluster } from "../../src/dashboard/cluster/cluster.ts";
 import type { AgentMetric } from "../../src/rpc/views.ts";
 import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";
 import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";

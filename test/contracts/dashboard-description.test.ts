@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { expect, test } from "vitest";
-import { isRepeatable } from "../../src/dashboard/request-check.ts";
+import { isRepeatable } from "../../src/dashboard/http/request-check.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
 import { askJson, serveDashboard } from "../support/fakes/dashboard.ts";
 

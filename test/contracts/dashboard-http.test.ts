@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { connectSerf } from "../../src/client/index.ts";
-import { ConnectionPool } from "../../src/dashboard/connection-pool.ts";
+import { ConnectionPool } from "../../src/dashboard/cluster/connection-pool.ts";
 import { limitStall } from "../../src/dashboard/http/throttle.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
 import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";

@@ -12,10 +12,10 @@ import {
 } from "../../src/agent/discovery/mdns-records.ts";
 import { hexDecode, utf8Encode } from "../../src/base/bytes.ts";
 import { isRejected } from "../../src/base/rejected.ts";
-import { Problem } from "../../src/dashboard/problem.ts";
-import { checkQuery } from "../../src/dashboard/request-check.ts";
+import { Problem } from "../../src/dashboard/http/problem.ts";
+import { checkQuery } from "../../src/dashboard/http/request-check.ts";
+import { readTarget } from "../../src/dashboard/http/target.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
-import { readTarget } from "../../src/dashboard/target.ts";
 import { readRequest } from "../../src/plugins/built-in/dns/request.ts";
 import { decodeFrame, encodeFrame, FrameReader } from "../../src/rpc/framing.ts";
 import { decodeTags, encodeTags } from "../../src/serf/members/tags.ts";

@@ -17,7 +17,7 @@ import { parseAllDocuments } from "yaml";
 import { agentOptions } from "../../src/agent/options/agent-options.ts";
 import { type Option, variableOf } from "../../src/base/options/options.ts";
 import { commandLoaders } from "../../src/cli/commands/index.ts";
-import { telemetryFamily } from "../../src/dashboard/agent-telemetry.ts";
+import { telemetryFamily } from "../../src/dashboard/metrics/agent-telemetry.ts";
 import { parseJoinAddress } from "../../src/memberlist/sync/join-address.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -194,7 +194,7 @@ describe("alert rules and the Grafana dashboard", () => {
   });
 
   test.each(["deploy/prometheus/serf.rules.yml", "deploy/grafana/serf.json"])("%s uses metrics that exist", (path) => {
-    const server = readFileSync(`${root}/src/dashboard/metrics.ts`, "utf8");
+    const server = readFileSync(`${root}/src/dashboard/metrics/metrics.ts`, "utf8");
     const names = new Set(readFileSync(`${root}/${path}`, "utf8").match(/\bserf_[a-z_]+/g));
     expect(names.size).toBeGreaterThan(2);
     const gauges = readFileSync(`${root}/docs/reference/TELEMETRY.md`, "utf8").matchAll(/^\| `(\S+)` \| g \|/gm);

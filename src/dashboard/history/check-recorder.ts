@@ -1,6 +1,6 @@
 import { instanceKey } from "../../services/instances.ts";
-import type { ClusterWatch } from "../cluster-watch.ts";
-import type { ConnectionPool } from "../connection-pool.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
+import type { ConnectionPool } from "../cluster/connection-pool.ts";
 import type { FailedCheck, MemberEvent } from "../page/cluster-event.ts";
 import type { Member } from "../page/member.ts";
 import { newlyFailing } from "../page/tag-changes.ts";

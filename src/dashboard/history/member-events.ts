@@ -1,5 +1,5 @@
 import { balancerTag, isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
-import type { AppliedChange } from "../member-map.ts";
+import type { AppliedChange } from "../cluster/member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
 import { describeFailing, type Member } from "../page/member.ts";
 import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";

@@ -3,11 +3,11 @@
 import type { ListedRun } from "../../client/runs/types.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
 import { describeCaller } from "../../rpc/runs.ts";
-import type { Cluster } from "../cluster.ts";
-import type { ClusterWatch } from "../cluster-watch.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import type { ClusterEvent } from "../page/cluster-event.ts";
-import { countPings } from "../run-listing.ts";
-import { rowOf, runEvent, type ServedRuns } from "../served-runs.ts";
+import { countPings } from "../runs/run-listing.ts";
+import { rowOf, runEvent, type ServedRuns } from "../runs/served-runs.ts";
 import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;

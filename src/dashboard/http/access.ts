@@ -3,8 +3,8 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { Context } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
-import { isLoopback } from "../exposure.ts";
-import { Problem } from "../problem.ts";
+import { isLoopback } from "./exposure.ts";
+import { Problem } from "./problem.ts";
 
 /** The name of the login cookie up to version 0.3.0. Browsers that still have that cookie stay logged in. */
 const formerCookieName = "serf-dashboard";

@@ -10,17 +10,17 @@ import { etag } from "hono/etag";
 import { methodNotAllowed } from "hono/method-not-allowed";
 import { messageOf } from "../../base/errors.ts";
 import type { Dashboard } from "../dashboard.ts";
-import type { Limits } from "../limits.ts";
 import { pageFiles } from "../page/index.ts";
-import { Problem, toProblem } from "../problem.ts";
-import { checkBody, checkQuery } from "../request-check.ts";
-import type { Route } from "../route.ts";
 import { routes } from "../routes/index.ts";
-import { readTarget } from "../target.ts";
 import type { Access } from "./access.ts";
 import { defaultHeaders } from "./headers.ts";
+import type { Limits } from "./limits.ts";
 import { logIn, loginPage, loginStyle } from "./login.ts";
+import { Problem, toProblem } from "./problem.ts";
+import { checkBody, checkQuery } from "./request-check.ts";
 import { problemResponse, toResponse } from "./response.ts";
+import type { Route } from "./route.ts";
+import { readTarget } from "./target.ts";
 import { limitRate, limitStall, limitStreams } from "./throttle.ts";
 
 /** `ended` fires when the answer is sent or the client has gone. */

@@ -1,7 +1,7 @@
 /** Turns the `Answer` of a route into an HTTP `Response`. */
 
-import type { Problem } from "../problem.ts";
-import type { Answer } from "../route.ts";
+import type { Problem } from "./problem.ts";
+import type { Answer } from "./route.ts";
 
 /** The parts of a body are joined into writes of about this many characters. */
 const writeCharactersMax = 65_536;

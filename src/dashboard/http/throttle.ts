@@ -2,8 +2,8 @@
 
 import type { ServerResponse } from "node:http";
 import { TokenBucket } from "../../base/limits/token-bucket.ts";
-import type { Limits } from "../limits.ts";
-import { Problem } from "../problem.ts";
+import type { Limits } from "./limits.ts";
+import { Problem } from "./problem.ts";
 
 const clock = { monotonicMs: () => performance.now() };
 

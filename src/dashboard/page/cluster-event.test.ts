@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { memberEvents } from "../history/member-events.ts";
-import { exampleMember } from "../schemas.ts";
+import { exampleMember } from "../http/schemas.ts";
 import { describeEvent, toSentence } from "./cluster-event.ts";
 import type { Member } from "./member.ts";
 

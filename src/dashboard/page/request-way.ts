@@ -10,7 +10,7 @@ import { isDrain } from "../../services/drain-marks.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import { standingOf } from "../../services/view/site-remarks.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
-import type { PoolRow } from "../pool-rows.ts";
+import type { PoolRow } from "../services/pool-rows.ts";
 import { withoutColours } from "./disturbing.ts";
 import { count, shortVersion } from "./format.ts";
 import { type MemberState, memberStates } from "./member.ts";

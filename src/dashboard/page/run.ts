@@ -1,5 +1,5 @@
 import type { InferOutput } from "valibot";
-import type { run, runEntry, runRow } from "../schemas.ts";
+import type { run, runEntry, runRow } from "../http/schemas.ts";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
 

@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
 
 const ok = {
   type: "application/json",

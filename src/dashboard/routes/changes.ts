@@ -2,10 +2,10 @@
 
 import * as v from "valibot";
 import { withAnyKey } from "../../rpc/any-key.ts";
-import { flag } from "../parameters.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { tags } from "../schemas.ts";
+import { flag } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { tags } from "../http/schemas.ts";
 
 export const changeTags = defineRoute({
   method: "PUT",

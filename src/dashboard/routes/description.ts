@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { describeApi } from "../openapi.ts";
-import { defineRoute, json, type Route } from "../route.ts";
+import { describeApi } from "../http/openapi.ts";
+import { defineRoute, json, type Route } from "../http/route.ts";
 
 /** Returns the route that serves the OpenAPI document. The document covers `others` and this route. */
 export function describeRoutes(others: readonly Route[]): Route {

@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { defineRoute, json } from "../route.ts";
-import { serviceStatus } from "../schemas.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { serviceStatus } from "../http/schemas.ts";
 
 const finding = v.object({
   id: v.string(),

@@ -1,9 +1,9 @@
 import * as v from "valibot";
+import type { Batch } from "../cluster/journal.ts";
 import type { Dashboard } from "../dashboard.ts";
-import type { Batch } from "../journal.ts";
-import { follow } from "../parameters.ts";
-import { defineRoute } from "../route.ts";
-import { event, exampleMember } from "../schemas.ts";
+import { follow } from "../http/parameters.ts";
+import { defineRoute } from "../http/route.ts";
+import { event, exampleMember } from "../http/schemas.ts";
 
 /**
  * After this much silence, the stream sends an SSE comment. That keeps proxies from closing the stream, and reveals a

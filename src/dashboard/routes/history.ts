@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { historyLimits, topics } from "../history/history.ts";
-import { toJson } from "../json.ts";
-import { time, wholeNumber } from "../parameters.ts";
-import { defineRoute } from "../route.ts";
-import { historyEvent, timeMs } from "../schemas.ts";
+import { toJson } from "../http/json.ts";
+import { time, wholeNumber } from "../http/parameters.ts";
+import { defineRoute } from "../http/route.ts";
+import { historyEvent, timeMs } from "../http/schemas.ts";
 
 const limitDefault = 200;
 

@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { logLevels, parseLogLevel } from "../../base/log-level.ts";
-import { toJson } from "../json.ts";
-import type { LogPart } from "../log-feed.ts";
-import { follow } from "../parameters.ts";
-import { defineRoute } from "../route.ts";
+import type { LogPart } from "../cluster/log-feed.ts";
+import { toJson } from "../http/json.ts";
+import { follow } from "../http/parameters.ts";
+import { defineRoute } from "../http/route.ts";
 
 const pauseMs = 15_000;
 

@@ -1,8 +1,8 @@
 import * as v from "valibot";
-import { roundTripTimes } from "../coordinates.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { exampleMember, failure, member } from "../schemas.ts";
+import { roundTripTimes } from "../cluster/coordinates.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { exampleMember, failure, member } from "../http/schemas.ts";
 
 const list = v.object({
   members: v.array(member),

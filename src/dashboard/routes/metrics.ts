@@ -1,4 +1,4 @@
-import { defineRoute } from "../route.ts";
+import { defineRoute } from "../http/route.ts";
 
 export const showMetrics = defineRoute({
   method: "GET",

@@ -1,10 +1,10 @@
 import * as v from "valibot";
 import type { History } from "../history/history.ts";
+import { time } from "../http/parameters.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { balancerPool, outages } from "../http/schemas.ts";
 import type { ClusterEvent } from "../page/cluster-event.ts";
 import type { Past, ServicePast } from "../page/strip.ts";
-import { time } from "../parameters.ts";
-import { defineRoute, json } from "../route.ts";
-import { balancerPool, outages } from "../schemas.ts";
 
 const dayMs = 86_400_000;
 const exampleMs = 1_700_000_000_000;

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { defineRoute, json } from "../route.ts";
+import { defineRoute, json } from "../http/route.ts";
 
 const example = {
   instance: "dns",

@@ -4,14 +4,14 @@ import { planRollback } from "../../client/runs/rollback.ts";
 import type { ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import { instancesOf } from "../../services/instances.ts";
-import { toJson } from "../json.ts";
-import { knownDeploys } from "../known-deploys.ts";
+import { toJson } from "../http/json.ts";
+import { duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { runEntry as runEntrySchema, run as runSchema } from "../http/schemas.ts";
 import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../page/run.ts";
-import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { runEntry as runEntrySchema, run as runSchema } from "../schemas.ts";
-import { rowOf } from "../served-runs.ts";
+import { knownDeploys } from "../runs/known-deploys.ts";
+import { rowOf } from "../runs/served-runs.ts";
 
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },

@@ -2,12 +2,12 @@ import * as v from "valibot";
 import { isLooking, notJoinedText } from "../../base/cluster/join-state.ts";
 import type { QueryAnswer } from "../../library-support/answers.ts";
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
-import { payloadJson, toJson } from "../json.ts";
+import { payloadJson, toJson } from "../http/json.ts";
+import { duration, flag, pairs } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { payload } from "../http/schemas.ts";
 import type { Member } from "../page/member.ts";
-import { duration, flag, pairs } from "../parameters.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { payload } from "../schemas.ts";
 
 const ndjson = "application/x-ndjson";
 

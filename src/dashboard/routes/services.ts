@@ -6,10 +6,10 @@ import { readDetails } from "../../client/instance-details.ts";
 import { hasPort, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
 import { instanceLabels, memberLabels } from "../../services/prometheus-labels.ts";
 import { reportSites } from "../../services/view/site-remarks.ts";
-import type { ClusterWatch } from "../cluster-watch.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { tags, timeMs } from "../schemas.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { tags, timeMs } from "../http/schemas.ts";
 
 const instance = v.object({
   service: v.string(),

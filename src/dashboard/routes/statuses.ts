@@ -1,8 +1,8 @@
 import * as v from "valibot";
 import { instancesOf } from "../../services/instances.ts";
-import { Problem } from "../problem.ts";
-import { defineRoute, json } from "../route.ts";
-import { serviceStatus } from "../schemas.ts";
+import { Problem } from "../http/problem.ts";
+import { defineRoute, json } from "../http/route.ts";
+import { serviceStatus } from "../http/schemas.ts";
 
 export const listStatuses = defineRoute({
   method: "GET",

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { PoolRow } from "../../pool-rows.ts";
+import type { PoolRow } from "../../services/pool-rows.ts";
 import { balancerCommand } from "../command-line.ts";
 import { asSentence, capitalize } from "../format.ts";
 import type { MemberState } from "../member.ts";

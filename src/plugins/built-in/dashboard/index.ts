@@ -4,7 +4,7 @@ import { isAbsolute } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { secret } from "../../../base/options/option-types.ts";
 import { boolean, option, type ResolvedOptions, text } from "../../../base/options/options.ts";
-import { checkExposure, readPublicUrl } from "../../../dashboard/exposure.ts";
+import { checkExposure, readPublicUrl } from "../../../dashboard/http/exposure.ts";
 import { definePlugin } from "../../plugin.ts";
 
 const options = {

@@ -1,0 +1,120 @@
+import { instancesInTags, listTag } from "../../base/cluster/services.ts";
+import { type InstanceList, type ListChanges, stampOf, withList } from "../page/instance-list.ts";
+import type { Member } from "../page/member.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
+
+/** If the pattern of member names is longer than this, the request omits it and reads all members with that status. */
+const patternLengthMax = 900;
+const callMsMax = 15_000;
+const pauseMsMax = 30_000;
+
+interface Entry {
+  readonly list: InstanceList;
+  readonly revision: number;
+  readonly changedMs: number;
+  /** When to read the list again, even if the member has not changed. */
+  readonly dueMs: number;
+}
+
+/**
+ * Reads a member's instances from the agent when the member changes, unless its tags describe the instances fully.
+ *
+ * The lists are not saved. If both the server and the agent restart, a failed or missing member has only the instances
+ * that its tags show.
+ */
+export class InstanceLists {
+  /** A counter that grows with each change of a list. */
+  revision = 0;
+  onChange: ((list: InstanceList) => void) | undefined;
+  private readonly members: () => readonly Member[];
+  private readonly entries = new Map<string, Entry>();
+  private isAgentOlder = false;
+  private isReading = false;
+  private isAskedAgain = false;
+
+  constructor(members: () => readonly Member[]) {
+    this.members = members;
+  }
+
+  /** Returns the member with its instances. */
+  complete(member: Member): Member {
+    return withList(member, this.entries.get(member.name)?.list);
+  }
+
+  /** Whether the member's instance list is known or can be fetched. An agent before 0.5.0 does not send these lists. */
+  isExpected({ tags }: Member): boolean {
+    return Object.hasOwn(tags, listTag) && !this.isAgentOlder;
+  }
+
+  changesAfter(known: number): ListChanges {
+    const entries = [...this.entries.values()];
+    return {
+      changed: entries.flatMap(({ list, revision }) => (revision > known ? list : [])),
+      unchanged: entries.flatMap(({ list, revision }) => (revision > known ? [] : list.name)),
+    };
+  }
+
+  /** Marks all lists for reading again. Call it when the agent may have restarted, perhaps with another version. */
+  expire(): void {
+    for (const [name, entry] of this.entries) this.entries.set(name, { ...entry, dueMs: 0 });
+  }
+
+  /** Reads the lists that are due. Never rejects: after an error, the lists stay due. */
+  async refresh(pool: Pick<ConnectionPool, "use">): Promise<void> {
+    this.isAskedAgain = this.isReading;
+    if (this.isReading) return;
+    this.isReading = true;
+    await this.read(pool).catch(() => undefined);
+    this.isReading = false;
+    if (this.isAskedAgain) void this.refresh(pool);
+  }
+
+  private async read(pool: Pick<ConnectionPool, "use">): Promise<void> {
+    const wanted = new Map(this.members().flatMap((one) => (needsList(one) ? [[one.name, one]] : [])));
+    for (const name of this.entries.keys()) if (!wanted.has(name) && this.entries.delete(name)) this.revision += 1;
+    const due = [...wanted.values()].filter((member) => this.isDue(member));
+    for (const status of new Set(due.map((one) => one.status))) {
+      // A pattern cannot express every name, so unusual characters become ".+". Extra members may then match.
+      const names = due.flatMap((one) => (one.status === status ? one.name.replace(/[^\w-]+/g, ".+") : [])).join("|");
+      const filter = { instances: true, status, name: names.length > patternLengthMax ? "" : `(?s:${names})` };
+      const found = await pool.use(AbortSignal.timeout(callMsMax), (client) => client.members(filter));
+      for (const member of found.filter(needsList)) this.keep(member);
+    }
+  }
+
+  private isDue(member: Member): boolean {
+    if (member.status === "left" || member.unlistedSinceMs !== undefined) return false;
+    const entry = this.entries.get(member.name);
+    return entry?.list.stamp !== stampOf(member) || performance.now() >= entry.dueMs;
+  }
+
+  private keep(member: Member): void {
+    const { isAwaited, name, outdated, status } = member;
+    const nowMs = performance.now();
+    const old = this.entries.get(name);
+    if (Object.hasOwn(member.tags, listTag)) this.isAgentOlder = (member.instances ?? outdated) === undefined;
+    // After a restart, the agent lacks a member's list until that member answers. The old list is kept meanwhile.
+    const instances = member.instances ?? (outdated === undefined ? undefined : old?.list.instances);
+    const list = { name, stamp: stampOf(member), instances, outdated, isAwaited };
+    const isSame = old !== undefined && JSON.stringify(old.list) === JSON.stringify(list);
+    const { revision, changedMs } = isSame ? old : { revision: ++this.revision, changedMs: nowMs };
+    // A list that may change without an event is polled. No event reports that a list has arrived, or that pools begin
+    // or cease to keep an instance. The longer a list stays the same, the longer the pause.
+    const mayChange = status === "failed" || outdated !== undefined || instances?.some(({ kept }) => kept);
+    const dueMs = mayChange ? nowMs + Math.min(pauseMsMax, (nowMs - changedMs) / 4) : Infinity;
+    this.entries.set(name, { list, revision, changedMs, dueMs });
+    if (!isSame) this.onChange?.(list);
+  }
+}
+
+/**
+ * Whether a member's instances must be read from the agent, because the member's tags do not show everything. True if
+ * the member has an instance list, has failed, or has an instance that is "starting" after a restart. In the last two
+ * cases, only the agent knows whether pools keep the instances.
+ */
+export function needsList({ status, tags }: Member): boolean {
+  return (
+    Object.hasOwn(tags, listTag) ||
+    instancesInTags(tags).some(({ verdict }) => status === "failed" || verdict === "starting")
+  );
+}

@@ -1,0 +1,271 @@
+import { compileMemberFilter, type MemberCriteria } from "../../base/cluster/member-filter.ts";
+import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
+import { emptyResult } from "../../client/runs/rollout.ts";
+import type {
+  DeployOptions,
+  RunList,
+  RunNotice,
+  RunOptions,
+  RunProgress,
+  RunReport,
+  RunResult,
+  RunTargets,
+} from "../../client/runs/types.ts";
+import { describeCaller } from "../../rpc/runs.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
+import { Problem } from "../http/problem.ts";
+import type { ClusterEvent } from "../page/cluster-event.ts";
+import type { Member } from "../page/member.ts";
+import { explainFailure, type Run, type RunRow, statusesInSummary, summarizeRun } from "../page/run.ts";
+import { RunListing } from "./run-listing.ts";
+
+/** The limit on concurrent runs and look-ups of results, because each of them can hold 32 MiB of output. */
+export const runsAtOnceMax = 4;
+/** How many of the server's own runs stay in memory. Older runs are read from the members. */
+const retainedMax = 16;
+/** The most output that is kept of one run. Each target has an equal share. */
+export const outputCharactersMax = 1_000_000;
+
+/** The most warnings that are kept of one run, because members can send any number. */
+const warningsMax = 10;
+
+type RunCluster = Pick<Cluster, "deploy" | "listRuns" | "run" | "runResult" | "stopRun" | "telemetry">;
+
+/**
+ * The runs that this server starts. They continue if the client disconnects, so that closing a browser tab does not
+ * leave a deploy half done.
+ */
+export class ServedRuns {
+  private readonly cluster: RunCluster;
+  private readonly watch: ClusterWatch;
+  private readonly closed: AbortSignal;
+  private readonly retained = new Map<string, RunTracker>();
+  private busy = 0;
+  private readonly listings: Record<"runs" | "deploys", RunListing>;
+
+  constructor(cluster: RunCluster, watch: ClusterWatch, closed: AbortSignal) {
+    this.cluster = cluster;
+    this.watch = watch;
+    this.closed = closed;
+    // Only members with an instance list are asked for deploys. A member gets that list with its first deploy.
+    this.listings = {
+      runs: new RunListing(cluster, {}),
+      deploys: new RunListing(cluster, { tags: { [listTag]: ".+" } }),
+    };
+  }
+
+  /** Resolves at the end of the run. `begun` is called when its targets are known. Rejects if nothing has run. */
+  run(name: string, payload: Uint8Array, options: RunOptions, begun: (run: Run) => void): Promise<Run> {
+    const tracker = new RunTracker(name, options.dryRun ?? false);
+    return this.follow(tracker, options, begun, (control) =>
+      this.cluster.run(name, payload, { ...options, ...control }),
+    );
+  }
+
+  deploy(service: string, version: string, options: DeployOptions, begun: (run: Run) => void): Promise<Run> {
+    const tracker = new RunTracker(options.handler ?? "deploy", options.dryRun ?? false, { service, version });
+    const start = (control: RunOptions) => this.cluster.deploy(service, version, { ...options, ...control });
+    return this.follow(tracker, { ...options, service }, begun, start);
+  }
+
+  private async follow(
+    tracker: RunTracker,
+    targets: RunTargets,
+    begun: (run: Run) => void,
+    start: (control: RunOptions) => Promise<RunReport>,
+  ): Promise<Run> {
+    tracker.begin(Date.now(), describeCaller({ From: this.watch.selfName, Signer: "", User: "dashboard" }));
+    const onProgress = (progress: RunProgress): void => {
+      tracker.take(progress);
+      if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
+    };
+    const control = {
+      user: "dashboard",
+      onProgress,
+      onNotice: (notice: RunNotice) => tracker.notice(notice),
+      signal: this.closed,
+      stopSignal: tracker.stopping.signal,
+    };
+    // Read before the run: a member that the agent has forgotten misses the run even if it returns meanwhile.
+    const { unlisted } = this.watch;
+    const report = await this.limit(() => start(control));
+    tracker.end(withUnlisted(report, unlisted, targets));
+    return this.record(tracker);
+  }
+
+  async find(id: string): Promise<Run> {
+    const known = this.retained.get(id);
+    // A retained run whose state is "unknown" is read again, because a missing result may have arrived by now.
+    if (known !== undefined && known.view.state !== "unknown") return known.view;
+    const tracker = new RunTracker("", false);
+    const report = await this.limit(() => this.cluster.runResult(id));
+    // The members' records do not show that the run missed targets that the agent had forgotten. The history does.
+    const events = this.watch.history
+      .find({ topic: ["runs"] })
+      .map(({ json }) => JSON.parse(json).event as ClusterEvent);
+    const end = events.find((event) => event.kind === "run" && event.id === id);
+    const { from: From = "", signer: Signer = "", startedMs, user: User = "" } = report;
+    if (startedMs !== undefined) tracker.begin(startedMs, describeCaller({ From, Signer, User }));
+    const missed = report.ok && end?.kind === "run" && statusesInSummary(end.summary).includes("unreachable");
+    tracker.end(
+      missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
+    );
+    return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
+  }
+
+  /** The recent deploys that this server has started, without dry runs. */
+  get ownDeploys(): Run[] {
+    return [...this.retained.values()].flatMap(({ view }) => (view.deploy && !view.dryRun ? view : []));
+  }
+
+  /** Whether this server has started the run. If so, this class adds the run to the history itself. */
+  isOwn(id: string): boolean {
+    return this.retained.has(id);
+  }
+
+  /** Lists the runs that the members remember, including runs that this server did not start. */
+  list(what: "runs" | "deploys" = "runs"): Promise<RunList> {
+    if (!this.watch.isSerfTs) return this.cluster.listRuns();
+    return this.listings[what].get([...this.watch.members].filter(({ status }) => status === "alive").length);
+  }
+
+  /** Stops a run from starting further scripts. Rejects with a Problem. */
+  async stop(id: string): Promise<void> {
+    const tracker = this.retained.get(id);
+    if (tracker !== undefined) return tracker.stopping.abort();
+    const { state, stoppable } = await this.find(id).catch((): Partial<Run> => ({}));
+    if (state !== "running") throw new Problem(404, `No run "${id}" is under way.`);
+    if (!stoppable)
+      throw new Problem(
+        409,
+        "The run is signed, has older targets, or has begun on all. Stop it where it was started.",
+      );
+    const { ok, problem } = await this.limit(() => this.cluster.stopRun(id, { user: "dashboard" }));
+    if (!ok) throw new Problem(502, `Not all targets have confirmed the stop. ${problem}`);
+  }
+
+  private record(tracker: RunTracker): Run {
+    const { view } = tracker;
+    const { dryRun, id } = view;
+    this.retained.delete(id);
+    this.retained.set(id, tracker);
+    for (const [oldId, old] of this.retained)
+      if (this.retained.size > retainedMax && old.view.state !== "running") this.retained.delete(oldId);
+    if (!dryRun) this.watch.history.add("runs", runEvent(view, Date.now()));
+    return view;
+  }
+
+  private async limit(call: () => Promise<RunReport>): Promise<RunReport> {
+    if (this.busy >= runsAtOnceMax)
+      throw new Problem(503, `${runsAtOnceMax} runs are under way, which is the limit. Try again later.`);
+    this.busy += 1;
+    try {
+      return await call();
+    } finally {
+      this.busy -= 1;
+    }
+  }
+}
+
+/**
+ * Adds the targets that the agent has forgotten to the report, as unreachable. The agent has already accepted the
+ * filter's regular expressions, so they are valid.
+ */
+function withUnlisted(
+  report: RunReport,
+  unlisted: readonly Member[],
+  { nodes = [], service, tags = {} }: RunTargets,
+): RunReport {
+  const select = (criteria: MemberCriteria) => {
+    const filter = compileMemberFilter(criteria, "whole");
+    return "problem" in filter ? [] : unlisted.filter(filter.matches);
+  };
+  const asked = new Set(report.results.map(({ node }) => node));
+  const named = new Set(nodes.length === 0 ? unlisted : nodes.flatMap((name) => select({ name })));
+  const missed = select({ tags })
+    .filter((member) => !asked.has(member.name) && named.has(member))
+    .filter((member) => service === undefined || serviceNamesIn(member.tags).includes(service))
+    .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
+  return missed.length === 0
+    ? report
+    : { ...report, ok: false, state: "failed", results: [...report.results, ...missed] };
+}
+
+export function runEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent {
+  const { by, deploy, id, name, state } = run;
+  const summary = state === "running" ? "" : summarizeRun(run);
+  const what = deploy && { deploy: { service: deploy.service, version: deploy.version } };
+  const why = state !== "running" && explainFailure(run);
+  return { timeMs, kind: "run", name, id, state, summary, ...why, ...what, ...(by !== undefined && { by }) };
+}
+
+export function rowOf({ phase, ...result }: RunResult): RunRow {
+  return phase === undefined ? result : { ...result, status: phase, reason: "" };
+}
+
+/** The state of one run, from its progress. */
+class RunTracker {
+  readonly stopping = new AbortController();
+  private head: Omit<Run, "results">;
+  private readonly rows = new Map<string, RunRow>();
+  /** Why the run is held up. It counts until a target takes its next step. */
+  private waiting: string | undefined;
+
+  constructor(name: string, dryRun: boolean, deploy?: Run["deploy"]) {
+    this.head = { id: "", name, state: "running", dryRun, problem: "", deploy, stoppable: true };
+  }
+
+  get view(): Run {
+    return { ...this.head, waiting: this.waiting, results: [...this.rows.values()] };
+  }
+
+  begin(startedMs: number, by: string): void {
+    this.head = { ...this.head, startedMs, by };
+  }
+
+  take(progress: RunProgress): void {
+    if (progress.kind === "targets") {
+      this.head = { ...this.head, id: progress.id };
+      for (const node of progress.nodes)
+        this.rows.set(node, { node, status: "waiting", reason: "", output: "", outputCut: false, durationMs: 0 });
+    } else if (progress.kind === "result") this.put(progress.result);
+    else {
+      const row = this.rows.get(progress.node)!;
+      if (progress.kind === "output") this.put({ ...row, output: row.output + progress.text });
+      else this.put({ ...row, status: progress.kind === "started" ? "running" : "checking" });
+    }
+  }
+
+  notice(notice: RunNotice): void {
+    if (notice.kind === "revised") this.put(notice.result);
+    else if (notice.kind === "phase") this.put({ ...this.rows.get(notice.node)!, status: notice.phase });
+    else if (notice.kind === "waiting") this.waiting = notice.reason;
+    else this.head = { ...this.head, warnings: [...(this.head.warnings ?? []), notice.reason].slice(0, warningsMax) };
+  }
+
+  end(report: RunReport): void {
+    const {
+      deploy,
+      id,
+      name = this.head.name,
+      notes,
+      ok,
+      problem,
+      results,
+      state = ok ? "ok" : "failed",
+      stoppable,
+    } = report;
+    this.head = { ...this.head, id, name, problem, state, deploy, notes: notes?.slice(), stoppable };
+    this.waiting = undefined;
+    for (const result of results) this.put(rowOf(result), results.length);
+  }
+
+  private put(row: RunRow, targets = this.rows.size): void {
+    if (row.status !== this.rows.get(row.node)?.status) this.waiting = undefined;
+    const share = Math.ceil(outputCharactersMax / targets);
+    if (row.output.length <= share) this.rows.set(row.node, row);
+    // A copy, because a slice keeps the whole string in memory.
+    else this.rows.set(row.node, { ...row, output: structuredClone(row.output.slice(-share)), outputCut: true });
+  }
+}

@@ -1,0 +1,46 @@
+/** Turns the state of the load balancers into one row for each pool, for the page and the API. No I/O. */
+
+import type { InferOutput } from "valibot";
+import type { Pool } from "../../services/consumers/pools.ts";
+import { type PoolSurvey, stateOfPool, stateOfUnlisted } from "../../services/status/pool-survey.ts";
+import type { balancerPool } from "../http/schemas.ts";
+
+export type PoolRow = InferOutput<typeof balancerPool>;
+
+/** A balancer reports a pool's hosts and ports only with its servers. So an empty pool keeps those from `before`. */
+export function poolRows(survey: PoolSurvey, before: readonly PoolRow[]): PoolRow[] {
+  const keyOf = ({ balancer, member, name }: PoolRow) => JSON.stringify([member, balancer, name]);
+  const known = new Map(before.map((row) => [keyOf(row), { hosts: row.hosts, ports: row.ports }]));
+  const { found } = survey;
+  const withoutPools = ({ member, consumer }: Pick<Pool, "member" | "consumer">) => ({
+    ...{ member, balancer: consumer, name: "", services: [...survey.servicesAt(member)] },
+    ...{ hosts: [], ports: [], servers: [] },
+  });
+  return [
+    ...found.pools.map(rowOf).map((row) => (row.servers.length > 0 ? row : { ...row, ...known.get(keyOf(row)) })),
+    ...found.unknown.map((note) => ({ ...withoutPools(note), ...stateOfUnlisted(note, found) })),
+    ...found.standby.map((one) => ({
+      ...withoutPools(one),
+      state: "standby" as const,
+      reason: "it is off, and its services have another balancer",
+    })),
+  ];
+}
+
+function rowOf(pool: Pool): PoolRow {
+  const { member, name, consumer, servers, service } = pool;
+  return {
+    member,
+    balancer: consumer,
+    name,
+    services: service === "" ? [] : [service],
+    ...stateOfPool(pool),
+    hosts: [...new Set(servers.flatMap(({ host }) => host || []))],
+    ports: [...new Set(servers.flatMap(({ front }) => front ?? []))],
+    servers: servers.map(({ endpoint, instances: [first], use }) => ({
+      endpoint,
+      use,
+      ...(first && { node: first.node }),
+    })),
+  };
+}

@@ -1,0 +1,147 @@
+import { formatEndpoint } from "../../base/address.ts";
+import { isProgram } from "../../base/cluster/services.ts";
+import { messageOf } from "../../base/errors.ts";
+import { rpcErrors } from "../../rpc/commands.ts";
+import { announcedBalancers, questionAbout, surveyOf } from "../../services/consumers/outages.ts";
+import { labelOf } from "../../services/consumers/pools.ts";
+import {
+  type Consumer,
+  type MemberRoutes,
+  programConsumer,
+  type RouteQuestion,
+} from "../../services/consumers/routes.ts";
+import { servicesOf } from "../../services/instances.ts";
+import type { ObservedService } from "../../services/status/observed-service.ts";
+import { PoolSurvey } from "../../services/status/pool-survey.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
+import type { ConnectionPool } from "../cluster/connection-pool.ts";
+import type { PoolTroubles } from "../page/verdict.ts";
+import { type PoolRow, poolRows } from "./pool-rows.ts";
+
+const followUpMs = 1_500;
+const callMsMax = 25_000;
+/**
+ * Not every balancer is announced by a tag, so each survey also asks members whether they run a balancer. A survey asks
+ * at most this many members for the first time, and at most `formerMembersMax` members again.
+ */
+const newMembersMax = 256;
+const formerMembersMax = 8;
+
+/** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
+export class PoolWatch {
+  readonly last = new PoolSurvey();
+  pools: readonly PoolRow[] = [];
+  private readonly connections: ConnectionPool;
+  private readonly watch: ClusterWatch;
+  /** Whether each member runs a balancer, by name. The member that was asked longest ago comes first. */
+  private readonly hasBalancer = new Map<string, boolean>();
+  /**
+   * The number of the connection on which the agent refused the `routes` command. An agent before 0.6.0 logs that
+   * command as an error, so it is asked again only on a new connection, such as after its restart.
+   */
+  private refusedConnection: number | undefined;
+  private isSurveying = false;
+  private followUpMs = Infinity;
+  /** The addresses of the serving instances of all services with a pool. */
+  private servers = "";
+
+  constructor(connections: ConnectionPool, watch: ClusterWatch) {
+    this.connections = connections;
+    this.watch = watch;
+  }
+
+  /** The pools that are down, impaired or unknown. Undefined if there are none. */
+  get troubles(): PoolTroubles | undefined {
+    const rowsIn = (wanted: PoolRow["state"]) => this.pools.filter(({ state }) => state === wanted);
+    const empty = rowsIn("down").map(({ balancer, member, name, reason, services }) => ({
+      name: name || `of ${member}`,
+      label: name === "" ? `of ${member}` : labelOf({ name, consumer: balancer, service: services[0] ?? "" }),
+      reason,
+      // Names only the services that had a serving instance at the survey. The pool of any other service was empty
+      // for lack of instances, and the instances may be back by now.
+      services: services.filter((service) => this.last.served.has(service)),
+    }));
+    const impaired = rowsIn("impaired").map(({ reason, services: [service = ""] }) => ({ reason, service }));
+    const unknown = rowsIn("unknown").map(({ reason }) => reason);
+    if (empty.length + impaired.length + unknown.length === 0) return undefined;
+    return { empty, unknown, ...(impaired.length > 0 && { impaired }) };
+  }
+
+  /**
+   * Starts a survey early, so that an outage does not seem longer than it was. That happens soon after a pool has a new
+   * problem, which may end with the balancer's reload, or should have other servers. It happens immediately if the last
+   * survey is outdated.
+   */
+  followUp(services: readonly ObservedService[]): void {
+    const pooled = new Set(this.pools.flatMap((pool) => pool.services));
+    const instances = services.flatMap(({ instances, name }) => (pooled.has(name) ? instances : []));
+    const servers = instances.flatMap((one) => (one.serving ? formatEndpoint(one) : [])).join();
+    if (servers !== this.servers) this.surveySoon();
+    this.servers = servers;
+    if (this.last.isOutdated(services) || performance.now() >= this.followUpMs) void this.survey();
+  }
+
+  /** Asks all balancers for their pools, and updates `last` and `pools`. Never rejects. */
+  async survey(): Promise<void> {
+    if (this.isSurveying) return;
+    this.isSurveying = true;
+    if (performance.now() >= this.followUpMs) this.followUpMs = Infinity;
+    const names = await this.findBalancers();
+    const hasBalancers = names.length + this.pools.length > 0;
+    const members = hasBalancers ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
+    const question = surveyOf(members.flatMap(servicesOf));
+    // The agent is asked even if no balancer is known here, because it adds the balancers saved in its data directory.
+    const answers = await this.ask(question, names.length > 0 ? names : [this.watch.selfName]);
+    const known = new Set(this.pools.map(({ reason }) => reason));
+    this.pools = poolRows(this.last.record(answers, members, names), this.pools);
+    if (this.pools.some(({ reason }) => reason !== "" && !known.has(reason))) this.surveySoon();
+    this.isSurveying = false;
+  }
+
+  private surveySoon(): void {
+    this.followUpMs = Math.min(this.followUpMs, performance.now() + followUpMs);
+  }
+
+  private async findBalancers(): Promise<string[]> {
+    const { hasBalancer, watch } = this;
+    const agents = [...watch.members].filter((one) => !isProgram(one));
+    const alive = new Set(agents.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+    const announced = announcedBalancers(agents);
+    for (const [name, has] of hasBalancer) {
+      const isKept = alive.has(name) || (has && watch.members.get(name)?.status === "failed");
+      if (!isKept) hasBalancer.delete(name);
+    }
+    const unasked = [...alive].filter((name) => !hasBalancer.has(name)).slice(0, newMembersMax);
+    // Skips announced balancers that are already confirmed: a frozen balancer would delay the survey and the alert.
+    const former = [...hasBalancer.keys()].filter((name) => !announced.includes(name) || !hasBalancer.get(name));
+    const due = [...unasked, ...former.slice(0, formerMembersMax)];
+    for (const answer of await this.ask(questionAbout([]), watch.doubt === undefined ? due : [])) {
+      const has = "readers" in answer ? answer.readers.some(isBalancer) : hasBalancer.get(answer.member);
+      hasBalancer.delete(answer.member);
+      hasBalancer.set(answer.member, has ?? false);
+    }
+    const found = [...hasBalancer].flatMap(([name, has]) => (has ? name : []));
+    return [...new Set([...announced, ...found])];
+  }
+
+  /** Asks the named members for their pools. If the agent cannot ask them, every member counts as "silent". */
+  private async ask(question: RouteQuestion, names: readonly string[]): Promise<readonly MemberRoutes[]> {
+    const { connection, isSerfTs } = this.watch;
+    const unreached = names.map((member): MemberRoutes => ({ member, absence: "silent", problem: "" }));
+    if (names.length === 0 || !isSerfTs || connection === this.refusedConnection) return unreached;
+    try {
+      return await this.connections.use(AbortSignal.timeout(callMsMax), (client) => client.routes(question, names));
+    } catch (error) {
+      if (messageOf(error) === rpcErrors.unsupportedCommand) this.refusedConnection = connection;
+      return unreached;
+    }
+  }
+}
+
+/**
+ * Agents of version 0.6.0 do not send `isBalancer`. In that version, every plugin that is not a balancer has the state
+ * "blind", which means that the plugin cannot know where its requests go.
+ */
+function isBalancer(consumer: Consumer): boolean {
+  return consumer.isBalancer ?? (consumer.name !== programConsumer && consumer.state !== "blind");
+}

@@ -1,0 +1,109 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ObservedService } from "../../services/status/observed-service.ts";
+import { type StatusInputs, serviceStatus } from "../../services/status/service-status.ts";
+import { failingStage, type ServiceStatus } from "../../services/status/status.ts";
+import type { ClusterWatch } from "../cluster/cluster-watch.ts";
+import type { OutageLog } from "../history/outage-log.ts";
+import type { OutageRecorder } from "../history/outage-recorder.ts";
+import type { PoolWatch } from "./pool-watch.ts";
+
+export const lookEveryMs = 1_000;
+/** The server spends at most this share of its time on reading the instances for their statuses. */
+const readingShareMax = 0.005;
+/** The statuses are computed at least this often, even if that exceeds `readingShareMax`. */
+const statusAgeMsMax = 10_000;
+
+/**
+ * A new outage counts only if two fresh reads from the agent confirm it. The first is immediate. The second follows a
+ * pause in which instance lists can arrive.
+ */
+const confirmationsMax = 2;
+const confirmAfterMs = 300;
+
+/** If the agent has not joined after this time, its peers may be dead. Its view then counts, as it does for the webhook. */
+const joinMsMax = 30_000;
+
+interface ServiceWatchDeps {
+  readonly watch: ClusterWatch;
+  readonly balancers: PoolWatch;
+  readonly log: OutageLog;
+  readonly recorder: OutageRecorder;
+  readonly closed: AbortSignal;
+}
+
+/** Collects the inputs of the services' statuses, and passes them to the outage log and the history. */
+export class ServiceWatch {
+  private readonly deps: ServiceWatchDeps;
+  private dueMs = 0;
+  private joiningSinceMs: number | undefined;
+  private isLooking = false;
+
+  constructor(deps: ServiceWatchDeps) {
+    this.deps = deps;
+  }
+
+  /** All that `serviceStatus` needs beside the members. */
+  get inputs(): StatusInputs {
+    const { balancers, log } = this.deps;
+    return { pools: balancers.last.health, previous: log.tracker.previous, doubt: this.doubt, nowMs: Date.now() };
+  }
+
+  /** Computes the current statuses. */
+  statuses(services = this.readServices()): ServiceStatus[] {
+    const { inputs } = this;
+    return services.flatMap((one) => serviceStatus(one, inputs) ?? []);
+  }
+
+  /** Extends the watched time, and reviews the services if that is due. Never rejects. */
+  async look(): Promise<void> {
+    const { balancers, closed, log, recorder, watch } = this.deps;
+    if (this.isLooking) return;
+    this.isLooking = true;
+    const isJoining = watch.problem === undefined && watch.doubt !== undefined;
+    this.joiningSinceMs = isJoining ? (this.joiningSinceMs ?? performance.now()) : undefined;
+    const isDue = this.doubt === undefined && performance.now() >= this.dueMs;
+    const services = isDue ? await this.readConfirmed() : undefined;
+    this.isLooking = false;
+    if (closed.aborted) return;
+    if (this.doubt !== undefined) {
+      this.dueMs = 0;
+      return log.pause();
+    }
+    const nowMs = Date.now();
+    log.look(services, { pools: balancers.last.health, nowMs });
+    if (services === undefined) return;
+    recorder.look(services, log.tracker, nowMs);
+    balancers.followUp(services);
+  }
+
+  private get doubt(): string | undefined {
+    const { doubt, problem } = this.deps.watch;
+    const joiningMs = performance.now() - (this.joiningSinceMs ?? Infinity);
+    return problem === undefined && joiningMs >= joinMsMax ? undefined : doubt;
+  }
+
+  /**
+   * In a deploy, the drain of the next member can arrive before the update that the previous member is back. That only
+   * looks like an outage, so the agent is asked again before instances cause a new one.
+   */
+  private async readConfirmed(): Promise<ObservedService[]> {
+    const { log, watch } = this.deps;
+    const startMs = performance.now();
+    let services = this.readServices();
+    const costMs = performance.now() - startMs;
+    const isNewlyOut = (one: ServiceStatus) =>
+      failingStage(one) === "instances" && log.tracker.statuses.get(one.service)?.status !== one.status;
+    for (let round = 0; round < confirmationsMax && this.statuses(services).some(isNewlyOut); round++) {
+      await sleep(round * confirmAfterMs);
+      await watch.refresh();
+      services = this.readServices();
+    }
+    this.dueMs = performance.now() + Math.min(statusAgeMsMax, costMs / readingShareMax);
+    return services;
+  }
+
+  private readServices(): ObservedService[] {
+    const { log, watch } = this.deps;
+    return log.tracker.observe([...watch.members].map((one) => watch.lists.complete(one)));
+  }
+}

@@ -28,10 +28,10 @@ import { checkExposure, readPublicUrl } from "./http/exposure.ts";
 import { type Limits, limitsDefault, reconnect } from "./http/limits.ts";
 import { CheckWarnings } from "./metrics/check-warnings.ts";
 import { ClusterMetrics } from "./metrics/metrics.ts";
-import type { LogEntry } from "./page/cluster-event.ts";
 import { ServedRuns } from "./runs/served-runs.ts";
 import { PoolWatch } from "./services/pool-watch.ts";
 import { lookEveryMs, ServiceWatch } from "./services/service-watch.ts";
+import type { LogEntry } from "./shared/cluster-event.ts";
 
 export { readTls } from "./http/exposure.ts";
 

@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import type { RunEntry } from "../../src/dashboard/page/run.ts";
 import { describeDeploy } from "../../src/dashboard/page/run-wording.ts";
+import type { RunEntry } from "../../src/dashboard/shared/run.ts";
 import { ask, askJson } from "../support/fakes/dashboard.ts";
 import { quick, startSites } from "./deploy-cluster.ts";
 import { gate } from "./run-cluster.ts";

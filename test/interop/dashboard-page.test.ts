@@ -4,7 +4,7 @@ import { gzipSync } from "node:zlib";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { pageFiles } from "../../src/dashboard/page/index.ts";
-import type { Member } from "../../src/dashboard/page/member.ts";
+import type { Member } from "../../src/dashboard/shared/member.ts";
 import { siteAdvice } from "../../src/services/view/site-remarks.ts";
 import { serveDashboard } from "../support/fakes/dashboard.ts";
 import { DashboardStandIn, madeUpMember } from "../support/fakes/dashboard-stand-in.ts";

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
-import { withList } from "../../src/dashboard/page/instance-list.ts";
+import { withList } from "../../src/dashboard/shared/instance-list.ts";
 import { serviceStatuses } from "../../src/services/status/service-status.ts";
 import type { ServiceStatus } from "../../src/services/status/status.ts";
 import type { Agent } from "../support/agents/agent.ts";

@@ -148,6 +148,18 @@ describe("source code conventions", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("code outside the dashboard's page imports only the built page from it", () => {
+    const page = "src/dashboard/page/";
+    const wrong: string[] = [];
+    for (const source of production.filter(({ path }) => !path.startsWith(page))) {
+      for (const imported of importsOf(source)) {
+        const path = join(dirname(source.path), imported).replaceAll("\\", "/");
+        if (path.startsWith(page) && path !== `${page}index.ts`) wrong.push(`${source.path} imports ${imported}`);
+      }
+    }
+    expect(wrong).toEqual([]);
+  });
+
   test("the drawing in ARCHITECTURE.md shows every module before those that it may import", () => {
     const page = readFileSync(join(root, "docs/dev/ARCHITECTURE.md"), "utf8");
     const drawing = page.split("```").find((block) => /^\s+the command /.test(block));

@@ -1,6 +1,6 @@
 import { instancesInTags, listTag } from "../../base/cluster/services.ts";
-import { type InstanceList, type ListChanges, stampOf, withList } from "../page/instance-list.ts";
-import type { Member } from "../page/member.ts";
+import { type InstanceList, type ListChanges, stampOf, withList } from "../shared/instance-list.ts";
+import type { Member } from "../shared/member.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
 /** If the pattern of member names is longer than this, the request omits it and reads all members with that status. */

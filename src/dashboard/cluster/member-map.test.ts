@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Member } from "../page/member.ts";
+import type { Member } from "../shared/member.ts";
 import { MemberMap } from "./member-map.ts";
 
 const member = (name: string, rest = {}) => ({ name, status: "alive", tags: {}, ...rest }) as Member;

@@ -1,5 +1,5 @@
 import { toJson } from "../http/json.ts";
-import type { Member } from "../page/member.ts";
+import type { Member } from "../shared/member.ts";
 
 /** A change of members, as `GET /v1/events` reports it. */
 export interface MemberChange {

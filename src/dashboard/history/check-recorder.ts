@@ -1,9 +1,9 @@
 import { instanceKey } from "../../services/instances.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import type { ConnectionPool } from "../cluster/connection-pool.ts";
-import type { FailedCheck, MemberEvent } from "../page/cluster-event.ts";
-import type { Member } from "../page/member.ts";
-import { newlyFailing } from "../page/tag-changes.ts";
+import type { FailedCheck, MemberEvent } from "../shared/cluster-event.ts";
+import type { Member } from "../shared/member.ts";
+import { newlyFailing } from "../shared/tag-changes.ts";
 
 /**
  * The most members that are asked at once, because each call takes a connection. If checks fail on more members, the

@@ -2,8 +2,8 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { exampleMember } from "../http/schemas.ts";
-import type { Member } from "../page/member.ts";
+import type { Member } from "../shared/member.ts";
+import { exampleMember } from "../shared/schemas.ts";
 import { DataDirectory } from "./data-directory.ts";
 import { History, type HistoryChoice } from "./history.ts";
 import { Roster } from "./roster.ts";

@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { toJson } from "../http/json.ts";
-import { historyEvent } from "../http/schemas.ts";
-import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../page/cluster-event.ts";
-import { withoutColours } from "../page/disturbing.ts";
-import { listTagChanges } from "../page/tag-changes.ts";
+import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../shared/cluster-event.ts";
+import { withoutColours } from "../shared/disturbing.ts";
+import { historyEvent } from "../shared/schemas.ts";
+import { listTagChanges } from "../shared/tag-changes.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
 

@@ -5,8 +5,8 @@ import { abridge } from "../../base/text/abridge.ts";
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey, isAvailable } from "../../services/instances.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
-import type { MemberEvent } from "../page/cluster-event.ts";
-import { agree, type Statement } from "../page/tag-changes.ts";
+import type { MemberEvent } from "../shared/cluster-event.ts";
+import { agree, type Statement } from "../shared/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
 type Change = readonly [Topic, Pick<MemberEvent, "changes" | "instances">];

@@ -1,8 +1,8 @@
 import { balancerTag, isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import type { AppliedChange } from "../cluster/member-map.ts";
-import type { MemberEvent } from "../page/cluster-event.ts";
-import { describeFailing, type Member } from "../page/member.ts";
-import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";
+import type { MemberEvent } from "../shared/cluster-event.ts";
+import { describeFailing, type Member } from "../shared/member.ts";
+import { explainTagChanges, type TagChange } from "../shared/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
 /** The most members in one event. A larger change takes several events. */

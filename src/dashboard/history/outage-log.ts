@@ -3,8 +3,8 @@ import type { ObservedService } from "../../services/status/observed-service.ts"
 import { isWithdrawn, type OutageChange, OutageTracker, type Review } from "../../services/status/outage-tracker.ts";
 import { noInstance } from "../../services/status/status.ts";
 import { toJson } from "../http/json.ts";
-import { outage, span } from "../http/schemas.ts";
-import type { Outage, ServicePast, Span } from "../page/strip.ts";
+import { outage, span } from "../shared/schemas.ts";
+import type { Outage, ServicePast, Span } from "../shared/strip.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { historyLimits } from "./history.ts";
 import type { RecordFile } from "./record-file.ts";

@@ -3,7 +3,7 @@ import type { OutageTracker } from "../../services/status/outage-tracker.ts";
 import { describeStatus, isServing } from "../../services/status/status.ts";
 import { remarksOn, standingOf, withAdvice } from "../../services/view/site-remarks.ts";
 import { judgeSites, type Site } from "../../services/view/sites.ts";
-import type { MemberEvent, SiteChange } from "../page/cluster-event.ts";
+import type { MemberEvent, SiteChange } from "../shared/cluster-event.ts";
 import type { History } from "./history.ts";
 
 const titles = {

@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { isProgram } from "../../base/cluster/services.ts";
 import type { MemberChange } from "../cluster/member-map.ts";
-import { member as memberSchema } from "../http/schemas.ts";
-import type { Member } from "../page/member.ts";
-import { groupServices } from "../page/services.ts";
+import type { Member } from "../shared/member.ts";
+import { member as memberSchema } from "../shared/schemas.ts";
+import { groupServices } from "../shared/services.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
 

@@ -5,9 +5,9 @@ import { sleepUnlessAborted } from "../../host/sleep.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
-import type { ClusterEvent } from "../page/cluster-event.ts";
 import { countPings } from "../runs/run-listing.ts";
 import { rowOf, runEvent, type ServedRuns } from "../runs/served-runs.ts";
+import type { ClusterEvent } from "../shared/cluster-event.ts";
 import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;

@@ -2,9 +2,9 @@
 
 import { type ConversionConfig, toJsonSchema, toJsonSchemaDefs } from "@valibot/to-json-schema";
 import type * as v from "valibot";
+import { namedSchemas, problem } from "../shared/schemas.ts";
 import { isRepeatable } from "./request-check.ts";
 import type { AnswerDeclaration, Route } from "./route.ts";
-import { namedSchemas, problem } from "./schemas.ts";
 
 const conversion = {
   target: "draft-2020-12",

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type ClusterEvent, failureTimes, historyOf } from "./cluster-event.ts";
+import { type ClusterEvent, failureTimes, historyOf } from "../shared/cluster-event.ts";
+import type { Member } from "../shared/member.ts";
 import { ClusterView } from "./cluster-view.ts";
-import type { Member } from "./member.ts";
 
 const versions = {
   protocolMin: 1,

@@ -1,6 +1,6 @@
-import { type ClusterEvent, isMemberEvent } from "./cluster-event.ts";
-import { type InstanceList, type ListChanges, withList } from "./instance-list.ts";
-import type { Member } from "./member.ts";
+import { type ClusterEvent, isMemberEvent } from "../shared/cluster-event.ts";
+import { type InstanceList, type ListChanges, withList } from "../shared/instance-list.ts";
+import type { Member } from "../shared/member.ts";
 
 /** The members that the page knows. */
 export class ClusterView {

@@ -2,7 +2,7 @@
 
 import { exactly } from "../../base/cluster/whole-expression.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
-import type { RollbackStep } from "./run.ts";
+import type { RollbackStep } from "../shared/run.ts";
 
 const rpcAddressDefault = "127.0.0.1:7373";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Member } from "./member.ts";
+import type { Member } from "../shared/member.ts";
 import { emptyFilter, filterMembers, readFilter, sortMembers, writeFilter } from "./member-filter.ts";
 
 const versions = {

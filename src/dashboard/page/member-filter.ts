@@ -1,4 +1,4 @@
-import { type Member, type MemberState, memberStates, stateOf } from "./member.ts";
+import { type Member, type MemberState, memberStates, stateOf } from "../shared/member.ts";
 
 /** Which members the table shows. Empty parts match all members. */
 export interface MemberFilter {

@@ -1,5 +1,5 @@
 import { type Coordinate, distanceSeconds } from "../../coordinate/coordinate.ts";
-import { groupByTag, type Member } from "./member.ts";
+import { groupByTag, type Member } from "../shared/member.ts";
 
 /** The network coordinate of a member, as the API sends it. */
 export interface NamedCoordinate extends Coordinate {

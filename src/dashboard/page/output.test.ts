@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { escapeDisturbing } from "./disturbing.ts";
+import { escapeDisturbing } from "../shared/disturbing.ts";
 import { readOutput } from "./output.ts";
 
 const textOf = (output: string) =>

@@ -1,5 +1,5 @@
 import Anser from "anser";
-import { escapeDisturbing } from "./disturbing.ts";
+import { escapeDisturbing } from "../shared/disturbing.ts";
 
 /** A piece of output in one style. Colours are "red, green, blue". */
 export interface OutputPart {

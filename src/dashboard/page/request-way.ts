@@ -10,12 +10,12 @@ import { isDrain } from "../../services/drain-marks.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import { standingOf } from "../../services/view/site-remarks.ts";
 import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
-import type { PoolRow } from "../services/pool-rows.ts";
-import { withoutColours } from "./disturbing.ts";
-import { count, shortVersion } from "./format.ts";
-import { type MemberState, memberStates } from "./member.ts";
-import type { RunEntry } from "./run.ts";
-import { markOf, siteMarks, versionOf } from "./services.ts";
+import { withoutColours } from "../shared/disturbing.ts";
+import { count, shortVersion } from "../shared/format.ts";
+import { type MemberState, memberStates } from "../shared/member.ts";
+import type { PoolRow } from "../shared/pool-rows.ts";
+import type { RunEntry } from "../shared/run.ts";
+import { markOf, siteMarks, versionOf } from "../shared/services.ts";
 
 /** Up to this many instances get a stop each. More are grouped by version and state. */
 const singleInstancesMax = 8;

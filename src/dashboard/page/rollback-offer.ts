@@ -2,8 +2,8 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { servesOnly } from "../../services/view/versions.ts";
-import { shortVersion } from "./format.ts";
-import type { RollbackStep, Run } from "./run.ts";
+import { shortVersion } from "../shared/format.ts";
+import type { RollbackStep, Run } from "../shared/run.ts";
 
 export interface RollbackOffer {
   readonly steps: readonly RollbackStep[];

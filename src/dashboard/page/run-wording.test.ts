@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { RunEntry } from "./run.ts";
+import type { RunEntry } from "../shared/run.ts";
 import { describeDeploy, reword } from "./run-wording.ts";
 
 test.each([

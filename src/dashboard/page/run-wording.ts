@@ -1,8 +1,8 @@
 /** The page's words for runs. The API and the history have texts that programs read, so the page rewords those. */
 
 import { rewordProblem } from "../../base/cluster/run-problem.ts";
-import { count, shortVersion } from "./format.ts";
-import type { RunEntry } from "./run.ts";
+import { count, shortVersion } from "../shared/format.ts";
+import type { RunEntry } from "../shared/run.ts";
 
 const installed = "The version is installed, but ";
 

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { shopIn } from "../../../test/support/fakes/service-states.ts";
 import type { PoolHealth } from "../../services/status/pool-survey.ts";
 import { serviceStatuses } from "../../services/status/service-status.ts";
-import type { Member } from "./member.ts";
+import type { Member } from "../shared/member.ts";
+import { groupServices } from "../shared/services.ts";
 import { siteStops } from "./request-way.ts";
-import { groupServices } from "./services.ts";
 import { showService } from "./shown-service.ts";
 
 function pool(state: PoolHealth["state"], service = "shop"): PoolHealth {

@@ -2,9 +2,9 @@
 
 import type { PoolHealth } from "../../services/status/pool-survey.ts";
 import { failingStage, isServing, type ServiceStatus, type Status } from "../../services/status/status.ts";
-import { capitalize } from "./format.ts";
-import type { MemberState } from "./member.ts";
-import { isUnchecked, type Service, statusMarks } from "./services.ts";
+import { capitalize } from "../shared/format.ts";
+import type { MemberState } from "../shared/member.ts";
+import { isUnchecked, type Service, statusMarks } from "../shared/services.ts";
 import { type ClusterFacts, explainStatus } from "./verdict.ts";
 
 export interface ShownService extends Service, ServiceStatus {

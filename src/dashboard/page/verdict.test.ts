@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { serviceStatuses } from "../../services/status/service-status.ts";
-import { clockTime } from "./format.ts";
-import type { Member } from "./member.ts";
+import { clockTime } from "../shared/format.ts";
+import type { Member } from "../shared/member.ts";
 import { clusterHeadline } from "./verdict.ts";
 
 const headlineOf = (members: Member[], missing: number, doubt?: string) =>

@@ -9,18 +9,11 @@ import {
   type Status,
 } from "../../services/status/status.ts";
 import { type SiteRemark, withAdvice } from "../../services/view/site-remarks.ts";
-import { asSentence, capitalize, clockTime, count } from "./format.ts";
-import { countStates, type Member } from "./member.ts";
-import { describePause, groupServices, isUnchecked, siteRemarks } from "./services.ts";
-import type { Outage } from "./strip.ts";
-
-/** What the load balancers report. `reason` and `unknown` are sentences. */
-export interface PoolTroubles {
-  readonly empty: readonly { readonly label: string; readonly reason: string; readonly services: readonly string[] }[];
-  /** The pools that still take requests, but not with all the servers that they should have. */
-  readonly impaired?: readonly { readonly reason: string; readonly service: string }[];
-  readonly unknown: readonly string[];
-}
+import { asSentence, capitalize, clockTime, count } from "../shared/format.ts";
+import { countStates, type Member } from "../shared/member.ts";
+import type { PoolTroubles } from "../shared/pool-rows.ts";
+import { describePause, groupServices, isUnchecked, siteRemarks } from "../shared/services.ts";
+import type { Outage } from "../shared/strip.ts";
 
 export type OutageStart = Pick<Outage, "fromMs" | "isPartial" | "isPlanned">;
 

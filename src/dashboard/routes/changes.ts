@@ -5,7 +5,7 @@ import { withAnyKey } from "../../rpc/any-key.ts";
 import { flag } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { tags } from "../http/schemas.ts";
+import { tags } from "../shared/schemas.ts";
 
 export const changeTags = defineRoute({
   method: "PUT",

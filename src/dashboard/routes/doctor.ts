@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import { defineRoute, json } from "../http/route.ts";
-import { serviceStatus } from "../http/schemas.ts";
+import { serviceStatus } from "../shared/schemas.ts";
 
 const finding = v.object({
   id: v.string(),

@@ -3,7 +3,7 @@ import type { Batch } from "../cluster/journal.ts";
 import type { Dashboard } from "../dashboard.ts";
 import { follow } from "../http/parameters.ts";
 import { defineRoute } from "../http/route.ts";
-import { event, exampleMember } from "../http/schemas.ts";
+import { event, exampleMember } from "../shared/schemas.ts";
 
 /**
  * After this much silence, the stream sends an SSE comment. That keeps proxies from closing the stream, and reveals a

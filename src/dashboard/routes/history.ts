@@ -3,7 +3,7 @@ import { historyLimits, topics } from "../history/history.ts";
 import { toJson } from "../http/json.ts";
 import { time, wholeNumber } from "../http/parameters.ts";
 import { defineRoute } from "../http/route.ts";
-import { historyEvent, timeMs } from "../http/schemas.ts";
+import { historyEvent, timeMs } from "../shared/schemas.ts";
 
 const limitDefault = 200;
 

@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { roundTripTimes } from "../cluster/coordinates.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { exampleMember, failure, member } from "../http/schemas.ts";
+import { exampleMember, failure, member } from "../shared/schemas.ts";
 
 const list = v.object({
   members: v.array(member),

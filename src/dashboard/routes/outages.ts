@@ -2,9 +2,9 @@ import * as v from "valibot";
 import type { History } from "../history/history.ts";
 import { time } from "../http/parameters.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { balancerPool, outages } from "../http/schemas.ts";
-import type { ClusterEvent } from "../page/cluster-event.ts";
-import type { Past, ServicePast } from "../page/strip.ts";
+import type { ClusterEvent } from "../shared/cluster-event.ts";
+import { balancerPool, outages } from "../shared/schemas.ts";
+import type { Past, ServicePast } from "../shared/strip.ts";
 
 const dayMs = 86_400_000;
 const exampleMs = 1_700_000_000_000;

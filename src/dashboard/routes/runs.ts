@@ -8,10 +8,10 @@ import { toJson } from "../http/json.ts";
 import { duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { runEntry as runEntrySchema, run as runSchema } from "../http/schemas.ts";
-import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { knownDeploys } from "../runs/known-deploys.ts";
 import { rowOf } from "../runs/served-runs.ts";
+import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
+import { runEntry as runEntrySchema, run as runSchema } from "../shared/schemas.ts";
 
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },

@@ -6,8 +6,8 @@ import { payloadJson, toJson } from "../http/json.ts";
 import { duration, flag, pairs } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { payload } from "../http/schemas.ts";
-import type { Member } from "../page/member.ts";
+import type { Member } from "../shared/member.ts";
+import { payload } from "../shared/schemas.ts";
 
 const ndjson = "application/x-ndjson";
 

@@ -9,7 +9,7 @@ import { reportSites } from "../../services/view/site-remarks.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { tags, timeMs } from "../http/schemas.ts";
+import { tags, timeMs } from "../shared/schemas.ts";
 
 const instance = v.object({
   service: v.string(),

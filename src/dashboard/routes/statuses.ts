@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { instancesOf } from "../../services/instances.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
-import { serviceStatus } from "../http/schemas.ts";
+import { serviceStatus } from "../shared/schemas.ts";
 
 export const listStatuses = defineRoute({
   method: "GET",

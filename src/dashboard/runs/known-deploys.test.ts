@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { ClusterEvent } from "../page/cluster-event.ts";
-import type { RunEntry } from "../page/run.ts";
+import type { ClusterEvent } from "../shared/cluster-event.ts";
+import type { RunEntry } from "../shared/run.ts";
 import { knownDeploys } from "./known-deploys.ts";
 
 function entry(id: string, state: RunEntry["state"], more: Partial<RunEntry> = {}): RunEntry {

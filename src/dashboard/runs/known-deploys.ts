@@ -1,8 +1,8 @@
 /** Merges the deploys of one service from all sources that the dashboard has. Pure. */
 
 import { listAbridged } from "../../base/text/abridge.ts";
-import type { ClusterEvent } from "../page/cluster-event.ts";
-import type { RunEntry } from "../page/run.ts";
+import type { ClusterEvent } from "../shared/cluster-event.ts";
+import type { RunEntry } from "../shared/run.ts";
 
 interface DeploySources {
   /** The deploys that this server has started. Members have no record of one that was refused or has not begun. */

@@ -15,9 +15,9 @@ import { describeCaller } from "../../rpc/runs.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { Problem } from "../http/problem.ts";
-import type { ClusterEvent } from "../page/cluster-event.ts";
-import type { Member } from "../page/member.ts";
-import { explainFailure, type Run, type RunRow, statusesInSummary, summarizeRun } from "../page/run.ts";
+import type { ClusterEvent } from "../shared/cluster-event.ts";
+import type { Member } from "../shared/member.ts";
+import { explainFailure, type Run, type RunRow, statusesInSummary, summarizeRun } from "../shared/run.ts";
 import { RunListing } from "./run-listing.ts";
 
 /** The limit on concurrent runs and look-ups of results, because each of them can hold 32 MiB of output. */

@@ -15,8 +15,7 @@ import type { ObservedService } from "../../services/status/observed-service.ts"
 import { PoolSurvey } from "../../services/status/pool-survey.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import type { ConnectionPool } from "../cluster/connection-pool.ts";
-import type { PoolTroubles } from "../page/verdict.ts";
-import { type PoolRow, poolRows } from "./pool-rows.ts";
+import { type PoolRow, type PoolTroubles, poolRows } from "../shared/pool-rows.ts";
 
 const followUpMs = 1_500;
 const callMsMax = 25_000;

@@ -3,10 +3,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { policy } from "../../../src/dashboard/http/headers.ts";
-import type { ClusterEvent } from "../../../src/dashboard/page/cluster-event.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
-import type { Member } from "../../../src/dashboard/page/member.ts";
 import type { NamedCoordinate } from "../../../src/dashboard/page/network-map.ts";
+import type { ClusterEvent } from "../../../src/dashboard/shared/cluster-event.ts";
+import type { Member } from "../../../src/dashboard/shared/member.ts";
 
 const roles = ["web", "web", "web", "web", "db", "cache", "worker", "worker", "lb", "queue"];
 const zones = ["eu-west-1a", "eu-west-1b", "eu-west-1c"];

@@ -3,12 +3,13 @@
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
 import type { StatusInputs } from "../../../services/status/service-status.ts";
 import type { Previous } from "../../../services/status/status.ts";
-import type { LogEntry } from "../cluster-event.ts";
+import type { LogEntry } from "../../shared/cluster-event.ts";
+import type { Member } from "../../shared/member.ts";
+import type { PoolTroubles } from "../../shared/pool-rows.ts";
+import type { Run } from "../../shared/run.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
-import type { Member } from "../member.ts";
 import type { DetailedInstance } from "../request-way.ts";
-import type { Run } from "../run.ts";
-import type { OutageStart, PoolTroubles } from "../verdict.ts";
+import type { OutageStart } from "../verdict.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { escapeDisturbing } from "../disturbing.ts";
+import { escapeDisturbing } from "../../shared/disturbing.ts";
 import { clusterHeadline, type Verdict } from "../verdict.ts";
 import { BalancersPage } from "./balancers-page.tsx";
 import { Banner } from "./banner.tsx";

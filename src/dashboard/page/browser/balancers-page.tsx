@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
-import type { PoolRow } from "../../services/pool-rows.ts";
+import { asSentence, capitalize } from "../../shared/format.ts";
+import type { MemberState } from "../../shared/member.ts";
+import type { PoolRow } from "../../shared/pool-rows.ts";
 import { balancerCommand } from "../command-line.ts";
-import { asSentence, capitalize } from "../format.ts";
-import type { MemberState } from "../member.ts";
 import { poolMarks } from "../request-way.ts";
 import { type Answer, Shown, useAnswer } from "./answer.tsx";
 import { isHashiCorp } from "./api.ts";

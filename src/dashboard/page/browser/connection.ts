@@ -1,9 +1,9 @@
 import { whyNotJoined } from "../../../base/cluster/join-state.ts";
 import { serviceStatuses } from "../../../services/status/service-status.ts";
 import type { ServiceStatus } from "../../../services/status/status.ts";
-import type { ClusterEvent } from "../cluster-event.ts";
+import type { ClusterEvent } from "../../shared/cluster-event.ts";
+import type { ListChanges } from "../../shared/instance-list.ts";
 import { ClusterView } from "../cluster-view.ts";
-import type { ListChanges } from "../instance-list.ts";
 import type { OutageStart } from "../verdict.ts";
 import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { Diagnosis, Finding } from "../../../doctor/finding.ts";
-import { clockTime } from "../format.ts";
+import { clockTime } from "../../shared/format.ts";
 import type { Verdict } from "../verdict.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import { MemberLinks } from "./member-link.tsx";

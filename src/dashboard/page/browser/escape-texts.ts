@@ -1,5 +1,5 @@
 import { options } from "preact";
-import { escapeDisturbing } from "../disturbing.ts";
+import { escapeDisturbing } from "../../shared/disturbing.ts";
 
 /** The props that are displayed as text, and so are escaped. Values of fields and URLs of links stay exact. */
 const shown = ["children", "title", "aria-label"];

@@ -7,12 +7,12 @@ import {
   type FailedCheck,
   isMemberEvent,
   type LogEntry,
-} from "../cluster-event.ts";
-import { escapeDisturbing } from "../disturbing.ts";
-import { stateOf } from "../member.ts";
-import { runStates } from "../run.ts";
+} from "../../shared/cluster-event.ts";
+import { escapeDisturbing } from "../../shared/disturbing.ts";
+import { stateOf } from "../../shared/member.ts";
+import { runStates } from "../../shared/run.ts";
+import { siteMarks } from "../../shared/services.ts";
 import { reword } from "../run-wording.ts";
-import { siteMarks } from "../services.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { Output } from "./output-view.tsx";

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { LogEntry } from "../cluster-event.ts";
-import { count, fullTime } from "../format.ts";
+import type { LogEntry } from "../../shared/cluster-event.ts";
+import { count, fullTime } from "../../shared/format.ts";
 import { type Answer, Shown, useHistory } from "./answer.tsx";
 import { getJson, type HistoryPage } from "./api.ts";
 import type { Connection } from "./connection.ts";

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { count } from "../format.ts";
-import { groupingTags, type Member } from "../member.ts";
+import { count } from "../../shared/format.ts";
+import { groupingTags, type Member } from "../../shared/member.ts";
 import { groupCoordinates, type NamedCoordinate } from "../network-map.ts";
 import { useAnswer } from "./answer.tsx";
 import { NetworkMap } from "./network-map-view.tsx";

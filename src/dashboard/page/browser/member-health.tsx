@@ -5,7 +5,7 @@ import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
 import { healthTag, maintenanceOf } from "../../../base/cluster/services.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
 import { instanceKey, servicesOf } from "../../../services/instances.ts";
-import type { Member, MemberState } from "../member.ts";
+import type { Member, MemberState } from "../../shared/member.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
 import { InstancesOfMember } from "./instances.tsx";

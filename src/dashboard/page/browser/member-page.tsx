@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
-import { historyOf } from "../cluster-event.ts";
-import { clockTime } from "../format.ts";
-import { type Member, stateOf } from "../member.ts";
+import { historyOf } from "../../shared/cluster-event.ts";
+import { clockTime } from "../../shared/format.ts";
+import { type Member, stateOf } from "../../shared/member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";

@@ -1,6 +1,6 @@
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { listTag } from "../../../base/cluster/services.ts";
-import { type Member, stateOf } from "../member.ts";
+import { type Member, stateOf } from "../../shared/member.ts";
 import type { SortColumn } from "../member-filter.ts";
 import { MemberLink } from "./member-link.tsx";
 import { useScrollArea, visibleRows } from "./scroll-area.ts";

@@ -1,6 +1,6 @@
 import type { JSX, TargetedFocusEvent, TargetedKeyboardEvent } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { type Member, stateOf } from "../member.ts";
+import { type Member, stateOf } from "../../shared/member.ts";
 import { layoutTiles } from "../tile-layout.ts";
 import { linkTo } from "./place.ts";
 import { useScrollArea, visibleRows } from "./scroll-area.ts";

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { count } from "../format.ts";
-import { countStates, type Member, memberStates } from "../member.ts";
+import { count } from "../../shared/format.ts";
+import { countStates, type Member, memberStates } from "../../shared/member.ts";
 import {
   emptyFilter,
   filterMembers,

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { age, clockTime, fullTime } from "../format.ts";
+import { age, clockTime, fullTime } from "../../shared/format.ts";
 
 interface MomentProps {
   readonly timeMs: number;

@@ -1,8 +1,8 @@
 import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { count } from "../format.ts";
+import { count } from "../../shared/format.ts";
+import { type Member, type MemberState, stateOf } from "../../shared/member.ts";
 import { labelAbove, labelGroups, labelPoint, labelPoints, type MapLabel } from "../map-labels.ts";
-import { type Member, type MemberState, stateOf } from "../member.ts";
 import { type MapGroup, type MapPoint, projectToMap, roundLength } from "../network-map.ts";
 import { linkTo } from "./place.ts";
 import { stateLabels } from "./state-mark.tsx";

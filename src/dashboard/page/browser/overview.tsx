@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { countStates, type Member, memberStates } from "../member.ts";
+import { countStates, type Member, memberStates } from "../../shared/member.ts";
 import { writeFilter } from "../member-filter.ts";
 import type { Verdict } from "../verdict.ts";
 import { Action } from "./action.tsx";

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { count } from "../format.ts";
+import { count } from "../../shared/format.ts";
 import type { QueryLine } from "./api.ts";
 import { MemberLink, MemberLinks } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
+import type { Service } from "../../shared/services.ts";
 import { forceLeaveCommand } from "../command-line.ts";
-import type { Service } from "../services.ts";
 import { Action } from "./action.tsx";
 import { type AgentInfo, forceLeave, retireService } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { milliseconds } from "../format.ts";
+import { milliseconds } from "../../shared/format.ts";
 import type { RoundTripTime } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
 

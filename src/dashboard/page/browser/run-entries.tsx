@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import { listTag } from "../../../base/cluster/services.ts";
 import { instancesOf } from "../../../services/instances.ts";
-import { withoutColours } from "../disturbing.ts";
-import type { Member } from "../member.ts";
-import { type RunEntry, runStates, titleOf } from "../run.ts";
+import { withoutColours } from "../../shared/disturbing.ts";
+import type { Member } from "../../shared/member.ts";
+import { type RunEntry, runStates, titleOf } from "../../shared/run.ts";
 import { reword } from "../run-wording.ts";
 import { useAnswer } from "./answer.tsx";
 import { Moment } from "./moment.tsx";

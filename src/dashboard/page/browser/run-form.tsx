@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { exactly } from "../../../base/cluster/whole-expression.ts";
+import { asSentence, shortVersion } from "../../shared/format.ts";
+import type { RollbackStep, Run } from "../../shared/run.ts";
 import { type RunToStart, runCommand } from "../command-line.ts";
-import { asSentence, shortVersion } from "../format.ts";
-import type { RollbackStep, Run } from "../run.ts";
 import { reword } from "../run-wording.ts";
 import { type AgentInfo, startRun, tryRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";

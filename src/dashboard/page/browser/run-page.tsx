@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
 import { listServices } from "../../../services/instances.ts";
+import { asSentence, fullTime } from "../../shared/format.ts";
+import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
+import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
 import { rollbackStepCommand } from "../command-line.ts";
-import { asSentence, fullTime } from "../format.ts";
-import { type Member, type MemberState, memberStates } from "../member.ts";
 import { offerRollback } from "../rollback-offer.ts";
-import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";

@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { failingStage, statuses } from "../../../services/status/status.ts";
-import { count, shortVersion } from "../format.ts";
+import { count, shortVersion } from "../../shared/format.ts";
+import type { RunEntry } from "../../shared/run.ts";
+import { groupServices, versionsOf } from "../../shared/services.ts";
+import type { Past } from "../../shared/strip.ts";
 import { siteStops, worstFirst } from "../request-way.ts";
-import type { RunEntry } from "../run.ts";
-import { groupServices, versionsOf } from "../services.ts";
 import { type ShownService, showService } from "../shown-service.ts";
-import type { Past } from "../strip.ts";
 import type { Connection } from "./connection.ts";
 import { ServiceLink, SiteLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";

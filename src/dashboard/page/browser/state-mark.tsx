@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { MemberState } from "../member.ts";
+import type { MemberState } from "../../shared/member.ts";
 
 export const stateLabels: Readonly<Record<MemberState, string>> = {
   failed: "Failed",

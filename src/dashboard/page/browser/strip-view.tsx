@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { clockTime, count, length, shortVersion } from "../format.ts";
-import { type Cell, cellsOf, type Past, type ServicePast, stripMs, sumOf, uptimeOf } from "../strip.ts";
+import { clockTime, count, length, shortVersion } from "../../shared/format.ts";
+import { type Cell, cellsOf, type Past, type ServicePast, stripMs, sumOf, uptimeOf } from "../../shared/strip.ts";
 import { useAnswer } from "./answer.tsx";
 
 /** Polls `/v1/outages` with these query parameters, for the outages and deploys of services. */

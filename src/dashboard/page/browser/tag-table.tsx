@@ -1,6 +1,6 @@
 import type { JSX, TargetedEvent } from "preact";
 import { useMemo } from "preact/hooks";
-import { count } from "../format.ts";
+import { count } from "../../shared/format.ts";
 import {
   defaultGrouping,
   groupByTag,
@@ -9,7 +9,7 @@ import {
   memberStates,
   type TagGroup,
   troubleStates,
-} from "../member.ts";
+} from "../../shared/member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { linkTo, replacePlace } from "./place.ts";
 import { StateShape, stateLabels } from "./state-mark.tsx";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { milliseconds } from "../format.ts";
+import { milliseconds } from "../../shared/format.ts";
 import { type MapGroup, medianTime } from "../network-map.ts";
 
 /** The median round-trip times between groups of members. Cells with longer times are darker. */

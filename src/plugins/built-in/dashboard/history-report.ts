@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../../base/go/duration.ts";
 import { escapeUnprintable } from "../../../base/text/unprintable.ts";
-import { describeEvent, isMemberEvent, type LogEntry, toSentence } from "../../../dashboard/page/cluster-event.ts";
+import { describeEvent, isMemberEvent, type LogEntry, toSentence } from "../../../dashboard/shared/cluster-event.ts";
 
 /** The most events to print, because the result of a plugin's action is limited in size. */
 const entriesMax = 500;

@@ -1,7 +1,7 @@
 /** Divides the recent past of a service into a row of cells. No I/O. */
 
 import type { InferOutput } from "valibot";
-import type { outage, outages, span } from "../http/schemas.ts";
+import type { outage, outages, span } from "./schemas.ts";
 
 export type Span = InferOutput<typeof span>;
 export type Outage = InferOutput<typeof outage>;

@@ -1,7 +1,7 @@
 import type { InferOutput } from "valibot";
-import type { run, runEntry, runRow } from "../http/schemas.ts";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
+import type { run, runEntry, runRow } from "./schemas.ts";
 
 /** The status and output of one target of a run. */
 export type RunRow = InferOutput<typeof runRow>;

@@ -3,9 +3,17 @@
 import type { InferOutput } from "valibot";
 import type { Pool } from "../../services/consumers/pools.ts";
 import { type PoolSurvey, stateOfPool, stateOfUnlisted } from "../../services/status/pool-survey.ts";
-import type { balancerPool } from "../http/schemas.ts";
+import type { balancerPool } from "./schemas.ts";
 
 export type PoolRow = InferOutput<typeof balancerPool>;
+
+/** What the load balancers report. `reason` and `unknown` are sentences. */
+export interface PoolTroubles {
+  readonly empty: readonly { readonly label: string; readonly reason: string; readonly services: readonly string[] }[];
+  /** The pools that still take requests, but not with all the servers that they should have. */
+  readonly impaired?: readonly { readonly reason: string; readonly service: string }[];
+  readonly unknown: readonly string[];
+}
 
 /** A balancer reports a pool's hosts and ports only with its servers. So an empty pool keeps those from `before`. */
 export function poolRows(survey: PoolSurvey, before: readonly PoolRow[]): PoolRow[] {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { memberEvents } from "../history/member-events.ts";
-import { exampleMember } from "../http/schemas.ts";
 import { describeEvent, toSentence } from "./cluster-event.ts";
 import type { Member } from "./member.ts";
+import { exampleMember } from "./schemas.ts";
 
 type Tags = Member["tags"];
 

@@ -8,7 +8,7 @@ import { messageOf } from "../base/errors.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askAllConsumers } from "../client/instance-details.ts";
-import { judgeBalancers } from "../services/consumers/outages.ts";
+import { classifyBalancers } from "../services/consumers/outages.ts";
 import { describeNote, isEmpty, type Pool, showPool } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
 import type { Terminal } from "./command.ts";
@@ -39,7 +39,7 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
     const answers = await askAllConsumers(client, asked);
     // A live member that has not answered may run a balancer, even if none of its tags announces one.
     const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
-    const { pools, unknown } = judgeBalancers(answers, members, asked, silent);
+    const { pools, unknown } = classifyBalancers(answers, members, asked, silent);
     for (const pool of pools.filter(becomesEmpty)) {
       const name = pool.service || (pool.servers[0]?.instances[0]?.service ?? "");
       if (healthy.has(name)) warnOfEnd(name, ` in ${showPool(pool)}`);

@@ -28,7 +28,7 @@ export function addressSymptoms(facts: Facts): Symptom[] {
   const single = facts.members.flatMap((member) => {
     const others = (holders.get(formatEndpoint(member)) ?? []).filter((name) => name !== member.name);
     if (member.status === "alive" && others.length > 0) return [];
-    return judgeOccupant(member, examinations.get(member.name), others, flapping.has(member.name));
+    return occupantSymptoms(member, examinations.get(member.name), others, flapping.has(member.name));
   });
   return [...shared, ...single, ...choices(facts)];
 }
@@ -68,7 +68,7 @@ function choices(facts: Facts): Symptom[] {
   });
 }
 
-function judgeOccupant(
+function occupantSymptoms(
   member: AgentMember,
   { occupant, path }: Partial<Examination> = {},
   holders: readonly string[],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport, Surroundings } from "../rpc/examination.ts";
-import { judge } from "./judge.ts";
+import { diagnosisOf } from "./diagnosis.ts";
 
 /** How a cluster differs from a healthy one of "a" to "d" at 10.0.0.1 to 10.0.0.4. The doctor asks "a". */
 interface Network {
@@ -47,7 +47,7 @@ function diagnose({ names = "abcd", left = "", ...network }: Network) {
       ...network.found?.[name],
     };
   });
-  return judge({
+  return diagnosisOf({
     agent: "a",
     nowMs: 0,
     stats: {},

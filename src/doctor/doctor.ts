@@ -9,9 +9,9 @@ import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
 import { announcedBalancers, questionAbout } from "../services/consumers/outages.ts";
 import { servicesOf } from "../services/instances.ts";
+import { diagnosisOf } from "./diagnosis.ts";
 import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
-import { judge } from "./judge.ts";
 
 export const sampleSizeDefault = 200;
 /**
@@ -35,7 +35,7 @@ export interface DiagnoseOptions {
  * answer, or with the reason of the signal.
  */
 export function diagnose(client: SerfClient, options: DiagnoseOptions = {}): Promise<Diagnosis> {
-  return untilAborted(options.signal, async () => judge(await collectFacts(client, options)));
+  return untilAborted(options.signal, async () => diagnosisOf(await collectFacts(client, options)));
 }
 
 async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promise<Facts> {

@@ -1,7 +1,7 @@
 import type { FailedDeploy } from "../client/runs/failed-deploys.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
-import { type Balancers, judgeBalancers } from "../services/consumers/outages.ts";
+import { type Balancers, classifyBalancers } from "../services/consumers/outages.ts";
 import type { MemberRoutes } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
 import { PoolSurvey } from "../services/status/pool-survey.ts";
@@ -61,7 +61,7 @@ export function pathsOf(facts: Facts): Path[] {
 
 export function balancersOf({ members, others = [], survey = [] }: Facts): Balancers {
   const all = [...members, ...others];
-  return judgeBalancers(survey, all, all.flatMap(servicesOf));
+  return classifyBalancers(survey, all, all.flatMap(servicesOf));
 }
 
 export function statusesOf({ members, nowMs, others = [], survey = [] }: Facts): ServiceStatus[] {

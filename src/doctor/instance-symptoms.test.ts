@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { AgentMember } from "../rpc/agent-member.ts";
-import { judge } from "./judge.ts";
+import { diagnosisOf } from "./diagnosis.ts";
 
 const blue = { service: "shop", id: "blue", port: 1, verdict: "up" } as const;
 const green = { ...blue, id: "green", port: 2 };
@@ -12,7 +12,7 @@ function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", pl
   const a = { name: "a", address: "10.0.0.1", port: 1, status: "alive", tags: {}, versions: {} } as AgentMember;
   const members = [a, { ...a, name: "b", port: 2, tags, ...ofB }];
   const examinations = [{ name: "a", report: { ...healthy, version } }];
-  const { findings } = judge({
+  const { findings } = diagnosisOf({
     agent: "a",
     nowMs: 0,
     stats: {},
@@ -41,12 +41,12 @@ test("the doctor names an instance that a balancer cannot reach, but not one tha
   });
   const readers = [{ name: "nginx", state: "known" as const, problem: "", routes }];
   const facts = { agent: "b", nowMs: 0, stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
-  const { findings } = judge({ ...facts, routes: [{ member: "lb", isBehind: false, readers }] });
+  const { findings } = diagnosisOf({ ...facts, routes: [{ member: "lb", isBehind: false, readers }] });
   expect(findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
     "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green",
   ]);
   const alone = [{ ...readers[0]!, routes: routes.slice(1) }];
-  const outage = judge({ ...facts, routes: [{ member: "lb", isBehind: false, readers: alone }] });
+  const outage = diagnosisOf({ ...facts, routes: [{ member: "lb", isBehind: false, readers: alone }] });
   expect(outage.findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
     "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green, and its pool has no other server that works",
   ]);
@@ -81,7 +81,7 @@ describe("versions of a service", () => {
     const common = { address: "10.0.0.1", status: "alive", tags, versions: {} };
     const members = all.map((one, i) => ({ ...common, name: "abcd"[i], port: i, ...one }) as AgentMember);
     const facts = { agent: "a", nowMs: 0, stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
-    return judge(facts).findings.find((one) => one.id === id);
+    return diagnosisOf(facts).findings.find((one) => one.id === id);
   };
 
   test("the doctor shows who has which version or none, and chooses no version", () => {
@@ -123,7 +123,7 @@ test("the doctor's remedy for a disabled balancer plugin is to enable it, and no
   const problem = "the plugin is disabled, and its balancer runs";
   const readers = [{ name: "haproxy", state: "silent" as const, problem, routes: [], isBalancer: true }];
   const facts = { agent: "lb", nowMs: 0, stats: {}, members: [], examinations: [], silent: [], keyCounts: undefined };
-  const { findings } = judge({ ...facts, survey: [{ member: "lb", isBehind: false, readers }] });
+  const { findings } = diagnosisOf({ ...facts, survey: [{ member: "lb", isBehind: false, readers }] });
   const remedies = findings.flatMap(({ id, remedy }) => (id === "pools-unexamined" ? remedy : []));
   expect(remedies).toEqual([expect.stringMatching(/^(?!.*force-leave).*serf plugin enable NAME/)]);
 });

@@ -28,7 +28,7 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
   const alive = new Map(facts.members.filter(({ status }) => status === "alive").map((one) => [one.name, one]));
   const paths = pathsOf(facts).filter(({ to }) => alive.has(to));
   const byPair = new Map(paths.map((path) => [pairKey(path.from, path.to), path]));
-  const tested = paths.flatMap((path) => judgePath(path, byPair.get(pairKey(path.to, path.from))));
+  const tested = paths.flatMap((path) => breaksOnPath(path, byPair.get(pairKey(path.to, path.from))));
   // A member that sends its packets over TCP reveals blocked UDP, even on a path where no test has found a fault.
   const known = new Set(tested.flatMap(({ from, to }) => [pairKey(from, to), pairKey(to, from)]));
   const streams = reports.flatMap(({ name: from, overTcp }) =>
@@ -60,10 +60,10 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
   return [...losses, ...[...new Set(breaks.map(({ id }) => id))].flatMap((id) => summarize(id, ofKind(id), place))];
 }
 
-function judgePath(path: Path, reverse: Path | undefined): Break[] {
+function breaksOnPath(path: Path, reverse: Path | undefined): Break[] {
   const { from, to, tcp, udp, sizeLimit } = path;
   const breaks: Break[] = [];
-  if (tcp !== "ok") breaks.push({ from, to, ...judgeTcp(path) });
+  if (tcp !== "ok") breaks.push({ from, to, ...tcpBreakOf(path) });
   else if (!udp) {
     const what = reverse?.heard === undefined ? "UDP pings get no answer" : "UDP packets do not arrive";
     // If the pings arrived, their acks were lost.
@@ -77,7 +77,7 @@ function judgePath(path: Path, reverse: Path | undefined): Break[] {
   return breaks;
 }
 
-function judgeTcp({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
+function tcpBreakOf({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
   if (tcp === "silent") {
     const causes = udp ? "" : ". It is overloaded or stopped, or it is down behind a proxy";
     return {

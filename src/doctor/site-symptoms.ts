@@ -2,7 +2,7 @@
 
 import { servicesOf } from "../services/instances.ts";
 import { remarksOn, type SiteRemark } from "../services/view/site-remarks.ts";
-import { judgeSites, type Site } from "../services/view/sites.ts";
+import { type Site, sitesOf } from "../services/view/sites.ts";
 import type { FindingId, Symptom } from "./catalog.ts";
 import type { Facts } from "./facts.ts";
 
@@ -16,7 +16,7 @@ const findingIds: Readonly<Record<Exclude<SiteRemark["kind"], "works">, FindingI
 };
 
 export function siteSymptoms({ members, nowMs }: Facts): Symptom[] {
-  return judgeSites(members.flatMap(servicesOf), nowMs).flatMap((site) =>
+  return sitesOf(members.flatMap(servicesOf), nowMs).flatMap((site) =>
     remarksOn(site).flatMap(({ kind, text }) =>
       kind === "works"
         ? []

@@ -29,7 +29,7 @@ export function decodeVisits({ Urls }: RunRecord): UrlVisit[] | undefined {
  * Returns why the deploy cannot continue, or undefined. `visits` has the URLs that worked before the deploy. `isFailing`
  * is true if a URL fails now, and false if a result is missing, because that result may still arrive.
  */
-export function judgeFormerUrls(
+export function findUrlObstacle(
   visits: readonly UrlVisit[],
   advice: string,
 ): { reason: string; isFailing: boolean } | undefined {

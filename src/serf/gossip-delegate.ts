@@ -153,7 +153,7 @@ export class GossipDelegate implements UserDataDelegate {
     // Serf lists failed members for longer than memberlist does.
     const { listedState = "dead" } = memberlist().names.own;
     const listing = !remote.statusTimes.has(options.nodeName) ? "none" : isGone(listedState) ? "gone" : "living";
-    const returnTime = this.lateReturn.judge(remote);
+    const returnTime = this.lateReturn.detect(remote);
     const replay = own?.replay ?? ((!hasJoined || returnTime !== undefined) && replays);
     return {
       isFirst: !hasJoined,

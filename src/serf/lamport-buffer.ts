@@ -32,15 +32,15 @@ export class LamportBuffer<T> {
     this.same = same;
   }
 
-  /** Like `judge`, but also remembers a new item. `now` is the clock's time after the clock has witnessed `time`. */
+  /** Like `admissionOf`, but also remembers a new item. `now` is the clock's time after the clock has witnessed `time`. */
   admit(time: number, now: number, item: T): Admission {
-    const admission = this.judge(time, now, item);
+    const admission = this.admissionOf(time, now, item);
     if (admission === "new") this.remember(time, item);
     return admission;
   }
 
   /** Returns whether an item is new, and if not, why. Stores nothing, so a caller can copy a new item first. */
-  judge(time: number, now: number, item: T): Admission {
+  admissionOf(time: number, now: number, item: T): Admission {
     if (time < now - this.slotCount) return "too-old";
     const slot = this.find(time);
     if (slot === undefined) return "new";
@@ -48,7 +48,7 @@ export class LamportBuffer<T> {
     return slot.items.length >= itemsPerTimeMax ? "full" : "new";
   }
 
-  /** Remembers an item that `judge` has called new. */
+  /** Remembers an item that `admissionOf` has called new. */
   remember(time: number, item: T): void {
     const slot = this.find(time);
     if (slot === undefined) this.slots.set(time % this.slotCount, { time, items: [item] });

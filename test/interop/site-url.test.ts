@@ -7,7 +7,7 @@ import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { describe, type ExpectStatic, test } from "vitest";
 import { connectSerf } from "../../src/client/index.ts";
-import { judgeSites } from "../../src/services/view/sites.ts";
+import { sitesOf } from "../../src/services/view/sites.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { Sandbox } from "../support/sandbox.ts";
 
@@ -226,7 +226,6 @@ test("a certificate must be trusted and for its name, and one that expires soon 
     "an intermediate certificate is missing, or the CA is unknown",
   ]);
   const instances = (await client.services("shop")).filter(({ id }) => id === "shop");
-  const isExpiringAfter = (days: number) =>
-    judgeSites(instances, Date.now() + days * dayMs)[0]!.certificate!.isExpiring;
+  const isExpiringAfter = (days: number) => sitesOf(instances, Date.now() + days * dayMs)[0]!.certificate!.isExpiring;
   expect([isExpiringAfter(75), isExpiringAfter(77)]).toEqual([false, true]);
 });

@@ -10,7 +10,7 @@ import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
-import { judgeFormerUrls } from "../../rpc/url-visits.ts";
+import { findUrlObstacle } from "../../rpc/url-visits.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
@@ -201,11 +201,11 @@ export class Cutover {
    * Checks that the URLs that worked before still work with the new instances. The old instances are drained, but still
    * run. So this is the last moment at which a failure does no harm.
    */
-  private async visitUrls(): Promise<ReturnType<typeof judgeFormerUrls>> {
+  private async visitUrls(): Promise<ReturnType<typeof findUrlObstacle>> {
     const { record, state } = this;
     if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;
     const visits = await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id));
-    return judgeFormerUrls(visits, "So the cutover goes back");
+    return findUrlObstacle(visits, "So the cutover goes back");
   }
 
   private whyNotReady(): string {

@@ -13,7 +13,7 @@ interface Deploy {
 }
 
 export interface DeployUrlsDeps {
-  readonly instances: Pick<OwnInstances, "judged">;
+  readonly instances: Pick<OwnInstances, "required">;
   readonly urls: Pick<OwnUrls, "request" | "resultOf" | "visit">;
   readonly versions: Pick<OwnVersions, "forget" | "formerUrlsOf">;
 }
@@ -71,7 +71,7 @@ export class DeployUrls {
   /** Returns one instance for each URL. An instance that is down is the last choice: its program may be frozen. */
   private withUrls(service: string, isChosen: (id: string) => boolean = () => true): Declaration[] {
     const byUrl = new Map<string, Declaration>();
-    for (const one of this.deps.instances.judged(service)) {
+    for (const one of this.deps.instances.required(service)) {
       if (one.url === undefined || !isChosen(one.id)) continue;
       if (!byUrl.has(one.url) || one.health !== "down") byUrl.set(one.url, one);
     }

@@ -25,7 +25,7 @@ import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptR
 export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
   readonly instances: CutoverDeps["instances"] &
-    Pick<OwnInstances, "expectFailures" | "judgedChecks" | "of" | "reportedServices">;
+    Pick<OwnInstances, "expectFailures" | "requiredChecks" | "of" | "reportedServices">;
   readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly urls: Pick<DeployUrls, keyof DeployUrls>;
@@ -169,7 +169,7 @@ export class LocalRun {
       return { status: "refused", reason: messageOf(error) };
     }
     await this.unlessStopping();
-    const outcome = script.judge(ending);
+    const outcome = script.outcomeOf(ending);
     const mayBeRebooting = outcome === ok || (!record.isLate && isCutOff(ending));
     return record.plan.restartMs > 0 && mayBeRebooting ? this.awaitRestart(outcome) : outcome;
   }
@@ -181,7 +181,7 @@ export class LocalRun {
     await this.unlessStopping();
     this.script.addLateOutput();
     await isReady;
-    return this.script.judge(ending);
+    return this.script.outcomeOf(ending);
   }
 
   /** Waits for the agent's restart. A restart ends this process, so this resolves only after a timeout or a cancel. */
@@ -278,7 +278,7 @@ export class LocalRun {
     const { cutover, deploy } = this.record;
     const { instances, versions } = this.deps;
     try {
-      const ofChecks = deploy && describeRedirect(instances.judgedChecks(deploy.service));
+      const ofChecks = deploy && describeRedirect(instances.requiredChecks(deploy.service));
       const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks, this.describeUncheckedUrl()];
       return { status: "ok", reason: remarks.filter(Boolean).join("; ") };
     } catch (error) {

@@ -110,9 +110,9 @@ export class RunScript {
   }
 
   /** Returns the run's outcome for an ended script. Records the script's exit code or surviving processes. */
-  judge(ending: ScriptEnding | undefined): Outcome {
+  outcomeOf(ending: ScriptEnding | undefined): Outcome {
     const { record } = this;
-    if (record.isLate || record.cancelledBy !== "") return this.judgeStopped(ending);
+    if (record.isLate || record.cancelledBy !== "") return this.outcomeOfStopped(ending);
     if (ending === undefined)
       return { status: "unknown", reason: "the agent restarted, and the script has left no exit code" };
     record.exitCode = ending.exitCode ?? -1;
@@ -158,7 +158,7 @@ export class RunScript {
     return ending;
   }
 
-  private judgeStopped(ending: ScriptEnding | undefined): Outcome {
+  private outcomeOfStopped(ending: ScriptEnding | undefined): Outcome {
     const { record } = this;
     const { cancelledBy, isLate, plan } = record;
     const why = isLate

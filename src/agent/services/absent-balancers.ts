@@ -35,7 +35,7 @@ export function probeAbsentBalancers(
   const present = cluster.members().filter(({ name, status }) => status === "alive" && !absent.has(name));
   const managed = findManagedPlaces(present, answers);
   const agents = new Set(present.filter((one) => !isProgram(one)).map(formatEndpoint));
-  const judge = async (name: string): Promise<AbsentMember["balancer"]> => {
+  const probeBalancer = async (name: string): Promise<AbsentMember["balancer"]> => {
     const member = cluster.member(name) ?? unlisted.find((one) => one.name === name);
     const announced = readBalancerTag(member?.tags ?? {});
     if (member === undefined || announced.length === 0) return undefined;
@@ -47,7 +47,7 @@ export function probeAbsentBalancers(
   };
   return Promise.all(
     answers.map(async (answer) => {
-      const balancer = "absence" in answer ? await judge(answer.member) : undefined;
+      const balancer = "absence" in answer ? await probeBalancer(answer.member) : undefined;
       if (balancer === undefined) return answer;
       const isListed = cluster.member(answer.member) !== undefined;
       return { ...answer, balancer, ...(!isListed && { savedBy: cluster.localMember.name }) };

@@ -88,7 +88,7 @@ export class AgentHealth {
     const sinceMs = Date.now();
     // Times are in whole milliseconds, so wait until a new check gets a later time than `sinceMs`.
     await sleep(2);
-    for (const [, check] of this.instances.judgedChecks(service)) check.recount();
+    for (const [, check] of this.instances.requiredChecks(service)) check.recount();
     for (let askMs = 0; ; ) {
       // Look for missing services before collecting the checks, so that the checks cover each service that is back.
       const absences = returning.flatMap((one) => this.instances.whyNotServing(one) || []);
@@ -132,13 +132,13 @@ export class AgentHealth {
   private async collect(only?: string): Promise<readonly Check[]> {
     const { plugins, programs } = this.agent;
     const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.instances.judgedChecks(only).map(([{ service, id }, check]) => ({
+    const ofServices = this.instances.requiredChecks(only).map(([{ service, id }, check]) => ({
       ...toCheck(statusOf(check)),
       passes: { inRow: check.passesInRow, needed: check.options.rise },
       service,
       ...(id !== service && { id }),
     }));
-    const ofPrograms = this.instances.judged(only).flatMap((one): Check | [] => {
+    const ofPrograms = this.instances.required(only).flatMap((one): Check | [] => {
       const { service, id, health: state = "starting" } = one;
       const check = programs.checkOf(one);
       return check === undefined

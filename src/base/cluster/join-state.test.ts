@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isLooking, type JoinFacts, judgeJoin, whyNotJoined } from "./join-state.ts";
+import { isLooking, type JoinFacts, joinStateOf, whyNotJoined } from "./join-state.ts";
 
 test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
   ["without seeds", {}, "standalone", true, false],
@@ -36,7 +36,7 @@ test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
       missesFormer: false,
       seeds: "has none",
     } as const;
-    expect(judgeJoin({ ...alone, ...facts })).toEqual({ state, isSettled });
+    expect(joinStateOf({ ...alone, ...facts })).toEqual({ state, isSettled });
     expect([isLooking(state), whyNotJoined({ join: { state } }) !== undefined]).toEqual([looks, looks]);
   },
 );

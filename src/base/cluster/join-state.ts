@@ -53,7 +53,7 @@ export interface JoinVerdict {
   readonly isSettled: boolean;
 }
 
-export function judgeJoin({ hasMetMember, isReturning, isTrying, missesFormer, seeds }: JoinFacts): JoinVerdict {
+export function joinStateOf({ hasMetMember, isReturning, isTrying, missesFormer, seeds }: JoinFacts): JoinVerdict {
   if (hasMetMember && !(isReturning && missesFormer)) return { state: "joined", isSettled: true };
   if (hasMetMember || isTrying) return { state: "joining", isSettled: false };
   if (seeds === "none") return { state: "searching", isSettled: false };

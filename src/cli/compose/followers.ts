@@ -30,10 +30,10 @@ export async function updateFollowers(project: Project): Promise<void> {
   const started = await listParts(project, [...plan.followers, ...renewed]);
   reportInherited(project, started);
   const isAffected = (one: Container) => isNew(project, one) || [...plan.versioned, ...renewed].includes(one.part);
-  await judge(project, started.filter(isAffected));
+  await awaitHealthy(project, started.filter(isAffected));
 }
 
-async function judge(project: Project, started: readonly Container[]): Promise<void> {
+async function awaitHealthy(project: Project, started: readonly Container[]): Promise<void> {
   const { config, plan, script, deployStatus } = project;
   if (started.length === 0) return;
   const endMs = performance.now() + deployStatus.healthMs;

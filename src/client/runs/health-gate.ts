@@ -333,11 +333,11 @@ export class HealthGate {
       const member = listed.get(name) ?? { name, address: "", status: "forgotten", tags: {} };
       this.tracked.set(name, this.observe(member, deployed.has(name)));
     }
-    const doubts = await Promise.all([...deployed].map((node) => this.judge(this.tracked.get(node)!, isLate)));
+    const doubts = await Promise.all([...deployed].map((node) => this.recheck(this.tracked.get(node)!, isLate)));
     return doubts.find((doubt) => doubt !== undefined);
   }
 
-  private async judge(one: Tracked, isLate: boolean): Promise<string | undefined> {
+  private async recheck(one: Tracked, isLate: boolean): Promise<string | undefined> {
     const { name, status } = one.member;
     const why = whyNotHealthy(one, this.deps);
     // The plugin `check` can show a failure in any tag. So the member is asked for its checks whenever a tag changes.

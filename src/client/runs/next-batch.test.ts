@@ -51,7 +51,7 @@ function choose(letters: string, given: Partial<Situation>) {
   return chooseBatch(all, plan, given.pending ?? targets, given.size ?? 1);
 }
 
-function judge(deployed: ServiceProvider, service: string | undefined) {
+function whyUnhealthy(deployed: ServiceProvider, service: string | undefined) {
   const plan = { minAvailable: undefined, service, targets: new Set(["0"]) };
   return whyNotHealthy(observe(undefined, deployed, plan), plan);
 }
@@ -148,12 +148,12 @@ test.each([
   ["has a starting service", "web is starting", member("0", "s")],
   ["has a failed check", "it has the tag check=down", member("0", "-")],
 ])("a deployed member that %s is unhealthy with the reason '%s'", (_, reason, deployed) => {
-  expect(judge(deployed, undefined)).toBe(reason);
+  expect(whyUnhealthy(deployed, undefined)).toBe(reason);
 });
 
 test("a deployed member is healthy if the selected service is up or in maintenance", () => {
-  expect(judge(member("0", "u"), "web")).toBeUndefined();
-  expect(judge(member("0", "m"), "web")).toBeUndefined();
+  expect(whyUnhealthy(member("0", "u"), "web")).toBeUndefined();
+  expect(whyUnhealthy(member("0", "m"), "web")).toBeUndefined();
 });
 
 const blueAndGreen = ["blue", "green"].map((id) => ({ service: "web", id, port: 80, verdict: "up" as const }));

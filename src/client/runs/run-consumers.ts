@@ -81,10 +81,10 @@ export class RunConsumers {
     // Only routes of the drained services count. Another service can share the port, as a virtual host does, and keeps
     // serving.
     const counts = ({ service }: Route) => concernsServices(service, services);
-    const judge = async () => {
+    const drainStatus = async () => {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
-      const status = await this.consumers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
+      const status = await this.consumers.drainStatus(question, counts, (endpoint) => down.has(endpoint));
       // If all drained instances are down, a deploy does not wait for the routing to stop. A plain run must wait: it
       // also drains servers in pools that select by tag, and the health of those servers is unknown.
       const isRepair = services.length > 0 && drained.every(isDown);
@@ -95,7 +95,7 @@ export class RunConsumers {
     const outcome = await waitForDrain(
       { ...plan, minimumMs },
       {
-        judge,
+        drainStatus,
         nowMs: () => performance.now(),
         sleep: (ms) => sleepUnlessAborted(ms, signal),
         waitsFor: (notes, isOverdue) => {

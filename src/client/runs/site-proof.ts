@@ -4,8 +4,8 @@ import { installedBut } from "../../base/cluster/run-problem.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
 import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
-import { judgeFormerUrls, type UrlVisit } from "../../rpc/url-visits.ts";
-import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
+import { findUrlObstacle, type UrlVisit } from "../../rpc/url-visits.ts";
+import { describeSightings, type Site, sitesOf } from "../../services/view/sites.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { CheckedUrl } from "./types.ts";
 
@@ -37,7 +37,7 @@ export class SiteProof {
    * Checks the URLs of a member that is back in its pools. Resolves to undefined if each URL that worked before the
    * deploy still works. A member without URLs is not asked, because an agent before 0.8.0 does not know the request.
    */
-  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof judgeFormerUrls>> {
+  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof findUrlObstacle>> {
     const urls = urlsOf(instances);
     if (this.proved.has(node) || urls.length === 0) return undefined;
     const visiting = this.deps.visit(node, "revisit");
@@ -45,7 +45,7 @@ export class SiteProof {
     const visits = await (this.asked.has(node) ? visiting : this.announcing(urls, visiting));
     this.asked.add(node);
     const obstacle = visits
-      ? judgeFormerUrls(visits, advice)
+      ? findUrlObstacle(visits, advice)
       : { reason: "it does not report its URLs", isFailing: false };
     if (obstacle === undefined) this.proved.add(node);
     return obstacle;
@@ -61,9 +61,9 @@ export class SiteProof {
     const urls = urlsOf(own);
     const answers = await this.announcing(urls, this.visitAll([...new Set(own.map(({ node }) => node))]));
     const current = instances.map((one) => (targets.has(one.node) ? withAnswer(one, answers.get(one.node)) : one));
-    const sites = judgeSites(current, Date.now()).filter(({ url }) => urls.includes(url));
+    const sites = sitesOf(current, Date.now()).filter(({ url }) => urls.includes(url));
     this.checked = sites.map(toCheckedUrl);
-    const problems = sites.flatMap((site) => this.judge(site) ?? []);
+    const problems = sites.flatMap((site) => this.checkSite(site) ?? []);
     return problems.length > 0 ? installedBut + problems.join(". ") : undefined;
   }
 
@@ -76,7 +76,7 @@ export class SiteProof {
     return answers;
   }
 
-  private judge(site: Site): string | undefined {
+  private checkSite(site: Site): string | undefined {
     const { warn } = this.deps;
     const { isResting, sightings, state, url } = site;
     const failures = describeSightings(site, "fails");

@@ -76,14 +76,14 @@ export class Target {
 
   /** Resolves to the result of a dry run. */
   async try(): Promise<RunResult> {
-    return this.judgeReadiness("try", withTrustedKey(await askMember(this.deps.connection, this.requestFor("try"))));
+    return this.toTrialResult("try", withTrustedKey(await askMember(this.deps.connection, this.requestFor("try"))));
   }
 
   /** Reserves the handler. Resolves to a result only if the script will not run. */
   async reserve(): Promise<RunResult | undefined> {
     const reply = await askMember(this.deps.connection, this.requestFor("reserve"));
     if (reply.Nonce !== "") this.reservation ??= { nonce: reply.Nonce, sinceMs: performance.now() };
-    const result = this.judgeReadiness("reserve", reply);
+    const result = this.toTrialResult("reserve", reply);
     this.hasRecord ||= result.status === "ok";
     return result.status === "skipped" ? undefined : result;
   }
@@ -166,7 +166,7 @@ export class Target {
    * Turns the reply to "try" or "reserve" into a result. Its status is "skipped" if the script would run, and also if
    * the run was cancelled.
    */
-  private judgeReadiness(step: CallerStep, reply: RunRecord): RunResult {
+  private toTrialResult(step: CallerStep, reply: RunRecord): RunResult {
     this.former = reply.Deployed ?? this.former;
     if (reply.Replaces) this.deps.warnOfPlainRun(reply.Replaces);
     this.stopIfAsked(step, reply);

@@ -156,7 +156,7 @@ async function serviceTest(link: AgentLink, members: readonly MemberRecord[], se
     // No agent keeps the instance list of a member that has left. The tag `listTag` shows whether it had such a list.
     const isListUnknown = Status === "left" ? Object.hasOwn(Tags, listTag) : outdated !== undefined;
     if (!isListUnknown) return false;
-    if (Status !== "alive") return judgeAbsent(Tags, instances !== undefined, isHiddenElsewhere);
+    if (Status !== "alive") return guessHasService(Tags, instances !== undefined, isHiddenElsewhere);
     if (outdated === "" && instances !== undefined) return false;
     return new SerfError(
       "AGENT_ERROR",
@@ -166,7 +166,7 @@ async function serviceTest(link: AgentLink, members: readonly MemberRecord[], se
 }
 
 /** Guesses whether a failed or left member has a service that its tags lack. Its current instance list is unknown. */
-function judgeAbsent(tags: MemberRecord["Tags"], hasFormerList: boolean, isHiddenElsewhere: boolean): HasService {
+function guessHasService(tags: MemberRecord["Tags"], hasFormerList: boolean, isHiddenElsewhere: boolean): HasService {
   if (serviceNamesIn(tags).length === 0) return hasFormerList ? "maybe" : "blank";
   return isHiddenElsewhere || JSON.stringify(tags).length > roomyTagsLengthMax ? "maybe" : false;
 }

@@ -92,12 +92,12 @@ export class InstanceChanges {
  * The verdict of an instance that a deploy drains counts only after the drain.
  */
 function compareVerdicts(down: readonly Named[], now: Instances) {
-  const judged = now.filter(({ maintenance }) => !isServiceDrain(maintenance));
+  const undrained = now.filter(({ maintenance }) => !isServiceDrain(maintenance));
   const wasDown = new Set(down.map(instanceKey));
   const present = new Set(now.map(instanceKey));
   const lost = new Set(down.flatMap((one) => (present.has(instanceKey(one)) ? [] : one.service)));
-  const failed = judged.filter((one) => one.verdict === "down" && !wasDown.has(instanceKey(one)));
-  const recovered = judged.filter(
+  const failed = undrained.filter((one) => one.verdict === "down" && !wasDown.has(instanceKey(one)));
+  const recovered = undrained.filter(
     (one) => one.verdict === "up" && (wasDown.has(instanceKey(one)) || lost.has(one.service)),
   );
   const isUp = new Set(recovered.map(instanceKey));

@@ -2,7 +2,7 @@ import type { ObservedService } from "../../services/status/observed-service.ts"
 import type { OutageTracker } from "../../services/status/outage-tracker.ts";
 import { describeStatus, isServing } from "../../services/status/status.ts";
 import { remarksOn, standingOf, withAdvice } from "../../services/view/site-remarks.ts";
-import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { type Site, sitesOf } from "../../services/view/sites.ts";
 import type { MemberEvent, SiteChange } from "../shared/cluster-event.ts";
 import type { History } from "./history.ts";
 
@@ -33,7 +33,7 @@ export class OutageRecorder {
   /** Call it after the tracker has reviewed these services. */
   look(services: readonly ObservedService[], tracker: OutageTracker, nowMs: number): void {
     for (const { instances, name } of services) {
-      const sites = judgeSites(instances, nowMs);
+      const sites = sitesOf(instances, nowMs);
       const status = tracker.statuses.get(name);
       const sinceMs = tracker.services.get(name)?.outage?.sinceMs ?? nowMs;
       if (status === undefined) this.recorded.delete(name);

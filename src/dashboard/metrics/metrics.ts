@@ -9,7 +9,7 @@ import type { AgentMetric } from "../../rpc/views.ts";
 import type { Balancers } from "../../services/consumers/outages.ts";
 import { getsRequests } from "../../services/consumers/pools.ts";
 import { standingOf } from "../../services/view/site-remarks.ts";
-import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { type Site, sitesOf } from "../../services/view/sites.ts";
 import { countVersions } from "../../services/view/versions.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
@@ -179,7 +179,7 @@ export class ClusterMetrics {
       ),
       ...serviceGauges(services),
       ...siteGauges(
-        judgeSites(
+        sitesOf(
           services.flatMap(({ instances }) => instances),
           Date.now(),
         ),

@@ -9,7 +9,7 @@ import { programConsumer } from "../../services/consumers/routes.ts";
 import { isDrain } from "../../services/drain-marks.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
 import { standingOf } from "../../services/view/site-remarks.ts";
-import { describeSightings, judgeSites, type Site } from "../../services/view/sites.ts";
+import { describeSightings, type Site, sitesOf } from "../../services/view/sites.ts";
 import { withoutColours } from "../shared/disturbing.ts";
 import { count, shortVersion } from "../shared/format.ts";
 import { type MemberState, memberStates } from "../shared/member.ts";
@@ -55,18 +55,18 @@ export const poolMarks: Readonly<Record<PoolRow["state"], MemberState>> = {
  * an outage, a success is therefore shown only as the "last result".
  */
 export function siteStops(instances: readonly ListedInstance[], nowMs: number, hasOutage: boolean): Stop[] {
-  const sites = new Map(judgeSites(instances, nowMs).map((site) => [site.url, site]));
+  const sites = new Map(sitesOf(instances, nowMs).map((site) => [site.url, site]));
   const urls = [...new Set(instances.flatMap(({ url }) => url ?? []))].sort();
   return urls.map((url) => ({
     title: url,
     label: "",
     isReached: true,
     isSite: true,
-    ...judgeSite(sites.get(url), nowMs, hasOutage),
+    ...siteMark(sites.get(url), nowMs, hasOutage),
   }));
 }
 
-function judgeSite(site: Site | undefined, nowMs: number, hasOutage: boolean): Pick<Stop, "state" | "text"> {
+function siteMark(site: Site | undefined, nowMs: number, hasOutage: boolean): Pick<Stop, "state" | "text"> {
   if (site === undefined) return { state: "left", text: "not tested: no live member has this URL" };
   const standing = standingOf(site);
   if (hasOutage && standing === "works") return { state: "left", text: `last result: ${answersOf(site)}` };
@@ -143,7 +143,7 @@ export function instanceStops(
     return {
       title: one.id === one.service || isPlaceholder(one) ? one.node : `${one.node} · ${one.id}`,
       label: isChanging ? `→ ${shortVersion(deploy!.deploy!.version)}` : versionOf(one),
-      ...judgeInstance(one, known.get(`${one.node} ${one.id}`), phase),
+      ...instanceMark(one, known.get(`${one.node} ${one.id}`), phase),
       member: one.node,
     };
   });
@@ -156,7 +156,7 @@ const phaseTexts: Readonly<Record<string, string>> = {
   checking: "waits for its check",
 };
 
-function judgeInstance(
+function instanceMark(
   instance: ListedInstance,
   details: DetailedInstance | undefined,
   phase = "",

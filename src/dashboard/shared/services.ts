@@ -5,7 +5,7 @@ import { isDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import type { Status } from "../../services/status/status.ts";
 import { remarksOn, type SiteRemark } from "../../services/view/site-remarks.ts";
-import { judgeSites, type Site } from "../../services/view/sites.ts";
+import { type Site, sitesOf } from "../../services/view/sites.ts";
 import { count, shortVersion } from "./format.ts";
 import type { Member, MemberState } from "./member.ts";
 
@@ -89,7 +89,7 @@ export function siteRemarks(
   nowMs: number,
 ): (SiteRemark & Pick<Site, "service" | "url">)[] {
   const kinds = Object.keys(siteMarks);
-  return judgeSites(instances, nowMs)
+  return sitesOf(instances, nowMs)
     .flatMap((site) => remarksOn(site).map((remark) => ({ ...remark, service: site.service, url: site.url })))
     .sort((one, other) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind));
 }

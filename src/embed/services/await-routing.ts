@@ -30,17 +30,18 @@ export async function awaitRouting(deps: ServiceDeps, { owner, remaining, remove
   const instances = removed.map(describe);
   const services = [...new Set(removed.map(({ service }) => service))];
   const consumers = new Consumers((question, members) => askForRoutes({ serf, timers }, question, members));
-  const judge = () => {
+  const drainStatus = () => {
     // The agent may still list the removed instances, so this program's instances are taken from `remaining` instead.
     const listed = listServices(serf.members().map((one) => catalog.describe(one)));
     const others = listed.filter(({ node, program = node }) => program !== self.name);
     const endpoints = drainedEndpoints(instances, [...others, ...remaining().map(describe)]);
     const question = { endpoints, services, draining: [owner] };
-    return consumers.judgeDrain(question, ({ service }) => services.includes(service));
+    return consumers.drainStatus(question, ({ service }) => services.includes(service));
   };
   const sleep = (ms: number) => new Promise<boolean>((resolve) => timers.after(ms, () => resolve(!stopped.aborted)));
   const plan = { minimumMs: 0, requestsMs: undefined };
-  const wait = () => waitForDrain(plan, { judge, sleep, nowMs: () => clock.monotonicMs(), waitsFor: () => undefined });
+  const wait = () =>
+    waitForDrain(plan, { drainStatus, sleep, nowMs: () => clock.monotonicMs(), waitsFor: () => undefined });
   const outcome = instances.some(hasPort) ? await untilAborted(stopped, wait).catch(() => undefined) : undefined;
   if (outcome?.kind === "stuck")
     logger.log("WARN", escapeUnprintable(`serf: the drain ends, although ${describeNote(outcome.routing[0]!)}`));

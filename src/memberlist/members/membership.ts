@@ -118,7 +118,7 @@ export class Membership {
   announceSelf(finished?: () => void): void {
     const self = this.find(this.deps.options.nodeName);
     const incarnation = incarnationToRefute(self?.incarnation ?? 0, 0);
-    this.judgeAlive(createOwnAlive(this.deps, incarnation, self ?? this.deps.advertised()), "bootstrap", finished);
+    this.handleAlive(createOwnAlive(this.deps, incarnation, self ?? this.deps.advertised()), "bootstrap", finished);
   }
 
   /** Adopts the encoding (4 or 16 bytes) in which another member lists this node's IPv4 address: see `AddressForm`. */
@@ -168,7 +168,7 @@ export class Membership {
 
   receiveAlive(alive: Alive, source: AliveSource = "heard"): void {
     const port = this.deps.knownPort(alive.port);
-    this.judgeAlive(port === alive.port ? alive : { ...alive, port }, source, undefined);
+    this.handleAlive(port === alive.port ? alive : { ...alive, port }, source, undefined);
   }
 
   receiveSuspect(suspect: Suspect): void {
@@ -240,7 +240,7 @@ export class Membership {
     return true;
   }
 
-  private judgeAlive(alive: Alive, source: AliveSource, finished: (() => void) | undefined): void {
+  private handleAlive(alive: Alive, source: AliveSource, finished: (() => void) | undefined): void {
     const { clock, options, table } = this.deps;
     const row = table.find(alive.node);
     const verdict = decideAlive(this.localNode(row), alive, {

@@ -43,7 +43,7 @@ export class EventHistory {
   add(lamportTime: number, { name, payload, sentAtMs }: KnownEvent): KnownEvent | undefined {
     const { buffer, clock } = this;
     clock.witness(lamportTime);
-    const admission = buffer.judge(lamportTime, clock.time, { name, payload });
+    const admission = buffer.admissionOf(lamportTime, clock.time, { name, payload });
     if (admission === "too-old" || admission === "full") {
       mark("an event does not fit into the buffer");
       const why = admission === "full" ? "one too many " : "old ";

@@ -28,7 +28,7 @@ function createSeed(newcomers = ["new-1", "new-2"], hasEvents = false) {
   const meet = (peers: Record<string, string> = { self: "alive", old: "alive" }, changes = {}) => {
     late.notePeers(Object.entries(peers).map(([name, state]) => ({ name, state })) as never);
     const statusTimes = new Map(Object.keys(peers).map((name) => [name, 1]));
-    return late.judge({ eventTime: 9, events: [], statusTimes, ...changes } as never);
+    return late.detect({ eventTime: 9, events: [], statusTimes, ...changes } as never);
   };
   return { network, host, late, joining, told, meet };
 }

@@ -62,7 +62,7 @@ export class LateReturn {
   }
 
   /** If this push/pull shows a late return, returns the Lamport time from which events are new for this node. */
-  judge({ eventTime, events, lateReturn, statusTimes }: PushPullMessage): number | undefined {
+  detect({ eventTime, events, lateReturn, statusTimes }: PushPullMessage): number | undefined {
     const { fellows } = this;
     const { nodeName } = this.deps.options;
     if (!this.deps.joining().hasJoined) this.isBack = statusTimes.has(nodeName);

@@ -4,7 +4,7 @@ import {
   type JoinFacts,
   type JoinState,
   type JoinStatus,
-  judgeJoin,
+  joinStateOf,
 } from "../../base/cluster/join-state.ts";
 import { isProgram } from "../../base/cluster/services.ts";
 import { assert, SerfError } from "../../base/errors.ts";
@@ -155,7 +155,7 @@ export class Joining {
 
   /** True if the node has joined, or has tried and may be the only member that runs. */
   get isSettled(): boolean {
-    return this.isStopped || (this.gate.isOpen && judgeJoin(this.facts).isSettled);
+    return this.isStopped || (this.gate.isOpen && joinStateOf(this.facts).isSettled);
   }
 
   /** Whether a push/pull that another node begins now replays old events. */
@@ -418,7 +418,7 @@ export class Joining {
   }
 
   private review(): void {
-    const { state } = judgeJoin(this.facts);
+    const { state } = joinStateOf(this.facts);
     assert(this.current !== "joined" || state === "joined", "a node that has joined stays joined");
     if (state !== this.current) this.sinceMs = this.host.clock.wallMs();
     if (state === "joined" && this.current !== "joined") {

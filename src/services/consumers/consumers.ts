@@ -86,7 +86,7 @@ export class Consumers {
   }
 
   /** Asks once which consumers block a drain. `counts` selects the drained routes. Down endpoints never block. */
-  async judgeDrain(
+  async drainStatus(
     question: RouteQuestion,
     counts: (route: Route) => boolean,
     isDown = (_endpoint: string) => false,
@@ -106,7 +106,7 @@ export class Consumers {
       unconfirmed: ofKinds("blind", "unasked"),
       ignored: ofKinds("off"),
     };
-    for (const pool of pools) judgePool(pool, pool.servers.filter(counts), isDown, status);
+    for (const pool of pools) addDrainBlockers(pool, pool.servers.filter(counts), isDown, status);
     for (const consumer of behind) addOnce(status.routing, { ...consumer, reason: "has not heard of the drain" });
     return status;
   }
@@ -179,7 +179,7 @@ function isSilent(answer: MemberRoutes): boolean {
   return "absence" in answer && answer.absence === "silent";
 }
 
-function judgePool(
+function addDrainBlockers(
   pool: Pool,
   all: readonly Route[],
   isDown: (endpoint: string) => boolean,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ServiceProvider } from "../instances.ts";
 import { servicesOf } from "../instances.ts";
-import { judgeBalancers, type SurveyAnswer } from "./outages.ts";
+import { classifyBalancers, type SurveyAnswer } from "./outages.ts";
 import type { Consumer } from "./routes.ts";
 
 type Balancer = readonly [services: string, answer: object];
@@ -22,11 +22,11 @@ const absent = (services: string, balancer: string): Balancer => [services, { ab
 const noSocket = blind("the plugin cannot use /run/haproxy.sock");
 
 /** Puts the balancers on the members a, b and c. Lists the stopped pools, and the standby and unknown balancers. */
-function judge(...balancers: Balancer[]): string {
+function classify(...balancers: Balancer[]): string {
   const tagOf = (services: string) => (services === "" ? ":80" : `:80/${services}`);
   const members = balancers.map(([services], at) => member("abc"[at]!, { "serf.balancer": tagOf(services) }));
   const answers = balancers.map(([, answer], at) => ({ member: "abc"[at], ...answer }) as SurveyAnswer);
-  const { pools, standby, unknown, unresponsive } = judgeBalancers(answers, [web, ...members], servicesOf(web));
+  const { pools, standby, unknown, unresponsive } = classifyBalancers(answers, [web, ...members], servicesOf(web));
   return [
     ...pools.flatMap((pool) => (pool.isStopped ? `${pool.member} stopped ${pool.name}` : [])),
     ...standby.map((one) => `${one.member} standby`),
@@ -45,7 +45,7 @@ test.each<[string, Balancer, Balancer, string]>([
   ["its services are unknown", absent("", "off"), answering("blog"), ""],
   ["the agent of the other one is away", absent("shop", "off"), absent("shop", "runs"), "b stranded"],
 ])("a balancer has ended with its agent, and %s", (_, one, other, wanted) => {
-  expect(judge(one, other)).toBe(wanted);
+  expect(classify(one, other)).toBe(wanted);
 });
 
 test.each<[string, Balancer, Balancer, string]>([
@@ -59,7 +59,7 @@ test.each<[string, Balancer, Balancer, string]>([
   ["the other one is stopped too", stopped("shop"), stopped("shop"), "a stopped shop, b stopped shop"],
   ["it should have replaced a failed one", stopped("shop"), absent("shop", "unrelated"), "a stopped shop, b unasked"],
 ])("a balancer is switched off, and %s", (_, one, other, wanted) => {
-  expect(judge(one, other)).toBe(wanted);
+  expect(classify(one, other)).toBe(wanted);
 });
 
 test.each<[string, Balancer, string]>([
@@ -70,5 +70,5 @@ test.each<[string, Balancer, string]>([
   ["has no socket", blind("the plugin cannot ask HAProxy"), "a blind"],
   ["runs without its agent", absent("shop", "runs"), "a stranded"],
 ])("beside a balancer that works, one %s", (_, one, wanted) => {
-  expect(judge(one, answering("shop"))).toBe(wanted);
+  expect(classify(one, answering("shop"))).toBe(wanted);
 });

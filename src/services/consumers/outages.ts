@@ -55,7 +55,7 @@ export function balancerPools({ pools }: PoolsView): Pool[] {
 }
 
 /** Sorts balancers by state. An absent member counts only if its tags show a balancer, or if it is in `expected`. */
-export function judgeBalancers(
+export function classifyBalancers(
   answers: readonly SurveyAnswer[],
   members: readonly Tagged[],
   instances: readonly ListedInstance[],

@@ -104,7 +104,7 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
   for (const answer of answers) {
     const { member } = answer;
     if ("absence" in answer) {
-      const found = judgeAbsence(answer);
+      const found = noteOnAbsence(answer);
       if (found !== undefined) view.unknown.push({ member, consumer: "", ...found, isSaved: "savedBy" in answer });
       continue;
     }
@@ -112,7 +112,7 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
       const { files = [], name: consumer, state } = one;
       view.pools.push(...poolsOf(member, one, byEndpoint));
       if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, consumer });
-      const found = judgeConsumer(one);
+      const found = noteOnConsumer(one);
       if (found !== undefined) view.unknown.push({ member, consumer, ...found });
     }
   }
@@ -178,7 +178,7 @@ export function withCause(reason: string, cause: string): string {
   return cause === "" ? reason : `${reason}: ${cause}`;
 }
 
-function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
+function noteOnConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
   // serf-ts 0.6.0 does not send `isBalancer`. In that version, only a balancer can be "silent".
   const { problem, state, isBalancer = state === "silent" } = one;
   if (state === "known") return undefined;
@@ -189,7 +189,7 @@ function judgeConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consume
   return { isBalancer, code, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
 }
 
-function judgeAbsence({
+function noteOnAbsence({
   absence,
   balancer,
   savedBy,

@@ -47,7 +47,7 @@ async function drain(answers: Answers, plan: Partial<DrainTimes> = {}) {
   const outcome = await waitForDrain(
     { minimumMs: 1_000, requestsMs: 30_000, ...plan },
     {
-      judge: () => consumers.judgeDrain(question, ({ service }) => service === "shop"),
+      drainStatus: () => consumers.drainStatus(question, ({ service }) => service === "shop"),
       nowMs: () => nowMs,
       sleep: async (ms) => {
         nowMs += ms;
@@ -165,8 +165,8 @@ test.each<[string, Answers, string]>([
 test("a balancer that the run itself has shut down does not hold up the next drain", async () => {
   const answers = [has(), absent("failed")];
   const consumers = new Consumers(async () => [answers.shift()!]);
-  await consumers.judgeDrain({ ...question, draining: ["lb"] }, () => true);
-  const { routing, unconfirmed } = await consumers.judgeDrain(question, () => true);
+  await consumers.drainStatus({ ...question, draining: ["lb"] }, () => true);
+  const { routing, unconfirmed } = await consumers.drainStatus(question, () => true);
   expect([routing, unconfirmed.map(describeNote)]).toEqual([[], ["lb is marked as failed"]]);
 });
 

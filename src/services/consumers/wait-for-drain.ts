@@ -25,7 +25,7 @@ export interface DrainTimes {
 
 export interface DrainWaitDeps {
   /** Asks the consumers once. */
-  judge(): Promise<DrainStatus>;
+  drainStatus(): Promise<DrainStatus>;
   nowMs(): number;
   /** Resolves to false if the wait is given up. */
   sleep(ms: number): Promise<boolean>;
@@ -50,7 +50,7 @@ export type DrainOutcome =
  */
 export async function waitForDrain(
   plan: DrainTimes,
-  { judge, nowMs, sleep, waitsFor }: DrainWaitDeps,
+  { drainStatus, nowMs, sleep, waitsFor }: DrainWaitDeps,
 ): Promise<DrainOutcome> {
   const beganMs = nowMs();
   /** When the routing first stopped. A consumer that routes again does not renew the time for requests. */
@@ -59,7 +59,7 @@ export async function waitForDrain(
   let routesSinceMs: number | undefined;
   for (;;) {
     const askedMs = nowMs();
-    const status = await judge();
+    const status = await drainStatus();
     const { doubtful, requests, routing, unconfirmed } = status;
     const minimumEndMs = beganMs + ((unconfirmed.length > 0 && plan.unconfirmedMs) || plan.minimumMs);
     const isPastMinimum = askedMs >= minimumEndMs;

@@ -116,7 +116,7 @@ export function withCutover(
  * Returns the instances that must pass after a deploy. Instances in an operator's maintenance may fail, unless all
  * instances are in maintenance: a deploy that has tested nothing is not a success.
  */
-export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
+export function requiredOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
   const active = instances.filter((one) => !isInOwnMaintenance(one));
   return active.length > 0 ? active : instances;
 }

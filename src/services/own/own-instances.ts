@@ -19,7 +19,7 @@ import { serveList } from "../list-channel.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList, withBalancers } from "./announced-tags.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
-import { crashedInstance, judgedOf, withCutover, withDeploys } from "./deployed.ts";
+import { crashedInstance, requiredOf, withCutover, withDeploys } from "./deployed.ts";
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
@@ -123,14 +123,14 @@ export class OwnInstances {
   }
 
   /** Returns the instances that must pass their checks after a deploy of `service`, or after a plain run if omitted. */
-  judged(service?: string): readonly Declaration[] {
-    const keys = service === undefined ? undefined : new Set(judgedOf(this.of(service)).map(instanceKey));
+  required(service?: string): readonly Declaration[] {
+    const keys = service === undefined ? undefined : new Set(requiredOf(this.of(service)).map(instanceKey));
     return this.declared.filter((one) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
   }
 
-  /** Returns the checks that this node runs for the instances that `judged` returns. */
-  judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
-    return this.judged(service).flatMap((one) => {
+  /** Returns the checks that this node runs for the instances that `required` returns. */
+  requiredChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
+    return this.required(service).flatMap((one) => {
       const check = this.checks.checkOf(one);
       return check === undefined ? [] : [[one, check] as const];
     });
@@ -145,7 +145,7 @@ export class OwnInstances {
   reportedServices(): string[] {
     const { plugins, provided } = this.current.sources;
     const reported = new Set([...plugins.values(), provided].flat().map(instanceKey));
-    const services = this.judged().flatMap((one) => (reported.has(instanceKey(one)) ? one.service : []));
+    const services = this.required().flatMap((one) => (reported.has(instanceKey(one)) ? one.service : []));
     return [...new Set(services)].filter((service) => this.whyNotServing(service) === noProblem);
   }
 
@@ -153,7 +153,7 @@ export class OwnInstances {
   whyNotServing(service: string): string {
     if (this.declaredOf(service).length === 0)
       return `${service} has no instance. Has its program or container exited?`;
-    const missing = judgedOf(this.of(service)).filter(({ verdict }) => !isAvailable({ health: verdict }));
+    const missing = requiredOf(this.of(service)).filter(({ verdict }) => !isAvailable({ health: verdict }));
     return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
   }
 

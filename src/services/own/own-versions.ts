@@ -8,7 +8,7 @@
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
-import { type Beside, type Deployed, type Frontend, judgedOf, versionsIn } from "./deployed.ts";
+import { type Beside, type Deployed, type Frontend, requiredOf, versionsIn } from "./deployed.ts";
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 
@@ -62,7 +62,7 @@ export class OwnVersions {
   isHealthyWith(service: string, version: string, handler: string): boolean {
     if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;
     const instances = this.instances.of(service);
-    const isHealthy = judgedOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
+    const isHealthy = requiredOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
     const [shown, other] = versionsIn(instances);
     return shown === version && other === undefined && isHealthy;
   }

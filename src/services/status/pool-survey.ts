@@ -3,8 +3,8 @@
 import {
   announcedServices,
   type Balancers,
+  classifyBalancers,
   explainEmptyPool,
-  judgeBalancers,
   type SurveyAnswer,
 } from "../consumers/outages.ts";
 import {
@@ -49,7 +49,7 @@ export class PoolSurvey {
   /** The services of each member's balancers. The tag of a balancer may name none, so its last answer is kept. */
   private services: ReadonlyMap<string, readonly string[] | undefined> = new Map();
 
-  /** `members` are those from before the question. For `expected`, see `judgeBalancers`. */
+  /** `members` are those from before the question. For `expected`, see `classifyBalancers`. */
   record(
     answers: readonly SurveyAnswer[],
     members: readonly ServiceProvider[],
@@ -57,7 +57,7 @@ export class PoolSurvey {
   ): this {
     const instances = members.flatMap(servicesOf);
     this.served = new Set(instances.flatMap(({ service, serving }) => (serving ? service : [])));
-    this.found = judgeBalancers(answers, members, instances, expected);
+    this.found = classifyBalancers(answers, members, instances, expected);
     this.services = new Map(answers.map((answer) => [answer.member, this.findServices(answer, members)]));
     const entries = [
       ...this.found.pools.filter(({ service }) => service !== "").map(healthOfPool),

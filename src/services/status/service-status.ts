@@ -9,7 +9,7 @@ import { plural } from "../../base/text/plural.ts";
 import type { ServiceProvider } from "../instances.ts";
 import { isPlaceholder } from "../own/deployed.ts";
 import { remarksOn } from "../view/site-remarks.ts";
-import { describeSightings, judgeSites, type Site } from "../view/sites.ts";
+import { describeSightings, type Site, sitesOf } from "../view/sites.ts";
 import { type ObservedInstance, type ObservedService, observeServices } from "./observed-service.ts";
 import type { PoolHealth, PoolState } from "./pool-survey.ts";
 import { type CauseCode, noInstance, type Previous, type ServiceStatus, type Status } from "./status.ts";
@@ -107,7 +107,7 @@ function examinePath(
   previous: Previous | undefined,
   nowMs: number,
 ): Finding {
-  const sites = judgeSites(instances, nowMs).filter(({ isResting }) => !isResting);
+  const sites = sitesOf(instances, nowMs).filter(({ isResting }) => !isResting);
   const pools = currentPools(surveyed);
   const isUrlWorking = sites.some(({ state }) => state === "works" || state === "partly");
   const isReached = isUrlWorking || pools.length === 0 || pools.some(takesRequests);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { judgePool } from "./fail-open-rule.ts";
+import { absenteesToKeep } from "./fail-open-rule.ts";
 
 const kinds = {
   answers: { isGone: false, answers: true },
@@ -15,7 +15,7 @@ test.each<[string, number, (keyof typeof kinds)[], number, number]>([
   ["a member whose service does not answer goes, but counts", 1, ["answers", "dead"], 2, 1],
   ["killed members go, and do not count", 1, ["killed", "killed", "answers"], 0, 0],
 ])("when members of a pool fail, %s", (_, serving, absent, doubted, failOpen) => {
-  const verdict = judgePool(
+  const verdict = absenteesToKeep(
     serving,
     absent.map((kind) => kinds[kind]),
   );

@@ -19,7 +19,7 @@ export interface KeepVerdict<A> {
 }
 
 /** `servingCount`: the members of the pool that are alive. */
-export function judgePool<A extends Absentee>(servingCount: number, absentees: readonly A[]): KeepVerdict<A> {
+export function absenteesToKeep<A extends Absentee>(servingCount: number, absentees: readonly A[]): KeepVerdict<A> {
   const silent = absentees.filter(({ isGone }) => !isGone);
   const doubted = silent.length > servingCount ? silent : [];
   return { doubted, failOpen: doubted.filter(({ answers }) => answers) };

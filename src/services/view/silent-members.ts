@@ -1,11 +1,11 @@
-/** Collects the facts for `judgePool`: which members of a pool have failed, and whether their services still answer. */
+/** Collects the facts for `absenteesToKeep`: which members of a pool have failed, and whether their services still answer. */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { boolean, option } from "../../base/options/options.ts";
 import { plural } from "../../base/text/plural.ts";
 import { announcedBy, isAvailable, type ServiceProvider, servicesOf } from "../instances.ts";
-import { judgePool } from "./fail-open-rule.ts";
+import { absenteesToKeep } from "./fail-open-rule.ts";
 import type { Scheduler } from "./restarts.ts";
 
 export const keepSilentOption = option(
@@ -144,7 +144,7 @@ export class SilentMembers {
       const facts = [...failures].map(([failure, memberships]) => {
         return { failure, memberships, isGone: failure.isGone, answers: memberships.some(({ answers }) => answers) };
       });
-      return { pool, ...judgePool(serving.get(pool) ?? 0, facts) };
+      return { pool, ...absenteesToKeep(serving.get(pool) ?? 0, facts) };
     });
     this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted.flatMap(({ memberships }) => memberships)));
     // Resets the results of endpoints that are not being tested, because those results would go stale.

@@ -1,8 +1,8 @@
-/** The messages for the verdicts of `judgeSites`, so that commands, the doctor and the dashboard agree. Pure. */
+/** The messages for the verdicts of `sitesOf`, so that commands, the doctor and the dashboard agree. Pure. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
-import { describeSightings, judgeSites, type Site, type SiteState } from "./sites.ts";
+import { describeSightings, type Site, type SiteState, sitesOf } from "./sites.ts";
 
 /** "resting": the site fails while its instances are out of their pools. So only "down" is an outage. */
 export type SiteStanding = SiteState | "resting";
@@ -46,7 +46,7 @@ export function withAdvice({ kind, text }: SiteRemark): string {
 
 /** Returns the field `sites` of a JSON answer, or `{}` if no instance has a URL. Pass all instances of a service. */
 export function reportSites(instances: readonly ListedInstance[], nowMs: number): { sites?: ReportedSite[] } {
-  const sites = judgeSites(instances, nowMs).map((site) => ({ ...site, messages: remarksOn(site).map(withAdvice) }));
+  const sites = sitesOf(instances, nowMs).map((site) => ({ ...site, messages: remarksOn(site).map(withAdvice) }));
   return sites.length === 0 ? {} : { sites };
 }
 

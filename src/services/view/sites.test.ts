@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeSightings, judgeSites } from "./sites.ts";
+import { describeSightings, sitesOf } from "./sites.ts";
 
 const dayMs = 86_400_000;
 const answers = { works: "HTTP 200", redirects: "HTTP 301", fails: "HTTP 502" };
@@ -28,7 +28,7 @@ test.each([
   ["fails:maintenance fails:drained", "down, resting"],
   ["fails:failed works:leaving", ""],
 ])("a site whose members see %s is '%s'", (words, expected) => {
-  const shown = judgeSites(instancesOf(words), 0).map(({ isResting, state }) => state + (isResting ? ", resting" : ""));
+  const shown = sitesOf(instancesOf(words), 0).map(({ isResting, state }) => state + (isResting ? ", resting" : ""));
   expect(shown.join()).toBe(expected);
 });
 
@@ -40,7 +40,7 @@ test.each([
 ])("a certificate for %d days with %d days left is expiring: %s", (days, left, isExpiring) => {
   const certificate = { fromMs: (left - days) * dayMs, untilMs: left * dayMs };
   const instance = { ...(instancesOf("works") as object[])[0], urlResult: { state: "works", certificate } };
-  expect(judgeSites([instance as never], 0)[0]!.certificate).toEqual({ untilMs: left * dayMs, isExpiring });
+  expect(sitesOf([instance as never], 0)[0]!.certificate).toEqual({ untilMs: left * dayMs, isExpiring });
 });
 
 test("a renewed certificate outranks the one that a failing member remembers", () => {
@@ -53,10 +53,10 @@ test("a renewed certificate outranks the one that a failing member remembers", (
     { ...works, urlResult: seeing("works", 89) },
     { ...fails, urlResult: seeing("fails", 1) },
   ];
-  expect(judgeSites(instances as never, 0)[0]!.certificate).toEqual({ untilMs: 89 * dayMs, isExpiring: false });
+  expect(sitesOf(instances as never, 0)[0]!.certificate).toEqual({ untilMs: 89 * dayMs, isExpiring: false });
 });
 
 test("a message names the first members that see an answer", () => {
-  const [site] = judgeSites(instancesOf("fails fails works fails fails fails"), 0);
+  const [site] = sitesOf(instancesOf("fails fails works fails fails fails"), 0);
   expect(describeSightings(site!, "fails")).toBe("HTTP 502 on web-1, web-2, web-4 and 2 more");
 });

@@ -28,7 +28,7 @@ export interface Site {
 }
 
 /** Returns the sites, sorted by service and URL. `nowMs` is in milliseconds since 1970. */
-export function judgeSites(instances: readonly ListedInstance[], nowMs: number): Site[] {
+export function sitesOf(instances: readonly ListedInstance[], nowMs: number): Site[] {
   const groups = new Map<string, ListedInstance[]>();
   for (const one of instances) {
     if (one.url === undefined || one.health === "failed" || one.health === "leaving") continue;
@@ -36,7 +36,7 @@ export function judgeSites(instances: readonly ListedInstance[], nowMs: number):
     if (!groups.has(key)) groups.set(key, []);
     groups.get(key)!.push(one);
   }
-  return [...groups.keys()].sort().map((key) => judgeSite(groups.get(key)!, nowMs));
+  return [...groups.keys()].sort().map((key) => siteOf(groups.get(key)!, nowMs));
 }
 
 /** Returns a text such as "HTTP 502 on web-1, web-2; connection refused on web-3" */
@@ -50,7 +50,7 @@ export function describeSightings({ sightings }: Pick<Site, "sightings">, state:
   return parts.join("; ");
 }
 
-function judgeSite(instances: readonly ListedInstance[], nowMs: number): Site {
+function siteOf(instances: readonly ListedInstance[], nowMs: number): Site {
   const { service, url } = instances[0]!;
   const areAllResting = instances.every(isResting);
   const byNode = new Map<string, Sighting>();
@@ -62,7 +62,7 @@ function judgeSite(instances: readonly ListedInstance[], nowMs: number): Site {
     byNode.set(node, { node, ...urlResult });
   }
   const sightings = [...byNode.keys()].sort().map((node) => byNode.get(node)!);
-  const certificate = judgeCertificates(sightings, nowMs);
+  const certificate = mostUrgentCertificate(sightings, nowMs);
   return { service, url: url!, state: stateOf(sightings), isResting: areAllResting, sightings, certificate };
 }
 
@@ -77,12 +77,12 @@ function stateOf(sightings: readonly Sighting[]): SiteState {
  * Returns the most urgent certificate. A member for which the site fails reports the last certificate that it saw.
  * That certificate may have been renewed in the meantime, so it counts only if the site fails for all members.
  */
-function judgeCertificates(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
+function mostUrgentCertificate(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
   const current = sightings.filter(({ state }) => state !== "fails");
   const certificates = (current.length > 0 ? current : sightings).flatMap(({ certificate }) => certificate ?? []);
-  const judged = certificates.map(({ fromMs, untilMs }) => ({
+  const expiries = certificates.map(({ fromMs, untilMs }) => ({
     untilMs,
     isExpiring: untilMs - nowMs < Math.min(warningMsMax, (untilMs - fromMs) / 4),
   }));
-  return judged.sort((a, b) => Number(b.isExpiring) - Number(a.isExpiring) || a.untilMs - b.untilMs)[0];
+  return expiries.sort((a, b) => Number(b.isExpiring) - Number(a.isExpiring) || a.untilMs - b.untilMs)[0];
 }

@@ -47,7 +47,7 @@ class EarlyDeaths implements Checker {
     if (target === undefined || target === observer || !isSameEndpoint(after.descriptor, target.host)) return;
     if (after.state === "suspect") this.recordSuspicion(observer, target, after.incarnation);
     else if (before !== undefined && !isGone(before.state) && !this.isLateMessage(after.name))
-      this.judge(observer, target, after.incarnation);
+      this.checkDeath(observer, target, after.incarnation);
   }
 
   private recordSuspicion(observer: SimulatedNode, target: SimulatedNode, incarnation: number): void {
@@ -57,7 +57,7 @@ class EarlyDeaths implements Checker {
       known.set(incarnation, { sinceMs: this.world.nowMs, isExcused: this.isExcused(observer, target) });
   }
 
-  private judge(observer: SimulatedNode, target: SimulatedNode, incarnation: number): void {
+  private checkDeath(observer: SimulatedNode, target: SimulatedNode, incarnation: number): void {
     const suspicion = this.suspicions.get(target)?.get(incarnation);
     if (suspicion?.isExcused || this.isExcused(observer, target)) return;
     const { suspicionMult, probeIntervalMs } = observer.serf.memberlist.options;

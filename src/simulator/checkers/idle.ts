@@ -39,7 +39,7 @@ class Idle implements Checker {
     if (nowMs < faultsEndedMs) return;
     if (this.window === undefined || this.window.beganMs < faultsEndedMs) this.restart();
     else if (nowMs - this.window.beganMs >= windowProbes * node.serf.memberlist.options.probeIntervalMs)
-      this.judge(this.window);
+      this.checkWindow(this.window);
   }
 
   eventSent(): void {
@@ -80,7 +80,7 @@ class Idle implements Checker {
     this.window = { beganMs: nowMs, counts: new Map(running.map((node) => [node, { ...node.host.transport.counts }])) };
   }
 
-  private judge(window: Window): void {
+  private checkWindow(window: Window): void {
     const { nowMs, running } = this.world;
     if (running.length === 0 || nowMs === window.beganMs) return;
     const excess = this.findExcess(window);

@@ -36,7 +36,7 @@ const withoutInstances = {
     reportedServices: () => [],
     of: () => [],
     declaredOf: () => [],
-    judgedChecks: () => [],
+    requiredChecks: () => [],
     expectFailures: () => () => {},
     announceChanges: ignore,
   },

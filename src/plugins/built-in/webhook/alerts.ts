@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { ObservedService } from "../../../services/status/observed-service.ts";
 import { isWithdrawn, OutageTracker, type Review } from "../../../services/status/outage-tracker.ts";
 import { hasNoInstance } from "../../../services/status/status.ts";
-import { judgeSites, type Site } from "../../../services/view/sites.ts";
+import { type Site, sitesOf } from "../../../services/view/sites.ts";
 
 const rules = { confirmMs: 20_000, expectMs: 0, goneMsMax: 7 * 86_400_000, tracksPlanned: false };
 
@@ -99,7 +99,7 @@ export class Alerts {
       const mayRecover = status.code === "starting" || review.isOnHold;
       return { subject: service, notice, repeats: !hasNoInstance(status) && !mayRecover };
     });
-    const sites = services.flatMap(({ instances }) => judgeSites(instances, review.nowMs));
+    const sites = services.flatMap(({ instances }) => sitesOf(instances, review.nowMs));
     return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };
   }
 

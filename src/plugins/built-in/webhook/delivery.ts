@@ -184,14 +184,14 @@ export class Delivery {
         timeoutMs,
         signal: this.ended.signal,
       })
-      .then((answer) => this.judge(answer, post))
+      .then((answer) => this.handleAnswer(answer, post))
       .catch((error: unknown): Verdict => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }));
     if (verdict.kind === "again" && post.attempts >= attemptsMax)
       return { kind: "exhausted", why: `${verdict.why}, after ${post.attempts} attempts` };
     return verdict;
   }
 
-  private judge({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): Verdict {
+  private handleAnswer({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): Verdict {
     const { format } = this.target;
     const isTaken = status >= 200 && status < 300;
     const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { PathFacts, SelfReport } from "../rpc/examination.ts";
-import { judge } from "./judge.ts";
+import { diagnosisOf } from "./diagnosis.ts";
 
 const names = ["a", "b", "c", "d"];
 const versions = { delegateCurrent: 5 } as AgentMember["versions"];
@@ -17,8 +17,8 @@ const healthy = {
   surroundings,
 };
 
-/** Judges a cluster of four members that have tested all paths between them. The doctor asks "a". */
-function judgeWith(
+/** Diagnoses a cluster of four members that have tested all paths between them. The doctor asks "a". */
+function diagnoseWith(
   ofB: Partial<SelfReport>,
   ofPath: (from: string, to: string) => Partial<PathFacts> = () => ({}),
   tags = {},
@@ -30,11 +30,12 @@ function judgeWith(
     return { name, path: path("a", name), report: { ...healthy, paths, ...(name === "b" && ofB) } };
   });
   const members = names.map((name, port) => ({ name, address: "10.0.0.1", port, status: "alive", tags, versions }));
-  return judge({ nowMs: 0, agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined }).findings;
+  return diagnosisOf({ nowMs: 0, agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined })
+    .findings;
 }
 
-function findingsWith(...facts: Parameters<typeof judgeWith>) {
-  return judgeWith(...facts).map(({ id, members }) => `${id} ${members}`);
+function findingsWith(...facts: Parameters<typeof diagnoseWith>) {
+  return diagnoseWith(...facts).map(({ id, members }) => `${id} ${members}`);
 }
 
 test.each<[string, Partial<SelfReport>, string[]]>([
@@ -54,7 +55,7 @@ test.each<[string, Partial<SelfReport>, string[]]>([
 });
 
 test("the doctor lists a serf-ts 0.3.0 agent with that version, although it reports 0.1.0", () => {
-  const mixed = judgeWith({ version: "0.1.0" }).find(({ id }) => id === "mixed-versions");
+  const mixed = diagnoseWith({ version: "0.1.0" }).find(({ id }) => id === "mixed-versions");
   expect(JSON.stringify(mixed)).toContain("serf-ts 0.3.0");
 });
 

@@ -12,7 +12,7 @@ import { networkSymptoms } from "./network-symptoms.ts";
 import { siteSymptoms } from "./site-symptoms.ts";
 
 /** Computes the findings from the facts. No I/O. */
-export function judge(facts: Facts): Diagnosis {
+export function diagnosisOf(facts: Facts): Diagnosis {
   const symptoms = explainByIsolation(facts, findSymptoms);
   const findings = Object.entries(catalog).flatMap(([id, kind]): Finding[] => {
     const { severity, title, remedy } = kind;

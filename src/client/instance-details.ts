@@ -60,8 +60,8 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
     .filter(({ kind }) => kind !== "off")
     .map(({ member, consumer }) => (consumer === "" ? member : `${consumer} on ${member}`));
   if (answers === undefined || instances.length > endpointsMax) unconfirmed.push("the local agent");
-  const stranded = unknown.filter(({ kind, consumer }) => kind === "stranded" && consumer === "").map(describeNote);
-  return { services, problems: [...problems, ...(answers ?? []).flatMap(problemsIn), ...stranded], unconfirmed };
+  const stale = unknown.filter(({ kind, consumer }) => kind === "stale" && consumer === "").map(describeNote);
+  return { services, problems: [...problems, ...(answers ?? []).flatMap(problemsIn), ...stale], unconfirmed };
 }
 
 /**

@@ -54,7 +54,7 @@ export class DeployUrls {
    * Like `visitFormer`, for a member that is back in its pools. If all URLs pass, their saved list is deleted, so that
    * a repeat of the deploy does not inherit it.
    */
-  async proveFormer(deploy: Deploy): Promise<UrlVisit[]> {
+  async confirmFormer(deploy: Deploy): Promise<UrlVisit[]> {
     const visits = await this.visitFormer(deploy);
     if (visits.every(({ result }) => passes(result))) this.deps.versions.forget(deploy.service, "formerUrls");
     return visits;

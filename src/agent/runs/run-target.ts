@@ -202,7 +202,7 @@ export class RunTarget {
     const { deploy, status } = records.get(request.ID) ?? {};
     if (deploy === undefined || status !== "ok") return { kind: "no-record" };
     if (!this.check.isOfCaller(request)) return otherCaller;
-    const visits = await (stepOf(request) === "visit" ? urls.visitAll(deploy.service) : urls.proveFormer(deploy));
+    const visits = await (stepOf(request) === "visit" ? urls.visitAll(deploy.service) : urls.confirmFormer(deploy));
     return { kind: "visited", visits };
   }
 

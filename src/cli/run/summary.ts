@@ -14,8 +14,8 @@ export const installed = "installed";
 
 /** Returns the word for a member's status. Only a final success is "ok". */
 export function wordFor(status: RunStatus, { deploy, problem, state }: RunReport): string {
-  const isUnproved = deploy !== undefined && (state === "running" || problem.startsWith(installedBut));
-  return status === "ok" && isUnproved ? installed : status;
+  const isUnconfirmed = deploy !== undefined && (state === "running" || problem.startsWith(installedBut));
+  return status === "ok" && isUnconfirmed ? installed : status;
 }
 
 /** Returns one line for each group of members with the same status and reason. */

@@ -11,10 +11,10 @@ import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { agentLost } from "./ask-member.ts";
-import type { DeployProof } from "./deploy-proof.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { MemberPoll } from "./member-poll.ts";
+import type { PoolReadiness } from "./pool-readiness.ts";
 import { askConsumers, askForChecks } from "./questions.ts";
 import { describeDeploy, describePlainRun, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
@@ -22,10 +22,10 @@ import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
 import { RunConsumers } from "./run-consumers.ts";
 import { type RunSpec, requestOf, silenceMsOf } from "./run-spec.ts";
 import type { SideLink } from "./side-link.ts";
-import { SiteProof } from "./site-proof.ts";
 import { Target, type TargetDeps } from "./target.ts";
 import { select, sortNaturally } from "./targets.ts";
 import type { RunNotice, RunProgress, RunReport, RunResult } from "./types.ts";
+import { UrlReadiness } from "./url-readiness.ts";
 
 const watchCutoversMs = 250;
 /** The members need about this long to mark a dead machine as failed. */
@@ -48,7 +48,7 @@ export class CalledRun {
   private readonly spec: RunSpec;
   private readonly targets: ReadonlyMap<string, Target>;
   private readonly consumers: RunConsumers;
-  private readonly site = new SiteProof({
+  private readonly site = new UrlReadiness({
     visit: (node, step) => this.target(node).visit(step),
     reportWait: (reason) => this.notify({ kind: "waiting", reason }),
     warn: (reason) => this.notify({ kind: "warning", reason }),
@@ -59,7 +59,7 @@ export class CalledRun {
   private readonly left = new AbortController();
   private request: RunRequest;
   private problem: string;
-  private proof: DeployProof | undefined;
+  private readiness: PoolReadiness | undefined;
   /** The results of members that began to match the run's selection only after the run had started. */
   private latecomers: readonly RunResult[] = [];
   /** The number of targets whose result has changed from ok to failed. */
@@ -164,11 +164,11 @@ export class CalledRun {
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
     const gate = batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined;
-    this.proof = gate?.proof;
+    this.readiness = gate?.readiness;
     const problem = await rollOut(alive, options, {
       try: (node) => this.warnOfOutage(node, this.target(node).try()),
       reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
-      run: (node) => this.target(node).run(this.proof?.formerPoolsOf(node)),
+      run: (node) => this.target(node).run(this.readiness?.formerPoolsOf(node)),
       hasFailed: this.spec.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
       pause: async () => void (await sleepUnlessAborted(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
@@ -257,7 +257,7 @@ export class CalledRun {
     const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.spec.options;
     const { side } = this;
     const poll = new MemberPoll();
-    const needsProof = this.spec.deploy !== undefined && this.spec.options.waitHealthy === true;
+    const needsReadiness = this.spec.deploy !== undefined && this.spec.options.waitHealthy === true;
     return new HealthGate({
       drains: Boolean(drainMs),
       drainMs,
@@ -273,8 +273,8 @@ export class CalledRun {
       members: () => side.use((link) => poll.read(link)),
       checks: (node) => side.use((link) => askForChecks(link, node)),
       lookAtPools: this.spec.drain.asks ? (instances, owner) => this.consumers.look(instances, owner) : undefined,
-      needsProof,
-      site: needsProof ? this.site : undefined,
+      needsReadiness,
+      site: needsReadiness ? this.site : undefined,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
@@ -302,12 +302,12 @@ export class CalledRun {
   /** Returns the verdict for a target's record. A caller that has stopped waiting reports only failures. */
   private verdictOf({ node, result }: Target, Problem: string, hasSucceeded: boolean): RunRequest["Verdict"] {
     if (result === undefined || (this.left.signal.aborted && result.status !== "failed")) return undefined;
-    const isProved = this.spec.deploy && result.status === "ok" && (this.proof?.isProved(node) ?? true);
+    const isReady = this.spec.deploy && result.status === "ok" && (this.readiness?.isReady(node) ?? true);
     return {
       Problem,
       Reason: result.reason,
       Status: result.status,
-      ...(isProved && { Proved: true }),
+      ...(isReady && { Proved: true }),
       ...(hasSucceeded && { Succeeded: true }),
     };
   }

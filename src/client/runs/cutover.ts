@@ -17,7 +17,7 @@ import { type AgentLink, againIfClosed } from "../connection.ts";
 import {
   describeObstacle,
   dnsOverlapMs,
-  findStranded,
+  findStale,
   findUnready,
   isUnreachable,
   type Obstacle,
@@ -130,7 +130,7 @@ export class CalledCutover {
    */
   private async awaitFollowing(ready: CutoverStatus, consumers: RunConsumers): Promise<void> {
     if (this.isRepair(ready)) return;
-    await this.until(ready, async () => obstacleOf(findStranded(await consumers.look([]))));
+    await this.until(ready, async () => obstacleOf(findStale(await consumers.look([]))));
     if (ready.old.length > 0) await refuseUnannounced(ready, consumers);
   }
 
@@ -140,8 +140,8 @@ export class CalledCutover {
       if (hasFailed) throw new Failure(problem);
       const view = await consumers.look([...old, ...fresh], node);
       this.view = view;
-      const stranded = this.isRepair(status) ? [] : findStranded(view);
-      return obstacleOf([...stranded, ...findUnready(view, fresh)]);
+      const stale = this.isRepair(status) ? [] : findStale(view);
+      return obstacleOf([...stale, ...findUnready(view, fresh)]);
     };
     await this.until(shared, whyWait, (waitedMs) => pauseAfterLook(waitedMs, pollMs));
   }
@@ -194,7 +194,7 @@ export class CalledCutover {
     const beganMs = performance.now();
     for (;;) {
       const view = await consumers.look(status.fresh, status.node);
-      const silence = this.isRepair(status) ? undefined : obstacleOf(findStranded(view));
+      const silence = this.isRepair(status) ? undefined : obstacleOf(findStale(view));
       if (silence === undefined) return this.whyDropped(view);
       const waitedMs = performance.now() - beganMs;
       if (waitedMs >= answerMsMax) return describeObstacle(silence);

@@ -299,7 +299,7 @@ test("a member that is no target is asked for its checks twice, and then counts 
 const noPools = { pools: [], unknown: [], behind: [] };
 
 test("a run with a drain chooses no batch while its question about the pools fails", async () => {
-  const unknown = [{ member: "", consumer: "", kind: "stranded", reason: "does not answer" } as const];
+  const unknown = [{ member: "", consumer: "", kind: "stale", reason: "does not answer" } as const];
   const { gate } = setUp({ a: up, b: up }, [], { drains: true, lookAtPools: async () => ({ ...noPools, unknown }) });
   expect(await gate.choose(["a"], 1, never)).toMatch(/^stopped after waiting 1s: the local agent does not answer/);
 });
@@ -324,8 +324,8 @@ test.each([
 
 /** The member "a" is deployed. Its URL fails until `worksAtMs`. */
 function setUpUrl(worksAtMs: number) {
-  const whyUnproved = async () => (made.nowMs() < worksAtMs ? { reason: "HTTP 503", isFailing: true } : undefined);
-  const site = { whyUnproved, conclude: async () => undefined };
+  const checkReadiness = async () => (made.nowMs() < worksAtMs ? { reason: "HTTP 503", isFailing: true } : undefined);
+  const site = { checkReadiness, conclude: async () => undefined };
   const made: ReturnType<typeof setUp> = setUp({ a: {}, b: {} }, ["a"], { limitMs: 60_000, site });
   return made;
 }

@@ -8,20 +8,19 @@ import { formatDuration } from "../../base/go/duration.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PoolsView } from "../../services/consumers/pools.ts";
 import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
-import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { chooseBatch, type NextBatch } from "./next-batch.ts";
+import { findEmptyPools, PoolReadiness, whySiteFails } from "./pool-readiness.ts";
 import {
   describeObstacle,
   dnsOverlapMs,
   findFailedQuestion,
-  findStranded,
+  findStale,
   findUnserved,
   type Obstacle,
   obstacleOf,
   pauseAfterLook,
 } from "./pool-rules.ts";
-import type { SiteProof } from "./site-proof.ts";
 import {
   countedIn,
   observe,
@@ -31,6 +30,7 @@ import {
   whyNotHealthy,
   withLostRole,
 } from "./tracked.ts";
+import type { UrlReadiness } from "./url-readiness.ts";
 
 const pollMs = 100;
 const pausePollMs = 500;
@@ -51,9 +51,9 @@ export interface GateDeps extends Plan {
   /** See `RunConsumers.look`. Absent if the run asks no balancers. */
   readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
   /** If true, a deployed member is ok only when the balancers send it requests. */
-  readonly needsProof?: boolean;
+  readonly needsReadiness?: boolean;
   /** Checks the URLs of the deployed instances. Set only for a deploy that waits for checks. */
-  readonly site?: Pick<SiteProof, "conclude" | "whyUnproved"> | undefined;
+  readonly site?: Pick<UrlReadiness, "conclude" | "checkReadiness"> | undefined;
   /** The pools that stopped sending requests to the target in an earlier deploy, and have not resumed. */
   inheritedPools?(node: string): readonly FormerPool[];
   /** The targets that are ok so far. */
@@ -69,7 +69,7 @@ export interface GateDeps extends Plan {
 
 export class HealthGate {
   /** Checks that the balancers send requests to the deployed members. Undefined if the run does not require that. */
-  readonly proof: DeployProof | undefined;
+  readonly readiness: PoolReadiness | undefined;
   private readonly deps: GateDeps;
   private readonly tracked = new Map<string, Tracked>();
   /** By member name: a deployed member's tags at the time when the run last fetched that member's checks. */
@@ -85,10 +85,10 @@ export class HealthGate {
   private readonly urlFailures = new Map<string, Obstacle>();
 
   constructor(deps: GateDeps) {
-    const { lookAtPools, needsProof } = deps;
+    const { lookAtPools, needsReadiness } = deps;
     this.deps = deps;
     const instances = () => this.instances;
-    this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, instances, lookAtPools }) : undefined;
+    this.readiness = lookAtPools && needsReadiness ? new PoolReadiness({ ...deps, instances, lookAtPools }) : undefined;
   }
 
   /** The instances whose health this run watches, as of the last poll of the members. */
@@ -119,8 +119,8 @@ export class HealthGate {
       await this.askConsumers();
       const next = this.chooseAmong([...this.tracked.values()], pending, size);
       if ("waitsFor" in next) return { reason: next.waitsFor };
-      const stranded = this.whyStranded(next.batch);
-      if (stranded !== undefined) return stranded;
+      const stale = this.whyStale(next.batch);
+      if (stale !== undefined) return stale;
       if (!next.emptied.every(isServiceName) && (await this.findLostRoles()))
         return { reason: "a check has removed the role of another member" };
       const unsure = await this.findUnchecked(next.reliedOn);
@@ -177,7 +177,7 @@ export class HealthGate {
     const { deployed, site } = this.deps;
     if (deployed().length === 0) return undefined;
     const problem = await this.waitUntil(isStopped, async () => {
-      if (this.proof === undefined || isStopped()) return undefined;
+      if (this.readiness === undefined || isStopped()) return undefined;
       await this.askConsumers();
       const obstacle = whySiteFails(this.view!, deployed());
       if (obstacle !== undefined)
@@ -187,7 +187,7 @@ export class HealthGate {
       return undefined;
     });
     // A run that has stopped does not wait for a failing URL, but must not leave its member ok.
-    for (const [node, failure] of this.urlFailures) if (deployed().includes(node)) this.failUnproved(node, failure);
+    for (const [node, failure] of this.urlFailures) if (deployed().includes(node)) this.failUnready(node, failure);
     return problem ?? (isStopped() ? undefined : site?.conclude(this.instances, deployed()));
   }
 
@@ -196,7 +196,7 @@ export class HealthGate {
     const { drains, isDeploy, warn } = this.deps;
     for (const [name, one] of this.tracked)
       this.tracked.set(name, { ...one, whenChosen: batch.includes(name) ? one : undefined });
-    for (const node of batch) this.proof?.expect(node, this.view!);
+    for (const node of batch) this.readiness?.expect(node, this.view!);
     if ((drains || isDeploy) && emptied.length > 0)
       warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
   }
@@ -213,12 +213,12 @@ export class HealthGate {
    * Returns an obstacle if the local agent has not reported the pools. In a deploy, a balancer that cannot update its
    * servers is an obstacle too, unless all instances of the batch are down anyway.
    */
-  private whyStranded(batch: readonly string[]): Obstacle | undefined {
+  private whyStale(batch: readonly string[]): Obstacle | undefined {
     if (this.view === undefined) return undefined;
     const replaced = this.instances.filter(({ node }) => batch.includes(node));
     const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
     const needsAllAnswers = this.deps.isDeploy && !isRepair;
-    return obstacleOf(needsAllAnswers ? findStranded(this.view) : findFailedQuestion(this.view));
+    return obstacleOf(needsAllAnswers ? findStale(this.view) : findFailedQuestion(this.view));
   }
 
   /**
@@ -343,7 +343,7 @@ export class HealthGate {
     // The plugin `check` can show a failure in any tag. So the member is asked for its checks whenever a tag changes.
     const tags = JSON.stringify(one.member.tags);
     const isKnown = this.askedTags.get(name) === tags || maintenanceOf(one.member) !== undefined;
-    if (why === undefined && isKnown) return this.prove(one, isLate);
+    if (why === undefined && isKnown) return this.checkReadiness(one, isLate);
     const { isDeploy, service } = this.deps;
     const checks = status === "alive" ? await this.deps.checks(name) : [];
     if (checks !== undefined) this.askedTags.set(name, tags);
@@ -351,7 +351,8 @@ export class HealthGate {
     const failed = checks?.find((check) => check.state === "down" && (!isDeploy || check.service === service));
     const overdueDoubt = isLate ? doubt : undefined;
     const failure = failed ? `${failed.name} is down: ${failed.result}` : overdueDoubt;
-    if (failure === undefined) return doubt ? `${name} has been deployed, but: ${doubt}` : this.prove(one, isLate);
+    if (failure === undefined)
+      return doubt ? `${name} has been deployed, but: ${doubt}` : this.checkReadiness(one, isLate);
     this.deps.fall(name, `down again after its script: ${failure}`);
     return undefined;
   }
@@ -361,13 +362,13 @@ export class HealthGate {
    * to wait, if there is one. Fails the member if the time is up. A failing URL gets that time too, because a proxy
    * that serf-ts does not know may take the new instances only at its next check.
    */
-  private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
+  private async checkReadiness({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
     const { limitMs, nowMs, site } = this.deps;
     const { name } = member;
     if (!this.seenHealthy.has(name)) this.seenHealthy.set(name, nowMs());
     const instances = countedIn(member, this.deps);
     const obstacle: (Obstacle & { readonly isFailing?: boolean }) | undefined =
-      (await this.proof?.whyUnproved(name, instances)) ?? (await site?.whyUnproved(name, instances));
+      (await this.readiness?.checkReadiness(name, instances)) ?? (await site?.checkReadiness(name, instances));
     if (obstacle === undefined) {
       this.urlFailures.delete(name);
       return undefined;
@@ -376,11 +377,11 @@ export class HealthGate {
     // A URL's time also passes between the waits, such as in the pause after a batch.
     const isUrlLate = obstacle.isFailing && nowMs() - this.seenHealthy.get(name)! >= limitMs;
     if (!isLate && !isUrlLate) return `${name} has been deployed, but: ${obstacle.reason}`;
-    this.failUnproved(name, obstacle);
+    this.failUnready(name, obstacle);
     return undefined;
   }
 
-  private failUnproved(node: string, obstacle: Obstacle): void {
+  private failUnready(node: string, obstacle: Obstacle): void {
     this.deps.fall(node, `its checks pass, but ${describeObstacle(obstacle)}`);
   }
 }

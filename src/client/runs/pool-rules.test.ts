@@ -87,7 +87,7 @@ async function deploy({
     notify: () => undefined,
   });
   const gate = new HealthGate({
-    ...{ limitMs: 60_000, minAvailable, service: "shop", isDeploy: true, drains: true, needsProof: true },
+    ...{ limitMs: 60_000, minAvailable, service: "shop", isDeploy: true, drains: true, needsReadiness: true },
     targets: new Set(["web-1"]),
     nowMs: () => nowMs,
     sleep: async (ms) => {

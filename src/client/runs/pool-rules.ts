@@ -52,8 +52,8 @@ export function serversOf({ servers }: Pool, node: string): PoolServer[] {
   return servers.filter(({ instances }) => instances.some((one) => one.node === node));
 }
 
-export function findStranded({ unknown }: PoolsView): ConsumerNote[] {
-  return unknown.filter(({ kind }) => kind === "stranded");
+export function findStale({ unknown }: PoolsView): ConsumerNote[] {
+  return unknown.filter(({ kind }) => kind === "stale");
 }
 
 /**
@@ -67,7 +67,7 @@ export function dnsOverlapMs({ unknown }: PoolsView, drainMs: number): number {
 
 /** Returns a note if the local agent has not answered the request for the pools. The view then has no pools. */
 export function findFailedQuestion(view: PoolsView): ConsumerNote[] {
-  return findStranded(view).filter(({ member }) => member === "");
+  return findStale(view).filter(({ member }) => member === "");
 }
 
 /** Whether the view has every pool that can send requests. Balancers that are off and failed members do not count. */

@@ -273,7 +273,7 @@ function siteGauges(sites: readonly Site[]): readonly Family[] {
   ];
 }
 
-const unknownCauses = { blind: "plugin", off: "off", stranded: "no answer", unasked: "no answer" };
+const unknownCauses = { blind: "plugin", off: "off", stale: "no answer", unasked: "no answer" };
 
 function poolGauges({ pools, standby, unknown, unresponsive }: Balancers, selfName: string): readonly Family[] {
   return [

@@ -33,14 +33,14 @@ export function showService(
   starts: ClusterFacts["starts"],
 ): ShownService {
   const { instances, name, status } = service;
-  const lacksProof = status === "up" && isUnchecked(instances);
+  const lacksCheck = status === "up" && isUnchecked(instances);
   const shown: ShownService = {
     ...service,
-    isUnchecked: lacksProof,
+    isUnchecked: lacksCheck,
     isInterrupted: failingStage(service) !== undefined,
-    state: lacksProof ? "left" : statusMarks[status],
-    label: lacksProof ? "Not checked" : capitalize(status),
-    headline: `${name} ${lacksProof ? "is not checked" : stateTexts[status]}`,
+    state: lacksCheck ? "left" : statusMarks[status],
+    label: lacksCheck ? "Not checked" : capitalize(status),
+    headline: `${name} ${lacksCheck ? "is not checked" : stateTexts[status]}`,
     explanation: explainStatus(service, instances, starts),
   };
   const own = pools.filter((pool) => pool.service === name);

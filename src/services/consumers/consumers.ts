@@ -64,12 +64,12 @@ export class Consumers {
   }
 
   /**
-   * Asks the consumers once. A balancer that answered before but is silent now counts as "stranded": it keeps its old
+   * Asks the consumers once. A balancer that answered before but is silent now counts as "stale": it keeps its old
    * servers. If the member's entry in the answers has the field `balancer`, that field gives the state instead.
    */
   async look(question: RouteQuestion, instances: readonly ListedInstance[] = []): Promise<PoolsView> {
     const answers = await this.ask(question);
-    const stranded: UnknownConsumer[] = answers ? [] : [{ ...localAgent, kind: "stranded", reason: "does not answer" }];
+    const stale: UnknownConsumer[] = answers ? [] : [{ ...localAgent, kind: "stale", reason: "does not answer" }];
     const current: MemberRoutes[] = [];
     for (const answer of answers ?? []) {
       const { member } = answer;
@@ -78,11 +78,11 @@ export class Consumers {
         current.push({ ...answer, readers: consumers });
       } else if (answer.balancer === undefined && (answer.absence === "silent" || this.mayHaveBalancer(member))) {
         const cause = answer.absence === "silent" ? answer.problem : `it ${absenceReasons[answer.absence]}`;
-        stranded.push({ member, consumer: "", kind: "stranded", reason: `has stopped answering: ${cause}` });
+        stale.push({ member, consumer: "", kind: "stale", reason: `has stopped answering: ${cause}` });
       } else current.push(answer);
     }
     const view = viewPools(current, instances);
-    return { ...view, unknown: [...this.unasked, ...stranded, ...view.unknown] };
+    return { ...view, unknown: [...this.unasked, ...stale, ...view.unknown] };
   }
 
   /** Asks once which consumers block a drain. `counts` selects the drained routes. Down endpoints never block. */
@@ -98,7 +98,7 @@ export class Consumers {
         kinds.includes(kind) ? { member, consumer, reason } : [],
       );
     const status: DrainStatus = {
-      routing: ofKinds("stranded"),
+      routing: ofKinds("stale"),
       doubtful: [],
       busy: [],
       requests: 0,

@@ -43,7 +43,7 @@ test.each<[string, Balancer, Balancer, string]>([
   ["a pool by tag may have its service", absent("shop", "off"), answering(""), ""],
   ["its other service is retired too", absent("shop/wiki", "off"), answering("shop"), ""],
   ["its services are unknown", absent("", "off"), answering("blog"), ""],
-  ["the agent of the other one is away", absent("shop", "off"), absent("shop", "runs"), "b stranded"],
+  ["the agent of the other one is away", absent("shop", "off"), absent("shop", "runs"), "b stale"],
 ])("a balancer has ended with its agent, and %s", (_, one, other, wanted) => {
   expect(classify(one, other)).toBe(wanted);
 });
@@ -51,7 +51,7 @@ test.each<[string, Balancer, Balancer, string]>([
 test.each<[string, Balancer, Balancer, string]>([
   ["another has its service", stopped("shop"), answering("shop"), "a standby"],
   ["another has its pool by tag", stopped(""), answering(""), "a standby"],
-  ["the agent of the other one restarts", stopped("shop"), absent("shop", "runs"), "a standby, b stranded"],
+  ["the agent of the other one restarts", stopped("shop"), absent("shop", "runs"), "a standby, b stale"],
   ["the other one has its floating address", noSocket, answering("shop"), "a standby, a blind"],
   ["no other one answers for its floating address", noSocket, stopped("shop"), "b stopped shop, a blind"],
   ["another has only one of its services", stopped("shop/blog"), answering("shop"), "a stopped blog"],
@@ -65,10 +65,10 @@ test.each<[string, Balancer, Balancer, string]>([
 test.each<[string, Balancer, string]>([
   ["is frozen", silent("the plugin is busy or blocked"), "a unresponsive"],
   ["has ended with its failed plugin", blind("the plugin has failed: HAProxy does not start"), "a unresponsive"],
-  ["has a plugin that starts", silent("front is not running: starting"), "a stranded"],
-  ["has a plugin that stops", silent("the plugin is stopping"), "a stranded"],
+  ["has a plugin that starts", silent("front is not running: starting"), "a stale"],
+  ["has a plugin that stops", silent("the plugin is stopping"), "a stale"],
   ["has no socket", blind("the plugin cannot ask HAProxy"), "a blind"],
-  ["runs without its agent", absent("shop", "runs"), "a stranded"],
+  ["runs without its agent", absent("shop", "runs"), "a stale"],
 ])("beside a balancer that works, one %s", (_, one, wanted) => {
   expect(classify(one, answering("shop"))).toBe(wanted);
 });

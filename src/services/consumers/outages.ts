@@ -120,7 +120,7 @@ function mayHave({ services }: RunningBalancer, service: string): boolean {
 }
 
 function mayRun(note: UnknownConsumer): boolean {
-  return (note.kind === "stranded" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
+  return (note.kind === "stale" || note.kind === "blind") && !isUnresponsive(note) && !hasNoSocket(note);
 }
 
 /** Whether the agent answers but its balancer does not. A plugin that starts, stops or is disabled does not count. */

@@ -65,13 +65,13 @@ export interface ConsumerNote {
 
 /**
  * A consumer whose routes are unknown. `kind` gives the reason:
- * - `stranded`: the balancer keeps its old servers, and cannot apply changes of the members.
+ * - `stale`: the balancer keeps its old servers, and cannot apply changes of the members.
  * - `off`: the agent does not answer, and the balancer is switched off or its machine is dead.
  * - `blind`: the consumer applies changes of the members, but cannot know where its requests go.
  * - `unasked`: the member has not answered, and no balancer with the services is known there.
  */
 export interface UnknownConsumer extends ConsumerNote {
-  readonly kind: "stranded" | "off" | "blind" | "unasked";
+  readonly kind: "stale" | "off" | "blind" | "unasked";
   /** The consumer is known to be a load balancer. */
   readonly isBalancer?: boolean;
   /** The kind of the problem that the consumer has reported, if it is a known one. */
@@ -184,7 +184,7 @@ function noteOnConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consum
   if (state === "known") return undefined;
   const code = codeOfProblem(problem);
   if (state === "silent")
-    return { isBalancer, code, kind: "stranded", reason: withCause("has stopped answering", problem) };
+    return { isBalancer, code, kind: "stale", reason: withCause("has stopped answering", problem) };
   const reason = withCause("cannot confirm", problem);
   return { isBalancer, code, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
 }
@@ -197,7 +197,7 @@ function noteOnAbsence({
   const reason = savedBy
     ? `is no longer a member (prune it on each agent that remembers it, such as ${savedBy})`
     : absenceReasons[absence];
-  if (balancer === "runs") return { kind: "stranded", reason: `${reason}, but its balancer keeps its old servers` };
+  if (balancer === "runs") return { kind: "stale", reason: `${reason}, but its balancer keeps its old servers` };
   if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
   return absence === "left" ? undefined : { kind: "unasked", reason };
 }

@@ -92,7 +92,7 @@ export class PoolSurvey {
     // A plugin that is set up without a way to ask its balancer never knows more than a template does.
     if (note.kind === "blind" && state === "unknown") return [];
     const services = this.services.get(note.member);
-    const outlivesPlugin = note.kind === "stranded" && note.code === "plugin-failed";
+    const outlivesPlugin = note.kind === "stale" && note.code === "plugin-failed";
     const isKnown = services !== undefined && !outlivesPlugin;
     return (services ?? [""]).map((service) => {
       return { service, state: isKnown ? state : "unknown", reason, hasSilentServer: false };

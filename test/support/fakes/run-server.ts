@@ -43,7 +43,7 @@ const withoutInstances = {
   urls: {
     findPassing: async () => [],
     lastPassing: () => [],
-    proveFormer: async () => [],
+    confirmFormer: async () => [],
     visitAll: async () => [],
     visitFormer: async () => [],
   },

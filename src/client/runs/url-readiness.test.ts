@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
 import type { UrlVisit } from "../../rpc/url-visits.ts";
-import { SiteProof } from "./site-proof.ts";
+import { UrlReadiness } from "./url-readiness.ts";
 
 const works = { state: "works", answer: "HTTP 200" } as const;
 const url = "https://shop.example/health";
@@ -10,8 +10,12 @@ const listed = { node: "web-1", service: "shop", health: "up", url, urlResult: w
 
 async function conclude(instance: ListedInstance, answer: readonly UrlVisit[] | undefined) {
   const warnings: string[] = [];
-  const proof = new SiteProof({ visit: async () => answer, reportWait() {}, warn: (text) => warnings.push(text) });
-  return { problem: await proof.conclude([instance], ["web-1"]), warnings };
+  const readiness = new UrlReadiness({
+    visit: async () => answer,
+    reportWait() {},
+    warn: (text) => warnings.push(text),
+  });
+  return { problem: await readiness.conclude([instance], ["web-1"]), warnings };
 }
 
 test.each([

@@ -1,6 +1,6 @@
 /**
  * Decides whether the balancers send requests to the instances that a deploy has started. A member's own checks do not
- * show that. A member is "proved" once the balancers have confirmed it.
+ * show that. A member is ready once the balancers have confirmed it.
  */
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
@@ -21,7 +21,7 @@ import {
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import {
   describeNotes,
-  findStranded,
+  findStale,
   isPending,
   isUnreachable,
   type Obstacle,
@@ -35,7 +35,7 @@ const followMsMax = 5_000;
 /** Added to the interval of a balancer's own check, to give that check time to finish. */
 const checkSlackMs = 500;
 
-interface ProofDeps {
+interface PoolReadinessDeps {
   readonly limitMs: number;
   nowMs(): number;
   /** See `RunConsumers.look`. */
@@ -48,15 +48,15 @@ interface ProofDeps {
   warn(text: string): void;
 }
 
-export class DeployProof {
-  private readonly deps: ProofDeps;
+export class PoolReadiness {
+  private readonly deps: PoolReadinessDeps;
   /** By member name: the pools that sent requests to the member before the deploy's script ran there. */
   private readonly expected = new Map<string, readonly FormerPool[]>();
   /** By member name: when the member's own checks were first seen to pass after the deploy's script. */
   private readonly healthyMs = new Map<string, number>();
-  private readonly proved = new Set<string>();
+  private readonly ready = new Set<string>();
 
-  constructor(deps: ProofDeps) {
+  constructor(deps: PoolReadinessDeps) {
     this.deps = deps;
   }
 
@@ -79,8 +79,8 @@ export class DeployProof {
    * Whether the member needs no further confirmation from the balancers. True for a member that is skipped because it
    * already has the version, unless a pool dropped the member in that version's deploy and has not taken it back.
    */
-  isProved(node: string): boolean {
-    if (this.proved.has(node)) return true;
+  isReady(node: string): boolean {
+    if (this.ready.has(node)) return true;
     const hasHadItsTurn = this.expected.has(node);
     return !hasHadItsTurn && this.formerPoolsOf(node).length === 0;
   }
@@ -89,9 +89,9 @@ export class DeployProof {
    * For a member whose own checks pass: resolves to the reason why the deploy must still wait for the balancers.
    * Resolves to undefined once the member gets requests again from each pool that used it before the script.
    */
-  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
+  async checkReadiness(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
     const { keepsServing, limitMs, lookAtPools, nowMs } = this.deps;
-    if (this.isProved(node)) return undefined;
+    if (this.isReady(node)) return undefined;
     if (instances.some(({ reason }) => isServiceDrain(reason))) return { reason: "its drain has not ended" };
     if (!this.healthyMs.has(node)) this.healthyMs.set(node, nowMs());
     const ageMs = nowMs() - this.healthyMs.get(node)!;
@@ -117,14 +117,14 @@ export class DeployProof {
       return mayLack ? { member, consumer, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
     const formerMembers = formerPools.map(({ member }) => member);
-    const silent = findStranded(view).filter(({ member }) => member === "" || formerMembers.includes(member));
+    const silent = findStale(view).filter(({ member }) => member === "" || formerMembers.includes(member));
     const unheard = view.behind
       .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
       .map((consumer) => ({ ...consumer, reason: "has not heard of that" }));
     const unknown = [...silent, ...unheard];
     const obstacle = obstacleOf(unknown.length > 0 ? unknown : view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
     if (obstacle !== undefined) return obstacle;
-    this.proved.add(node);
+    this.ready.add(node);
     this.warnIfShutOut(node, view);
     return undefined;
   }
@@ -183,7 +183,7 @@ export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obst
     const shutOut = tested.filter((server) => !targetsOf(server).some((node) => taken.has(node)));
     return whyNotTaken(pool, shutOut);
   };
-  return obstacleOf([...findStranded(view), ...view.pools.flatMap((pool) => whyNotServed(pool) ?? [])]);
+  return obstacleOf([...findStale(view), ...view.pools.flatMap((pool) => whyNotServed(pool) ?? [])]);
 }
 
 /** Returns the names of the service's pools in which no instance takes requests. */

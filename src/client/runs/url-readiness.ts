@@ -9,7 +9,7 @@ import { describeSightings, type Site, sitesOf } from "../../services/view/sites
 import { forEachTarget } from "./for-each-target.ts";
 import type { CheckedUrl } from "./types.ts";
 
-export interface SiteProofDeps {
+export interface UrlReadinessDeps {
   /** See `Target.visit`. */
   visit(node: string, step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined>;
   reportWait(reason: string): void;
@@ -22,14 +22,14 @@ const quietMs = 2_000;
 const advice =
   "The old instances are gone. Either this version fails for visitors, or a proxy has not followed the new ones";
 
-export class SiteProof {
+export class UrlReadiness {
   /** The result of the final check of each URL. Empty until the end of the deploy. */
   checked: readonly CheckedUrl[] = [];
-  private readonly deps: SiteProofDeps;
+  private readonly deps: UrlReadinessDeps;
   private readonly asked = new Set<string>();
-  private readonly proved = new Set<string>();
+  private readonly ready = new Set<string>();
 
-  constructor(deps: SiteProofDeps) {
+  constructor(deps: UrlReadinessDeps) {
     this.deps = deps;
   }
 
@@ -37,9 +37,12 @@ export class SiteProof {
    * Checks the URLs of a member that is back in its pools. Resolves to undefined if each URL that worked before the
    * deploy still works. A member without URLs is not asked, because an agent before 0.8.0 does not know the request.
    */
-  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<ReturnType<typeof findUrlObstacle>> {
+  async checkReadiness(
+    node: string,
+    instances: readonly ListedInstance[],
+  ): Promise<ReturnType<typeof findUrlObstacle>> {
     const urls = urlsOf(instances);
-    if (this.proved.has(node) || urls.length === 0) return undefined;
+    if (this.ready.has(node) || urls.length === 0) return undefined;
     const visiting = this.deps.visit(node, "revisit");
     // After the first answer, the caller reports the wait with its cause.
     const visits = await (this.asked.has(node) ? visiting : this.announcing(urls, visiting));
@@ -47,7 +50,7 @@ export class SiteProof {
     const obstacle = visits
       ? findUrlObstacle(visits, advice)
       : { reason: "it does not report its URLs", isFailing: false };
-    if (obstacle === undefined) this.proved.add(node);
+    if (obstacle === undefined) this.ready.add(node);
     return obstacle;
   }
 

@@ -30,7 +30,7 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
     ...unserved(facts, statuses),
     ...poolSymptoms(facts, statuses),
     ...failedDeploys(facts),
-    ...resting(alive),
+    ...maintenanceSymptoms(alive),
     ...vanished(alive),
     ...mixedVersions(alive),
     ...weightless(facts, statuses),
@@ -112,7 +112,7 @@ function failedDeploys({ failedDeploys: found = [] }: Facts): Symptom[] {
   }));
 }
 
-function resting(alive: readonly AgentMember[]): Symptom[] {
+function maintenanceSymptoms(alive: readonly AgentMember[]): Symptom[] {
   const pairs = alive.flatMap(({ instances = [], name }) => {
     const keys = instances.filter(isInOwnMaintenance).map(instanceKey);
     return keys.length === 0 ? [] : [[listNames(keys), name] as const];

@@ -20,11 +20,11 @@ export function siteSymptoms({ members, nowMs }: Facts): Symptom[] {
     remarksOn(site).flatMap(({ kind, text }) =>
       kind === "works"
         ? []
-        : { id: findingIds[kind], members: witnesses(site, kind), evidence: `${site.service}: ${text}` },
+        : { id: findingIds[kind], members: reportingNodes(site, kind), evidence: `${site.service}: ${text}` },
     ),
   );
 }
 
-function witnesses({ sightings }: Site, kind: SiteRemark["kind"]): string[] {
+function reportingNodes({ sightings }: Site, kind: SiteRemark["kind"]): string[] {
   return sightings.filter(({ state }) => kind !== "partly" || state === "fails").map(({ node }) => node);
 }

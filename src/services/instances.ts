@@ -32,7 +32,7 @@ export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolea
 }
 
 /** Whether an operator or a deploy has taken an instance out of its pools. */
-export function isResting({ health, weight }: Pick<ListedInstance, "health" | "weight">): boolean {
+export function isOutOfRotation({ health, weight }: Pick<ListedInstance, "health" | "weight">): boolean {
   return health === "maintenance" || weight === 0;
 }
 

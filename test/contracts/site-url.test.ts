@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { visitUrl } from "../../src/checks/visit.ts";
+import { probeUrl } from "../../src/checks/url-probe.ts";
 import { createSerf } from "../../src/index.ts";
 import { PluginServices } from "../../src/plugin-host/plugin-services.ts";
 import { readLabels } from "../../src/plugins/built-in/docker/labels.ts";
@@ -61,7 +61,7 @@ test.each([
   ],
 ] as [string, RequestListener][])("a request gives only '%s'", async (expected, answer) => {
   const site = await startSite(answer);
-  expect(Object.values(await visitUrl(site.url, options)).join(": ")).toBe(expected);
+  expect(Object.values(await probeUrl(site.url, options)).join(": ")).toBe(expected);
 });
 
 test("a guarded request does not connect to this machine's loopback in any spelling", async () => {
@@ -70,9 +70,9 @@ test("a guarded request does not connect to this machine's loopback in any spell
     (host) => new URL(`http://${host}:${site.port}`).href,
   );
   const refused = { state: "fails", answer: "a label may not lead to a loopback or link-local address" };
-  for (const url of urls) expect(await visitUrl(url, { ...options, isGuarded: true })).toEqual(refused);
+  for (const url of urls) expect(await probeUrl(url, { ...options, isGuarded: true })).toEqual(refused);
   expect(site.connections).toBe(0);
-  for (const url of urls) expect(await visitUrl(url, options)).toEqual(works);
+  for (const url of urls) expect(await probeUrl(url, options)).toEqual(works);
 });
 
 test("the URL of a plugin's instance is guarded, and that of the operator is not", async () => {

@@ -94,9 +94,9 @@ describe.skipIf(whyNoMounts() !== undefined)("while DNS is silent about some nam
     const names = ["shop", "Shop.inner.test.", "silent-but-listed.test", "two.test", "none.test", "broken.test"];
     const program = `
       import { lookup } from "node:dns/promises";
-      import { visitUrl } from "./src/checks/visit.ts";
+      import { probeUrl } from "./src/checks/url-probe.ts";
       import { lookUpName } from "./src/host/network/lookup.ts";
-      const visit = (host) => visitUrl("http://" + host, { isGuarded: true, timeoutMs: 20_000 });
+      const visit = (host) => probeUrl("http://" + host, { isGuarded: true, timeoutMs: 20_000 });
       const findAll = (find) => Promise.all(${JSON.stringify(names)}.map((name) => find(name).catch(({ code }) => code)));
       ${JSON.stringify(silentNames("program"))}.forEach(visit);
       const found = await findAll(lookUpName);

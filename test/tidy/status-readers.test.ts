@@ -16,7 +16,7 @@ const readers = readdirSync(src, { recursive: true, encoding: "utf8" }).filter(
 const rules: Record<string, readonly [RegExp, string]> = {
   "compares a count of working instances with 0": [/\b(serving|available) (===|>|!==) 0/, "serving === 0"],
   "asks whether any or all instances serve": [
-    /\.(some|every)\([^;]{0,40}\b(serving|isResting)\b/,
+    /\.(some|every)\([^;]{0,40}\b(serving|isResting|isOutOfRotation)\b/,
     "instances.some(({ serving }) => serving)",
   ],
   "collects the services that have a serving instance": [

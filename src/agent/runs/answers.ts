@@ -2,7 +2,7 @@
 
 import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
-import type { UrlVisit } from "../../rpc/url-visits.ts";
+import type { UrlProbe } from "../../rpc/url-probes.ts";
 import type { Reservation } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
 
@@ -69,7 +69,7 @@ export type Answer =
   | { readonly kind: "renewed" }
   | { readonly kind: "draining"; readonly lastedMs: number }
   | { readonly kind: "undrained" }
-  | { readonly kind: "visited"; readonly visits: readonly UrlVisit[] }
+  | { readonly kind: "probed"; readonly probes: readonly UrlProbe[] }
   | { readonly kind: "released" }
   /** A run that has reserved the handler, but has not started its script on this target yet. */
   | { readonly kind: "reservation"; readonly reservation: Reservation; readonly phase: "waiting" | "draining" }

@@ -10,7 +10,7 @@ import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
-import { findUrlObstacle } from "../../rpc/url-visits.ts";
+import { findUrlObstacle } from "../../rpc/url-probes.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
@@ -31,7 +31,7 @@ export interface CutoverDeps {
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
-  readonly urls: Pick<DeployUrls, "visitFormer">;
+  readonly urls: Pick<DeployUrls, "probeFormer">;
   /** Rereads the containers. Resolves to the problems of containers and programs that may affect the service, or "". */
   readSources(service: string): Promise<string>;
 }
@@ -133,7 +133,7 @@ export class Cutover {
     if (reads) this.sourceProblem = sourceProblem;
     this.hasRead ||= reads;
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
-    const ofUrls = step === "finish" ? await this.visitUrls() : undefined;
+    const ofUrls = step === "finish" ? await this.probeUrls() : undefined;
     const problem = this.whyNotReady() || (ofUrls?.reason ?? noProblem);
     const [from, to] = moves[step] ?? [];
     if (state.phase === from && problem === noProblem && record.cutover !== undefined) state.phase = to!;
@@ -201,11 +201,11 @@ export class Cutover {
    * Checks that the URLs that worked before still work with the new instances. The old instances are drained, but still
    * run. So this is the last moment at which a failure does no harm.
    */
-  private async visitUrls(): Promise<ReturnType<typeof findUrlObstacle>> {
+  private async probeUrls(): Promise<ReturnType<typeof findUrlObstacle>> {
     const { record, state } = this;
     if (state.phase !== "draining" || record.plan.healthMs === 0 || this.whyNotReady() !== noProblem) return undefined;
-    const visits = await this.deps.urls.visitFormer(record.deploy!, (id) => isNew(state, id));
-    return findUrlObstacle(visits, "So the cutover goes back");
+    const probes = await this.deps.urls.probeFormer(record.deploy!, (id) => isNew(state, id));
+    return findUrlObstacle(probes, "So the cutover goes back");
   }
 
   private whyNotReady(): string {

@@ -1,7 +1,7 @@
 /** Checks a service's URLs on a target: which ones worked before a deploy, and whether they still do. */
 
 import type { UrlResult } from "../../base/cluster/service-instance.ts";
-import type { UrlVisit } from "../../rpc/url-visits.ts";
+import type { UrlProbe } from "../../rpc/url-probes.ts";
 import type { Declaration } from "../../services/own/declaration.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnUrls } from "../../services/own/own-urls.ts";
@@ -14,7 +14,7 @@ interface Deploy {
 
 export interface DeployUrlsDeps {
   readonly instances: Pick<OwnInstances, "required">;
-  readonly urls: Pick<OwnUrls, "request" | "resultOf" | "visit">;
+  readonly urls: Pick<OwnUrls, "request" | "resultOf" | "probe">;
   readonly versions: Pick<OwnVersions, "forget" | "formerUrlsOf">;
 }
 
@@ -33,7 +33,7 @@ export class DeployUrls {
     const { urls } = this.deps;
     const found = this.withUrls(service).map(async (one) => {
       const last = urls.resultOf(one);
-      const now = await (last?.state === "fails" ? urls.request(one) : urls.visit(one));
+      const now = await (last?.state === "fails" ? urls.request(one) : urls.probe(one));
       return passes(now ?? last) ? [one.url!] : [];
     });
     return (await Promise.all(found)).flat();
@@ -45,27 +45,27 @@ export class DeployUrls {
   }
 
   /** Requests those URLs of the new instances that worked before the deploy. */
-  visitFormer(deploy: Deploy, isNew: (id: string) => boolean = () => true): Promise<UrlVisit[]> {
+  probeFormer(deploy: Deploy, isNew: (id: string) => boolean = () => true): Promise<UrlProbe[]> {
     const former = new Set(this.deps.versions.formerUrlsOf(deploy));
-    return this.visit(this.withUrls(deploy.service, isNew).filter(({ url }) => former.has(url!)));
+    return this.probe(this.withUrls(deploy.service, isNew).filter(({ url }) => former.has(url!)));
   }
 
   /**
-   * Like `visitFormer`, for a member that is back in its pools. If all URLs pass, their saved list is deleted, so that
+   * Like `probeFormer`, for a member that is back in its pools. If all URLs pass, their saved list is deleted, so that
    * a repeat of the deploy does not inherit it.
    */
-  async confirmFormer(deploy: Deploy): Promise<UrlVisit[]> {
-    const visits = await this.visitFormer(deploy);
-    if (visits.every(({ result }) => passes(result))) this.deps.versions.forget(deploy.service, "formerUrls");
-    return visits;
+  async confirmFormer(deploy: Deploy): Promise<UrlProbe[]> {
+    const probes = await this.probeFormer(deploy);
+    if (probes.every(({ result }) => passes(result))) this.deps.versions.forget(deploy.service, "formerUrls");
+    return probes;
   }
 
-  visitAll(service: string): Promise<UrlVisit[]> {
-    return this.visit(this.withUrls(service));
+  probeAll(service: string): Promise<UrlProbe[]> {
+    return this.probe(this.withUrls(service));
   }
 
-  private visit(instances: readonly Declaration[]): Promise<UrlVisit[]> {
-    return Promise.all(instances.map(async (one) => ({ url: one.url!, result: await this.deps.urls.visit(one) })));
+  private probe(instances: readonly Declaration[]): Promise<UrlProbe[]> {
+    return Promise.all(instances.map(async (one) => ({ url: one.url!, result: await this.deps.urls.probe(one) })));
   }
 
   /** Returns one instance for each URL. An instance that is down is the last choice: its program may be frozen. */

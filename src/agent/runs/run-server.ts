@@ -107,7 +107,7 @@ export class RunServer implements ChannelService {
         return target.undrain(request);
       case "revisit":
       case "visit":
-        return target.visit(request);
+        return target.probe(request);
       case "stop":
       case "cancel":
         return target.cancel(request);

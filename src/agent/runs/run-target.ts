@@ -197,13 +197,13 @@ export class RunTarget {
   }
 
   /** Requests the deployed service's URLs on this node: all for "visit", and those that worked before for "revisit". */
-  async visit(request: ReceivedRequest): Promise<Answer> {
+  async probe(request: ReceivedRequest): Promise<Answer> {
     const { records, urls } = this.deps;
     const { deploy, status } = records.get(request.ID) ?? {};
     if (deploy === undefined || status !== "ok") return { kind: "no-record" };
     if (!this.check.isOfCaller(request)) return otherCaller;
-    const visits = await (stepOf(request) === "visit" ? urls.visitAll(deploy.service) : urls.confirmFormer(deploy));
-    return { kind: "visited", visits };
+    const probes = await (stepOf(request) === "visit" ? urls.probeAll(deploy.service) : urls.confirmFormer(deploy));
+    return { kind: "probed", probes };
   }
 
   /**

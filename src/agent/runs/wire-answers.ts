@@ -6,7 +6,7 @@
 
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
-import { encodeVisits } from "../../rpc/url-visits.ts";
+import { encodeProbes } from "../../rpc/url-probes.ts";
 import type { Answer, FormerVersion, Progress, Step } from "./answers.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 
@@ -37,8 +37,8 @@ export function answerRecord(answer: Answer): RunRecord {
       return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(answer.lastedMs) });
     case "undrained":
       return resultRecord("skipped", "not drained");
-    case "visited":
-      return resultRecord("ok", "", encodeVisits(answer.visits));
+    case "probed":
+      return resultRecord("ok", "", encodeProbes(answer.probes));
     case "released":
       return resultRecord("skipped", runReasons.released);
     case "reservation":

@@ -49,7 +49,7 @@ export class CalledRun {
   private readonly targets: ReadonlyMap<string, Target>;
   private readonly consumers: RunConsumers;
   private readonly site = new UrlReadiness({
-    visit: (node, step) => this.target(node).visit(step),
+    probe: (node, step) => this.target(node).probe(step),
     reportWait: (reason) => this.notify({ kind: "waiting", reason }),
     warn: (reason) => this.notify({ kind: "warning", reason }),
   });

@@ -4,7 +4,7 @@ import type { FormerPool } from "../../base/cluster/former-pool.ts";
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
 import { type CallerStep, kindOfReply, stepFields, whyRunStops, withTrustedKey } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, whyTooOld } from "../../rpc/runs.ts";
-import { decodeVisits, type UrlVisit } from "../../rpc/url-visits.ts";
+import { decodeProbes, type UrlProbe } from "../../rpc/url-probes.ts";
 import type { RpcConnection } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
 import { awaitResult, type Patience } from "./await-result.ts";
@@ -153,8 +153,8 @@ export class Target {
    * Makes the target request its instances' URLs. "revisit" requests only the URLs that worked before the deploy.
    * Resolves to the results, or to undefined if the target does not answer.
    */
-  async visit(step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined> {
-    return decodeVisits(await this.askAside(step));
+  async probe(step: "revisit" | "visit"): Promise<readonly UrlProbe[] | undefined> {
+    return decodeProbes(await this.askAside(step));
   }
 
   /** Ends the reservation of the handler. The target saves the verdict in its record of the run. */

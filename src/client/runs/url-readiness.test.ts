@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
-import type { UrlVisit } from "../../rpc/url-visits.ts";
+import { urlProbesMax } from "../../rpc/bodies/runs.ts";
+import type { UrlProbe } from "../../rpc/url-probes.ts";
 import { UrlReadiness } from "./url-readiness.ts";
 
 const works = { state: "works", answer: "HTTP 200" } as const;
 const url = "https://shop.example/health";
 const listed = { node: "web-1", service: "shop", health: "up", url, urlResult: works } as ListedInstance;
 
-async function conclude(instance: ListedInstance, answer: readonly UrlVisit[] | undefined) {
+async function conclude(instance: ListedInstance, answer: readonly UrlProbe[] | undefined) {
   const warnings: string[] = [];
   const readiness = new UrlReadiness({
-    visit: async () => answer,
+    probe: async () => answer,
     reportWait() {},
     warn: (text) => warnings.push(text),
   });
@@ -26,7 +26,7 @@ test.each([
 });
 
 test("a URL that a full answer leaves out keeps its result", async () => {
-  const full = Array.from({ length: urlVisitsMax }, (_, index) => ({ url: `${url}/${index}`, result: works }));
+  const full = Array.from({ length: urlProbesMax }, (_, index) => ({ url: `${url}/${index}`, result: works }));
   expect(await conclude(listed, full)).toEqual({ problem: undefined, warnings: [] });
 });
 

@@ -3,15 +3,15 @@
 import { installedBut } from "../../base/cluster/run-problem.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
-import { urlVisitsMax } from "../../rpc/bodies/runs.ts";
-import { findUrlObstacle, type UrlVisit } from "../../rpc/url-visits.ts";
-import { describeSightings, type Site, sitesOf } from "../../services/view/sites.ts";
+import { urlProbesMax } from "../../rpc/bodies/runs.ts";
+import { findUrlObstacle, type UrlProbe } from "../../rpc/url-probes.ts";
+import { describeProbes, type Site, sitesOf } from "../../services/view/sites.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { CheckedUrl } from "./types.ts";
 
 export interface UrlReadinessDeps {
-  /** See `Target.visit`. */
-  visit(node: string, step: "revisit" | "visit"): Promise<readonly UrlVisit[] | undefined>;
+  /** See `Target.probe`. */
+  probe(node: string, step: "revisit" | "visit"): Promise<readonly UrlProbe[] | undefined>;
   reportWait(reason: string): void;
   warn(text: string): void;
 }
@@ -43,12 +43,12 @@ export class UrlReadiness {
   ): Promise<ReturnType<typeof findUrlObstacle>> {
     const urls = urlsOf(instances);
     if (this.ready.has(node) || urls.length === 0) return undefined;
-    const visiting = this.deps.visit(node, "revisit");
+    const probing = this.deps.probe(node, "revisit");
     // After the first answer, the caller reports the wait with its cause.
-    const visits = await (this.asked.has(node) ? visiting : this.announcing(urls, visiting));
+    const probes = await (this.asked.has(node) ? probing : this.announcing(urls, probing));
     this.asked.add(node);
-    const obstacle = visits
-      ? findUrlObstacle(visits, advice)
+    const obstacle = probes
+      ? findUrlObstacle(probes, advice)
       : { reason: "it does not report its URLs", isFailing: false };
     if (obstacle === undefined) this.ready.add(node);
     return obstacle;
@@ -62,7 +62,7 @@ export class UrlReadiness {
     const targets = new Set(deployed);
     const own = instances.filter(({ node, url }) => url !== undefined && targets.has(node));
     const urls = urlsOf(own);
-    const answers = await this.announcing(urls, this.visitAll([...new Set(own.map(({ node }) => node))]));
+    const answers = await this.announcing(urls, this.probeAll([...new Set(own.map(({ node }) => node))]));
     const current = instances.map((one) => (targets.has(one.node) ? withAnswer(one, answers.get(one.node)) : one));
     const sites = sitesOf(current, Date.now()).filter(({ url }) => urls.includes(url));
     this.checked = sites.map(toCheckedUrl);
@@ -70,11 +70,11 @@ export class UrlReadiness {
     return problems.length > 0 ? installedBut + problems.join(". ") : undefined;
   }
 
-  private async visitAll(nodes: readonly string[]) {
-    const { visit } = this.deps;
-    const answers = new Map<string, readonly UrlVisit[] | undefined>();
+  private async probeAll(nodes: readonly string[]) {
+    const { probe } = this.deps;
+    const answers = new Map<string, readonly UrlProbe[] | undefined>();
     await forEachTarget(nodes, async (node) => {
-      answers.set(node, (await visit(node, "visit")) ?? (await visit(node, "visit")));
+      answers.set(node, (await probe(node, "visit")) ?? (await probe(node, "visit")));
     });
     return answers;
   }
@@ -82,7 +82,7 @@ export class UrlReadiness {
   private checkSite(site: Site): string | undefined {
     const { warn } = this.deps;
     const { isResting, sightings, state, url } = site;
-    const failures = describeSightings(site, "fails");
+    const failures = describeProbes(site, "fails");
     if (state === "unknown" && !isResting) return `none has reported whether ${url} works`;
     if (state === "unknown") warn(`${url} was not checked, because all its instances are out of their pools`);
     if (state === "down" && !isResting) return `no member sees ${url} work: ${failures}`;
@@ -104,14 +104,14 @@ function urlsOf(instances: readonly ListedInstance[]): string[] {
 
 /**
  * Returns the instance with the URL result that its target has just reported. The instance's old `urlResult` can be
- * from before the deploy. That old result is kept only if `visits` is at its size limit and lacks the URL. Such a URL
+ * from before the deploy. That old result is kept only if `probes` is at its size limit and lacks the URL. Such a URL
  * probably works, because a target omits working URLs first.
  */
-function withAnswer(one: ListedInstance, visits: readonly UrlVisit[] | undefined): ListedInstance {
+function withAnswer(one: ListedInstance, probes: readonly UrlProbe[] | undefined): ListedInstance {
   const { urlResult: listed, ...rest } = one;
-  const visit = visits?.find(({ url }) => url === one.url);
-  const isLeftOut = visit === undefined && visits?.length === urlVisitsMax;
-  const urlResult = isLeftOut ? listed : visit?.result;
+  const probe = probes?.find(({ url }) => url === one.url);
+  const isLeftOut = probe === undefined && probes?.length === urlProbesMax;
+  const urlResult = isLeftOut ? listed : probe?.result;
   return { ...rest, ...(urlResult && { urlResult }) };
 }
 

@@ -1,7 +1,7 @@
 import type { ObservedService } from "../../services/status/observed-service.ts";
 import type { OutageTracker } from "../../services/status/outage-tracker.ts";
 import { describeStatus, isServing } from "../../services/status/status.ts";
-import { remarksOn, standingOf, withAdvice } from "../../services/view/site-remarks.ts";
+import { remarksOn, siteStatus, withAdvice } from "../../services/view/site-remarks.ts";
 import { type Site, sitesOf } from "../../services/view/sites.ts";
 import type { MemberEvent, SiteChange } from "../shared/cluster-event.ts";
 import type { History } from "./history.ts";
@@ -48,7 +48,7 @@ export class OutageRecorder {
 
   private recordOutage(service: string, text: string, sites: readonly Site[], nowMs: number): void {
     for (const site of sites)
-      if (standingOf(site) === "down" && !this.recorded.get(service)?.has(site.url)) this.addSite(site, "down", nowMs);
+      if (siteStatus(site) === "down" && !this.recorded.get(service)?.has(site.url)) this.addSite(site, "down", nowMs);
     if (!this.recorded.has(service)) this.add({ outage: { service, change: "down" } }, text, nowMs);
   }
 

@@ -8,7 +8,7 @@ import { rpcErrors } from "../../rpc/commands.ts";
 import type { AgentMetric } from "../../rpc/views.ts";
 import type { Balancers } from "../../services/consumers/outages.ts";
 import { getsRequests } from "../../services/consumers/pools.ts";
-import { standingOf } from "../../services/view/site-remarks.ts";
+import { siteStatus } from "../../services/view/site-remarks.ts";
 import { type Site, sitesOf } from "../../services/view/sites.ts";
 import { countVersions } from "../../services/view/versions.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -250,7 +250,7 @@ function siteGauges(sites: readonly Site[]): readonly Family[] {
     gauge(
       "serf_url_state",
       "1 for each URL of a service, with the verdict of the living members.",
-      sites.map((site) => ({ labels: { service: site.service, url: site.url, state: standingOf(site) }, value: 1 })),
+      sites.map((site) => ({ labels: { service: site.service, url: site.url, state: siteStatus(site) }, value: 1 })),
     ),
     gauge(
       "serf_url_failing_members",

@@ -8,8 +8,8 @@ import type { BalancerView } from "../../services/consumers/balancer-view.ts";
 import { programConsumer } from "../../services/consumers/routes.ts";
 import { isDrain } from "../../services/drain-marks.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
-import { standingOf } from "../../services/view/site-remarks.ts";
-import { describeSightings, type Site, sitesOf } from "../../services/view/sites.ts";
+import { siteStatus } from "../../services/view/site-remarks.ts";
+import { describeProbes, type Site, sitesOf } from "../../services/view/sites.ts";
 import { withoutColours } from "../shared/disturbing.ts";
 import { count, shortVersion } from "../shared/format.ts";
 import { type MemberState, memberStates } from "../shared/member.ts";
@@ -68,9 +68,9 @@ export function siteStops(instances: readonly ListedInstance[], nowMs: number, h
 
 function siteMark(site: Site | undefined, nowMs: number, hasOutage: boolean): Pick<Stop, "state" | "text"> {
   if (site === undefined) return { state: "left", text: "not tested: no live member has this URL" };
-  const standing = standingOf(site);
-  if (hasOutage && standing === "works") return { state: "left", text: `last result: ${answersOf(site)}` };
-  const kind = standing === "works" && site.certificate?.isExpiring ? "expiring" : standing;
+  const status = siteStatus(site);
+  if (hasOutage && status === "works") return { state: "left", text: `last result: ${answersOf(site)}` };
+  const kind = status === "works" && site.certificate?.isExpiring ? "expiring" : status;
   const days = site.certificate && Math.floor((site.certificate.untilMs - nowMs) / dayMs);
   const certificate = days === undefined ? "" : ` · certificate: ${days < 0 ? "expired" : count(days, "day")}`;
   return { state: siteMarks[kind].state, text: answersOf(site) + certificate };
@@ -78,7 +78,7 @@ function siteMark(site: Site | undefined, nowMs: number, hasOutage: boolean): Pi
 
 function answersOf(site: Site): string {
   if (site.state === "unknown") return "no result yet";
-  if (site.state === "down" || site.state === "partly") return describeSightings(site, "fails");
+  if (site.state === "down" || site.state === "partly") return describeProbes(site, "fails");
   return abridge([...new Set(site.sightings.map(({ answer }) => answer))], 2).join(", ");
 }
 

@@ -8,7 +8,7 @@ import { instanceKey } from "../../services/instances.ts";
 import { type Declaration, expectFewInstances } from "../../services/own/declaration.ts";
 import { InstanceChecks } from "../../services/own/instance-checks.ts";
 import { OwnUrls } from "../../services/own/own-urls.ts";
-import { type ReportedInstance, type ReportedVisit, resultLengthMax } from "../../services/programs/attach-messages.ts";
+import { type ReportedInstance, type ReportedProbe, resultLengthMax } from "../../services/programs/attach-messages.ts";
 import { type AgentPlace, Attachment } from "../../services/programs/attachment.ts";
 import { awaitRouting } from "./await-routing.ts";
 import { awaitSuccessors } from "./await-successors.ts";
@@ -31,7 +31,7 @@ export class AttachedProvider {
   private readonly checks: InstanceChecks;
   private readonly urls: OwnUrls;
   /** The agent can ask the program to request its instances' URLs. This holds the last such result for each URL. */
-  private readonly visits = new Map<string | undefined, ReportedVisit>();
+  private readonly probes = new Map<string | undefined, ReportedProbe>();
   private readonly stopped = new AbortController();
   private provided: readonly Declaration[] = [];
   /** The instances that are reported with `Worker.origin`: those with a random ID, until their drain begins. */
@@ -60,8 +60,8 @@ export class AttachedProvider {
     });
     const instances = () => this.provided.map((one) => this.describe(one));
     const checkNow = () => this.checkNow();
-    const visitNow = (round: number) => this.visitNow(round);
-    this.attachment = new Attachment({ serf: deps.serf, logger, timers, place, instances, checkNow, visitNow });
+    const probeNow = (round: number) => this.probeNow(round);
+    this.attachment = new Attachment({ serf: deps.serf, logger, timers, place, instances, checkNow, probeNow });
   }
 
   get tags(): Tags {
@@ -129,11 +129,11 @@ export class AttachedProvider {
     this.change(this.provided);
   }
 
-  private visitNow(round: number): void {
-    this.visits.clear();
+  private probeNow(round: number): void {
+    this.probes.clear();
     for (const url of new Set(this.provided.flatMap((one) => one.url ?? [])))
       void this.urls.request({ url }).then((result) => {
-        if (result !== undefined) this.visits.set(url, { round, result });
+        if (result !== undefined) this.probes.set(url, { round, result });
         this.reportSoon();
       });
   }
@@ -153,7 +153,7 @@ export class AttachedProvider {
     const result = check === undefined ? "" : explainResult(check).slice(0, resultLengthMax);
     const lastCheck = one.check && { result, sinceMs: check?.sinceMs ?? 0, passedMs: check?.passedMs };
     const origin = this.withOrigin.has(one) ? this.deps.worker?.origin : undefined;
-    const ofUrl = { urlResult: this.urls.resultOf(one), lastVisit: this.visits.get(one.url) };
+    const ofUrl = { urlResult: this.urls.resultOf(one), lastVisit: this.probes.get(one.url) };
     return { ...this.checks.announcedOf(one), ...ofUrl, lastCheck, origin };
   }
 

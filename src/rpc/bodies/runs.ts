@@ -13,7 +13,7 @@ const deployRecord = v.object({
 
 export const formerPoolsMax = 32;
 export const standbysMax = 16;
-export const urlVisitsMax = 128;
+export const urlProbesMax = 128;
 
 /** See `FormerPool`. */
 const formerPools = v.pipe(
@@ -112,7 +112,7 @@ export const run = {
       Targets: natural,
       Type: text,
       Urls: v.exactOptional(
-        v.pipe(v.array(v.object({ Answer: text, State: text, Url: text })), v.maxLength(urlVisitsMax)),
+        v.pipe(v.array(v.object({ Answer: text, State: text, Url: text })), v.maxLength(urlProbesMax)),
       ),
       Version: natural,
     }),

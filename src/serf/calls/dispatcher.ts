@@ -227,7 +227,7 @@ export class Dispatcher {
   }
 
   private planGroup(): void {
-    if (this.turns.size > 0 && this.deps.serf.state !== "shutdown" && this.timer === undefined && !this.pace.isResting)
+    if (this.turns.size > 0 && this.deps.serf.state !== "shutdown" && this.timer === undefined && !this.pace.isPaused)
       this.timer = this.deps.timers.after(0, () => this.startGroup());
   }
 
@@ -247,7 +247,7 @@ export class Dispatcher {
     if (this.turns.size === 0) this.pace.recordIdle();
     // `pace.allowsStart` is not asked again until the next turn of the event loop, so that handlers that return in a
     // microtask do not count as running.
-    const goesOn = this.turns.size > 0 && this.deps.serf.state !== "shutdown" && !this.pace.isResting;
+    const goesOn = this.turns.size > 0 && this.deps.serf.state !== "shutdown" && !this.pace.isPaused;
     this.timer = goesOn ? this.deps.timers.after(0, () => this.startGroup()) : undefined;
   }
 

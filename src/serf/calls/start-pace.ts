@@ -1,8 +1,8 @@
 import type { Host, Timer } from "../../base/host.ts";
 
 const quotaMin = 32;
-const restMs = 2;
-/** If a pause of `restMs` takes longer than this, the event loop is overloaded, so the quota of starts shrinks. */
+const pauseMs = 2;
+/** If a pause of `pauseMs` takes longer than this, the event loop is overloaded, so the quota of starts shrinks. */
 const lagMsMax = 40;
 
 /**
@@ -11,24 +11,24 @@ const lagMsMax = 40;
  */
 export class StartPace {
   private readonly host: Pick<Host, "clock" | "timers">;
-  private readonly rested: () => void;
+  private readonly resume: () => void;
   private quota = quotaMin;
   private growth = 0;
-  private rest: Timer | undefined;
+  private pause: Timer | undefined;
 
-  constructor(host: Pick<Host, "clock" | "timers">, rested: () => void) {
+  constructor(host: Pick<Host, "clock" | "timers">, resume: () => void) {
     this.host = host;
-    this.rested = rested;
+    this.resume = resume;
   }
 
-  get isResting(): boolean {
-    return this.rest !== undefined;
+  get isPaused(): boolean {
+    return this.pause !== undefined;
   }
 
-  /** Whether another handler may start now. If not, `rested` is called when the rest is over. */
+  /** Whether another handler may start now. If not, `resume` is called when the pause is over. */
   allowsStart(): boolean {
-    if (this.growth >= this.quota) this.rest ??= this.beginRest();
-    return this.rest === undefined;
+    if (this.growth >= this.quota) this.pause ??= this.beginPause();
+    return this.pause === undefined;
   }
 
   recordStart(): void {
@@ -45,18 +45,18 @@ export class StartPace {
   }
 
   stop(): void {
-    this.rest?.cancel();
+    this.pause?.cancel();
   }
 
-  private beginRest(): Timer {
+  private beginPause(): Timer {
     const { clock, timers } = this.host;
     const beganMs = clock.monotonicMs();
-    return timers.after(restMs, () => {
+    return timers.after(pauseMs, () => {
       const tookMs = clock.monotonicMs() - beganMs;
       this.quota = tookMs < lagMsMax ? this.quota + quotaMin : Math.max(quotaMin, (this.quota * lagMsMax) / tookMs / 2);
       this.growth = 0;
-      this.rest = undefined;
-      this.rested();
+      this.pause = undefined;
+      this.resume();
     });
   }
 }

@@ -159,8 +159,8 @@ export class ReceivedEvents {
   }
 
   private receiveGossiped(message: UserEventMessage, arrivedMs: number): UserEvent | undefined {
-    const sighting = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
-    if (isOld(sighting, this.cutoff)) {
+    const arrival = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
+    if (isOld(arrival, this.cutoff)) {
       if (arrivedMs <= (this.cutoff.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
         this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
       this.cutoff = recordRepeat(this.cutoff, message.lamportTime, arrivedMs);

@@ -82,13 +82,15 @@ export interface ReplayCutoff {
 export const noCutoff: ReplayCutoff = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
 
 /** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
-export type Sighting = { readonly lamportTime: number } /** `clockTime`: this node's event clock at the arrival. */ & (
+export type EventArrival = {
+  readonly lamportTime: number;
+} /** `clockTime`: this node's event clock at the arrival. */ & (
   | { readonly by: "gossip"; readonly arrivedMs: number; readonly clockTime?: number }
   /** An "introduction" is the answer to a join from members that did not know this node: see `isIntroduction`. */
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
 );
 
-export function isOld(event: Sighting, cutoff: ReplayCutoff): boolean {
+export function isOld(event: EventArrival, cutoff: ReplayCutoff): boolean {
   const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, historyTime = 0, gossip, strangers } = cutoff;
   const { lamportTime } = event;
   if (lamportTime <= restoredTime || event.by === "introduction") return true;

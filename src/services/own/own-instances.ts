@@ -14,7 +14,7 @@ import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AnnouncedBalancer } from "../consumers/balancer-tag.ts";
 import { markNode, markReturn } from "../drain-marks.ts";
-import { describeInstance, instanceKey, isAvailable, isResting, type ServiceProvider } from "../instances.ts";
+import { describeInstance, instanceKey, isAvailable, isOutOfRotation, type ServiceProvider } from "../instances.ts";
 import { serveList } from "../list-channel.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList, withBalancers } from "./announced-tags.ts";
@@ -303,7 +303,7 @@ export class OwnInstances {
   }
 
   private followPools(member: ServiceProvider): void {
-    const active = this.instances.filter((one) => !isResting(describeInstance(member, one)));
+    const active = this.instances.filter((one) => !isOutOfRotation(describeInstance(member, one)));
     this.urls.followPools(this.declared, active);
   }
 

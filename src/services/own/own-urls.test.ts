@@ -44,7 +44,7 @@ test("instances share one request each 30 seconds, and only a change is announce
 
 test("the URL of an attached program is not requested here", async () => {
   const bench = setUp(works, [{ ...shop, program: "a" }]);
-  expect([await bench.after(60), await bench.urls.visit({ ...shop, program: "a" }), bench.requests]).toEqual([
+  expect([await bench.after(60), await bench.urls.probe({ ...shop, program: "a" }), bench.requests]).toEqual([
     "unknown",
     undefined,
     0,
@@ -82,12 +82,12 @@ test("after the start, a failure counts only after a minute, and a long one cost
 test("a visit ends at the first pass, or after ten seconds of failures", async () => {
   const bench = setUp(fails);
   const seen: unknown[] = [];
-  const visit = () => void bench.urls.visit(shop).then((result) => seen.push(result?.state));
-  visit();
+  const probe = () => void bench.urls.probe(shop).then((result) => seen.push(result?.state));
+  probe();
   await bench.after(9);
   expect(seen).toEqual([]);
   await bench.after(1);
-  visit();
+  probe();
   await bench.after(3);
   bench.answer = works;
   await bench.after(1);

@@ -10,9 +10,9 @@ import { failureMsMin, requestMsMax, retryMs, UrlWatch } from "./url-watch.ts";
 /** No URL failure counts for this long after the start, because the balancer and the instances may still be booting. */
 const startMs = 60_000;
 
-export type Visited = Pick<Declaration, "isUrlGuarded" | "program" | "url" | "urlResult">;
+export type ProbeTarget = Pick<Declaration, "isUrlGuarded" | "program" | "url" | "urlResult">;
 /** Never rejects. */
-export type RequestUrl = (one: Visited, signal: AbortSignal) => Promise<UrlResult>;
+export type RequestUrl = (one: ProbeTarget, signal: AbortSignal) => Promise<UrlResult>;
 
 export interface OwnUrlsDeps extends Pick<Host, "clock" | "timers"> {
   /** Absent for a node without sockets. The results of its URLs then stay unknown. */
@@ -24,18 +24,18 @@ export interface OwnUrlsDeps extends Pick<Host, "clock" | "timers"> {
 
 export const requestUrl: RequestUrl = async ({ isUrlGuarded = false, url }, signal) => {
   // Imported on demand, so that a node without URLs does not load HTTP and TLS.
-  const { visitUrl } = await import("../../checks/visit.ts");
+  const { probeUrl } = await import("../../checks/url-probe.ts");
   await awaitTurn();
-  return visitUrl(url!, { isGuarded: isUrlGuarded, signal, timeoutMs: requestMsMax });
+  return probeUrl(url!, { isGuarded: isUrlGuarded, signal, timeoutMs: requestMsMax });
 };
 
 export class OwnUrls {
   /** Asks an attached program to request its URL. If the agent did that, a program could make it connect anywhere. */
-  askProgram: ((one: Visited) => Promise<UrlResult | undefined>) | undefined;
+  askProgram: ((one: ProbeTarget) => Promise<UrlResult | undefined>) | undefined;
   private readonly deps: OwnUrlsDeps;
   private readonly countsFromMs: number;
   private watches = new Map<string, UrlWatch>();
-  private resting: ReadonlySet<string> = new Set();
+  private outOfRotation: ReadonlySet<string> = new Set();
   /** The URLs that failed while their instances were out of the pools. The failure is hidden until a new test ends. */
   private readonly doubted = new Set<string>();
 
@@ -44,7 +44,7 @@ export class OwnUrls {
     this.countsFromMs = deps.clock.monotonicMs() + startMs;
   }
 
-  set(declared: readonly Visited[]): void {
+  set(declared: readonly ProbeTarget[]): void {
     const former = this.watches;
     this.watches = new Map();
     for (const one of this.deps.requestUrl ? declared : []) {
@@ -54,20 +54,20 @@ export class OwnUrls {
     for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
   }
 
-  resultOf(one: Visited): UrlResult | undefined {
+  resultOf(one: ProbeTarget): UrlResult | undefined {
     const result = one.program === undefined ? this.watches.get(keyOf(one))?.result : one.urlResult;
     return result?.state === "fails" && this.doubted.has(one.url!) ? undefined : result;
   }
 
   /** Retests a failed URL when its instances return from maintenance or a drain. Call it before each announcement. */
-  followPools(declared: readonly Visited[], active: readonly Pick<Visited, "url">[]): void {
-    const before = this.resting;
+  followPools(declared: readonly ProbeTarget[], active: readonly Pick<ProbeTarget, "url">[]): void {
+    const before = this.outOfRotation;
     const urls = new Set(active.map(({ url }) => url));
-    this.resting = new Set(declared.flatMap(({ url }) => (url === undefined || urls.has(url) ? [] : url)));
+    this.outOfRotation = new Set(declared.flatMap(({ url }) => (url === undefined || urls.has(url) ? [] : url)));
     for (const one of before.size > 0 ? declared : []) {
       if (!before.has(one.url!) || !urls.has(one.url) || this.resultOf(one)?.state !== "fails") continue;
       this.doubted.add(one.url!);
-      void this.visit(one).then(() => {
+      void this.probe(one).then(() => {
         this.doubted.delete(one.url!);
         this.deps.changed();
       });
@@ -75,7 +75,7 @@ export class OwnUrls {
   }
 
   /** Resolves to the answer to one new request, or to undefined if the URL was removed or its program is silent. */
-  async request(one: Visited): Promise<UrlResult | undefined> {
+  async request(one: ProbeTarget): Promise<UrlResult | undefined> {
     if (one.program !== undefined) return this.askProgram?.(one);
     const watch = this.watches.get(keyOf(one));
     const answer = await watch?.request();
@@ -83,7 +83,7 @@ export class OwnUrls {
   }
 
   /** Like `request`, but retries a failing URL for up to `failureMsMin`. */
-  async visit(one: Visited): Promise<UrlResult | undefined> {
+  async probe(one: ProbeTarget): Promise<UrlResult | undefined> {
     const { clock, timers } = this.deps;
     const endMs = clock.monotonicMs() + failureMsMin;
     for (;;) {
@@ -93,7 +93,7 @@ export class OwnUrls {
     }
   }
 
-  private watch(one: Visited): UrlWatch {
+  private watch(one: ProbeTarget): UrlWatch {
     const { changed, clock, log, requestUrl: request, timers } = this.deps;
     const url = one.url!;
     return new UrlWatch({
@@ -110,6 +110,6 @@ export class OwnUrls {
   }
 }
 
-function keyOf({ isUrlGuarded = false, url }: Visited): string {
+function keyOf({ isUrlGuarded = false, url }: ProbeTarget): string {
   return `${isUrlGuarded} ${url}`;
 }

@@ -26,7 +26,7 @@ export interface ReportedCheck {
 }
 
 /** The result of requesting an instance's `url` at the agent's demand. `round` repeats `Greeting.visitRound`. */
-export interface ReportedVisit {
+export interface ReportedProbe {
   readonly round: number;
   readonly result: UrlResult;
 }
@@ -37,7 +37,7 @@ export interface ReportedVisit {
  */
 export interface ReportedInstance extends AnnouncedInstance {
   readonly lastCheck?: ReportedCheck | undefined;
-  readonly lastVisit?: ReportedVisit | undefined;
+  readonly lastVisit?: ReportedProbe | undefined;
   /** See `Worker.origin`. Set only for an instance with a random ID, and only until the program starts its drain. */
   readonly origin?: string | undefined;
 }
@@ -68,7 +68,7 @@ export function decodeReport(bytes: Uint8Array): Checked<readonly ReportedInstan
   const value = read.value.map((one, index) => {
     const { lastCheck, lastVisit, origin } = entries[index]!;
     const hasOrigin = typeof origin === "string" && origin.length <= originLengthMax;
-    return { ...one, lastCheck: readCheck(lastCheck), ...readVisit(lastVisit), ...(hasOrigin && { origin }) };
+    return { ...one, lastCheck: readCheck(lastCheck), ...readProbe(lastVisit), ...(hasOrigin && { origin }) };
   });
   return { value };
 }
@@ -88,7 +88,7 @@ function readCheck(json: unknown): ReportedCheck | undefined {
   return { result: result.slice(0, resultLengthMax), sinceMs, passedMs: isTime(passedMs) ? passedMs : undefined };
 }
 
-function readVisit(json: unknown): Pick<ReportedInstance, "lastVisit"> {
+function readProbe(json: unknown): Pick<ReportedInstance, "lastVisit"> {
   const { round, result: given } = Object(json);
   const result = readUrlResult(given);
   return result && Number.isInteger(round) ? { lastVisit: { round, result } } : {};

@@ -29,7 +29,7 @@ import {
   reportEveryMs,
 } from "./attach-messages.ts";
 import { Restarts } from "./restarts.ts";
-import { Visits } from "./visits.ts";
+import { UrlProbes } from "./url-probes.ts";
 
 const programsMax = 256;
 /**
@@ -69,7 +69,7 @@ export class AttachedPrograms {
   private readonly deps: AttachedProgramsDeps;
   private readonly limitedLog: RateLimitedLog;
   private readonly programs = new Map<string, Program>();
-  private readonly visits: Visits;
+  private readonly probes: UrlProbes;
   private readonly forgetting = new Map<string, Timer>();
   /** Set between `start` and `stop`. */
   private serf: Serf | undefined;
@@ -85,7 +85,7 @@ export class AttachedPrograms {
     this.deps = deps;
     this.limitedLog = RateLimitedLog.perMinute(deps, programsMax);
     this.restarts = new Restarts(deps.instances, deps.clock);
-    this.visits = new Visits(deps);
+    this.probes = new UrlProbes(deps);
     this.saved = former;
     for (const name of new Set(former.flatMap(({ program }) => program ?? []))) {
       const instances = former.flatMap((one) => (one.program === name ? { ...one, verdict: "starting" as const } : []));
@@ -132,9 +132,9 @@ export class AttachedPrograms {
   }: Pick<Declaration, "program" | "url">): Promise<UrlResult | undefined> {
     const program = this.programs.get(name);
     if (program?.channel === undefined) return undefined;
-    program.visitRound = this.visits.nextRound();
+    program.visitRound = this.probes.nextRound();
     this.greet(program);
-    return this.visits.await({ program: name, url, round: program.visitRound });
+    return this.probes.await({ program: name, url, round: program.visitRound });
   }
 
   /** Returns the first few problems: failed checks of this service, then refused instances of any program. */
@@ -195,7 +195,7 @@ export class AttachedPrograms {
     this.programs.delete(name);
     this.log("INFO", `The program ${name} has detached: ${reason}`);
     this.restarts.follow(instances, []);
-    this.visits.receive(name, []);
+    this.probes.receive(name, []);
     this.declare(reason === leaveReason ? [] : instances);
   }
 
@@ -208,7 +208,7 @@ export class AttachedPrograms {
     // Most reports only repeat the last one, or have a newer result of a check.
     if (problems.length === 0 && isDeepStrictEqual(declarationsOf(reported), declared)) program.instances = reported;
     else this.take(program, reported);
-    this.visits.receive(program.name, program.instances);
+    this.probes.receive(program.name, program.instances);
     for (const problem of program.problems) if (!problems.includes(problem)) this.warn(problem);
     for (const one of program.instances) {
       const former = before.find(({ id, service }) => id === one.id && service === one.service);

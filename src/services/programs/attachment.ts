@@ -44,7 +44,7 @@ export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
   /** Runs the checks. Called when the agent first greets, changes its address, or asks for new results. */
   checkNow(): void;
   /** Requests the URLs of the instances now, because the agent waits for new results. */
-  visitNow(round: number): void;
+  probeNow(round: number): void;
 }
 
 export class Attachment {
@@ -136,7 +136,7 @@ export class Attachment {
 
   /** Applies a greeting. The node listens where its agent does, so that the cluster is exposed to no other network. */
   private async follow(greeting: Greeting): Promise<void> {
-    const { checkNow, logger, place, serf, visitNow } = this.deps;
+    const { checkNow, logger, place, serf, probeNow } = this.deps;
     const { agent: before } = this;
     const { address, checkRound, listensOn, problems, visitRound } = greeting;
     if (place.listenOn !== undefined) {
@@ -150,7 +150,7 @@ export class Attachment {
       if (!before?.problems.includes(problem)) logger.log("WARN", escapeUnprintable(`serf: ${problem}`));
     if (problems.length > 0) this.warnOnce("instance refused", `The agent refuses an instance of the ${problems[0]}`);
     if (address !== before?.address || checkRound !== before.checkRound) checkNow();
-    if (visitRound !== undefined && visitRound !== before?.visitRound) visitNow(visitRound);
+    if (visitRound !== undefined && visitRound !== before?.visitRound) probeNow(visitRound);
   }
 
   /** Joins through the agent at each attachment: a restarted agent may be alone, or may have removed this member. */

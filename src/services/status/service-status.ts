@@ -9,14 +9,14 @@ import { plural } from "../../base/text/plural.ts";
 import type { ServiceProvider } from "../instances.ts";
 import { isPlaceholder } from "../own/deployed.ts";
 import { remarksOn } from "../view/site-remarks.ts";
-import { describeSightings, type Site, sitesOf } from "../view/sites.ts";
+import { describeProbes, type Site, sitesOf } from "../view/sites.ts";
 import { type ObservedInstance, type ObservedService, observeServices } from "./observed-service.ts";
 import type { PoolHealth, PoolState } from "./pool-survey.ts";
 import { type CauseCode, noInstance, type Previous, type ServiceStatus, type Status } from "./status.ts";
 
 const namedMembersMax = 3;
 
-const standings: Partial<Record<InstanceStanding, string>> = {
+const instanceLabels: Partial<Record<InstanceStanding, string>> = {
   down: "check fails",
   failed: "agent failed",
   leaving: "agent leaves",
@@ -114,7 +114,7 @@ function examinePath(
   const unknownPool = isReached ? undefined : pools.find(({ state }) => state === "unknown");
   if (!isReached && unknownPool === undefined) return finding("down", "pool-fails", pools[0]!.reason);
   const down = sites.find(({ state }) => state === "down");
-  if (down) return finding("down", "url-fails", `${down.url} fails (${describeSightings(down, "fails")})`);
+  if (down) return finding("down", "url-fails", `${down.url} fails (${describeProbes(down, "fails")})`);
   const missing = lacksReport(instances, sites) ? "its members have not reported yet" : unknownPool?.reason;
   const flaw = findFlaw(instances, pools, sites);
   // "degraded" would end an outage, although the missing input may be the one that has caused it.
@@ -174,8 +174,8 @@ function takesRequests({ state }: PoolState): boolean {
 
 /** Returns a text such as "check fails on web-1, agent failed on web-2" */
 function describeInstances(instances: readonly ObservedInstance[]): string {
-  const standingOf = (one: ObservedInstance) =>
-    one.why === "down" && isPlaceholder(one) ? "none runs" : (standings[one.why] ?? one.why);
+  const labelOf = (one: ObservedInstance) =>
+    one.why === "down" && isPlaceholder(one) ? "none runs" : (instanceLabels[one.why] ?? one.why);
   const sorted = instances.toSorted((one, other) => (one.node < other.node ? -1 : Number(one.node > other.node)));
-  return listAbridged([...new Set(sorted.map((one) => `${standingOf(one)} on ${one.node}`))], namedMembersMax);
+  return listAbridged([...new Set(sorted.map((one) => `${labelOf(one)} on ${one.node}`))], namedMembersMax);
 }

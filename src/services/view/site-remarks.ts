@@ -2,13 +2,13 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { warnOfRedirect } from "../../base/cluster/site-url.ts";
-import { describeSightings, type Site, type SiteState, sitesOf } from "./sites.ts";
+import { describeProbes, type Site, type SiteState, sitesOf } from "./sites.ts";
 
 /** "resting": the site fails while its instances are out of their pools. So only "down" is an outage. */
-export type SiteStanding = SiteState | "resting";
+export type SiteStatus = SiteState | "resting";
 
 export interface SiteRemark {
-  readonly kind: SiteStanding | "expiring";
+  readonly kind: SiteStatus | "expiring";
   /** The message, with the URL and what the members have seen. */
   readonly text: string;
 }
@@ -27,17 +27,17 @@ export const siteAdvice = {
   expiring: "Renew it, and reload the server that presents it.",
 } as const;
 
-export function standingOf({ isResting, state }: Site): SiteStanding {
+export function siteStatus({ isResting, state }: Site): SiteStatus {
   return state === "down" && isResting ? "resting" : state;
 }
 
 /** Returns one remark on the site's state, and a second one if its certificate expires soon. */
 export function remarksOn(site: Site): SiteRemark[] {
   const { certificate, url } = site;
-  const standing = { kind: standingOf(site), text: describeStanding(site) };
-  if (!certificate?.isExpiring) return [standing];
+  const remark = { kind: siteStatus(site), text: describeSiteStatus(site) };
+  if (!certificate?.isExpiring) return [remark];
   const end = new Date(certificate.untilMs).toISOString().replace(/T(\d+:\d+).*/, " $1 UTC");
-  return [standing, { kind: "expiring", text: `The certificate of ${url} expires at ${end}` }];
+  return [remark, { kind: "expiring", text: `The certificate of ${url} expires at ${end}` }];
 }
 
 export function withAdvice({ kind, text }: SiteRemark): string {
@@ -50,12 +50,12 @@ export function reportSites(instances: readonly ListedInstance[], nowMs: number)
   return sites.length === 0 ? {} : { sites };
 }
 
-function describeStanding(site: Site): string {
+function describeSiteStatus(site: Site): string {
   const { sightings, url } = site;
-  const failures = describeSightings(site, "fails");
-  switch (standingOf(site)) {
+  const failures = describeProbes(site, "fails");
+  switch (siteStatus(site)) {
     case "works":
-      return `${url} works: ${describeSightings(site, "works")}`;
+      return `${url} works: ${describeProbes(site, "works")}`;
     case "down":
       return `No member sees ${url} work: ${failures}`;
     case "resting":

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeSightings, sitesOf } from "./sites.ts";
+import { describeProbes, sitesOf } from "./sites.ts";
 
 const dayMs = 86_400_000;
 const answers = { works: "HTTP 200", redirects: "HTTP 301", fails: "HTTP 502" };
@@ -58,5 +58,5 @@ test("a renewed certificate outranks the one that a failing member remembers", (
 
 test("a message names the first members that see an answer", () => {
   const [site] = sitesOf(instancesOf("fails fails works fails fails fails"), 0);
-  expect(describeSightings(site!, "fails")).toBe("HTTP 502 on web-1, web-2, web-4 and 2 more");
+  expect(describeProbes(site!, "fails")).toBe("HTTP 502 on web-1, web-2, web-4 and 2 more");
 });

@@ -2,7 +2,7 @@
 
 import type { ListedInstance, UrlResult } from "../../base/cluster/service-instance.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
-import { isResting } from "../instances.ts";
+import { isOutOfRotation } from "../instances.ts";
 
 const warningMsMax = 14 * 86_400_000;
 const namedMembersMax = 3;
@@ -10,7 +10,7 @@ const namedMembersMax = 3;
 /** "down": the URL works for no live member, and fails for at least one. "partly": the members disagree. */
 export type SiteState = "works" | "partly" | "down" | "redirects" | "unknown";
 
-export interface Sighting extends UrlResult {
+export interface UrlProbeResult extends UrlResult {
   readonly node: string;
 }
 
@@ -22,7 +22,7 @@ export interface Site {
   /** All instances of the site are in maintenance or drained, so a failure is not an outage. */
   readonly isResting: boolean;
   /** The results that count: one for each member, sorted by name. */
-  readonly sightings: readonly Sighting[];
+  readonly sightings: readonly UrlProbeResult[];
   /** The certificate that expires first. `isExpiring`: within 14 days, or a quarter of its lifetime if that is less. */
   readonly certificate: { readonly untilMs: number; readonly isExpiring: boolean } | undefined;
 }
@@ -40,7 +40,7 @@ export function sitesOf(instances: readonly ListedInstance[], nowMs: number): Si
 }
 
 /** Returns a text such as "HTTP 502 on web-1, web-2; connection refused on web-3" */
-export function describeSightings({ sightings }: Pick<Site, "sightings">, state: UrlResult["state"]): string {
+export function describeProbes({ sightings }: Pick<Site, "sightings">, state: UrlResult["state"]): string {
   const chosen = sightings.filter((one) => one.state === state);
   const answers = [...new Set(chosen.map(({ answer }) => answer))].slice(0, namedMembersMax);
   const parts = answers.map((answer) => {
@@ -52,22 +52,22 @@ export function describeSightings({ sightings }: Pick<Site, "sightings">, state:
 
 function siteOf(instances: readonly ListedInstance[], nowMs: number): Site {
   const { service, url } = instances[0]!;
-  const areAllResting = instances.every(isResting);
-  const byNode = new Map<string, Sighting>();
+  const areAllOutOfRotation = instances.every(isOutOfRotation);
+  const byNode = new Map<string, UrlProbeResult>();
   for (const one of instances) {
     const { node, urlResult } = one;
     // Ignores a failure from an instance that is out of its pools. The result may date from when all were out.
-    const mayBeStale = urlResult?.state === "fails" && isResting(one) && !areAllResting;
+    const mayBeStale = urlResult?.state === "fails" && isOutOfRotation(one) && !areAllOutOfRotation;
     if (urlResult === undefined || mayBeStale || byNode.get(node)?.state === "works") continue;
     byNode.set(node, { node, ...urlResult });
   }
   const sightings = [...byNode.keys()].sort().map((node) => byNode.get(node)!);
   const certificate = mostUrgentCertificate(sightings, nowMs);
-  return { service, url: url!, state: stateOf(sightings), isResting: areAllResting, sightings, certificate };
+  return { service, url: url!, state: stateOf(sightings), isResting: areAllOutOfRotation, sightings, certificate };
 }
 
-function stateOf(sightings: readonly Sighting[]): SiteState {
-  const has = (state: UrlResult["state"]) => sightings.some((one) => one.state === state);
+function stateOf(results: readonly UrlProbeResult[]): SiteState {
+  const has = (state: UrlResult["state"]) => results.some((one) => one.state === state);
   if (has("works")) return has("fails") ? "partly" : "works";
   if (has("fails")) return "down";
   return has("redirects") ? "redirects" : "unknown";
@@ -77,9 +77,9 @@ function stateOf(sightings: readonly Sighting[]): SiteState {
  * Returns the most urgent certificate. A member for which the site fails reports the last certificate that it saw.
  * That certificate may have been renewed in the meantime, so it counts only if the site fails for all members.
  */
-function mostUrgentCertificate(sightings: readonly Sighting[], nowMs: number): Site["certificate"] {
-  const current = sightings.filter(({ state }) => state !== "fails");
-  const certificates = (current.length > 0 ? current : sightings).flatMap(({ certificate }) => certificate ?? []);
+function mostUrgentCertificate(results: readonly UrlProbeResult[], nowMs: number): Site["certificate"] {
+  const current = results.filter(({ state }) => state !== "fails");
+  const certificates = (current.length > 0 ? current : results).flatMap(({ certificate }) => certificate ?? []);
   const expiries = certificates.map(({ fromMs, untilMs }) => ({
     untilMs,
     isExpiring: untilMs - nowMs < Math.min(warningMsMax, (untilMs - fromMs) / 4),

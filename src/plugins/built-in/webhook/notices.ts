@@ -15,7 +15,7 @@ export type Notice =
   | { readonly kind: "query"; readonly name: string; readonly payload: Uint8Array; readonly result: PluginQueryResult };
 
 /** When and where the event was observed. */
-export interface Sighting {
+export interface PostOrigin {
   /** The id of the post. It is the same for every attempt, so that a receiver can detect duplicates. */
   readonly id: string;
   /** ISO 8601 in UTC. */
@@ -39,8 +39,8 @@ export function queryJson(name: string, { acks, responses }: PluginQueryResult) 
   };
 }
 
-export function renderJson(notice: Notice, sighting: Sighting): string {
-  return JSON.stringify({ ...sighting, kind: notice.kind, ...contentOf(notice) });
+export function renderJson(notice: Notice, origin: PostOrigin): string {
+  return JSON.stringify({ ...origin, kind: notice.kind, ...contentOf(notice) });
 }
 
 function contentOf(notice: Notice): object {

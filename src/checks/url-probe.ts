@@ -12,7 +12,7 @@ import { headerBytesMax } from "../host/network/http-request.ts";
 import { isOwnMachine, lookupElsewhere, ownMachineCode } from "../host/network/lookup-elsewhere.ts";
 import { probeHttp } from "./probes.ts";
 
-export interface VisitOptions {
+export interface UrlProbeOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   /** Refuses loopback and link-local addresses. */
@@ -41,7 +41,7 @@ const kindsOfErrors: readonly (readonly [code: RegExp, kind: string])[] = [
 ];
 
 /** Never rejects. */
-export async function visitUrl(url: string, { isGuarded, signal, timeoutMs }: VisitOptions): Promise<UrlResult> {
+export async function probeUrl(url: string, { isGuarded, signal, timeoutMs }: UrlProbeOptions): Promise<UrlResult> {
   const host = urlToHttpOptions(new URL(url)).hostname!;
   // Node does not call `lookup` for an IP address, so `lookupElsewhere` cannot refuse a local IP address in the URL.
   if (isGuarded && isIP(host) !== 0 && isOwnMachine(host)) return { state: "fails", answer: localAddress };

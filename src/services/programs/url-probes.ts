@@ -15,7 +15,7 @@ interface Awaited {
   end(result?: UrlResult): void;
 }
 
-export class Visits {
+export class UrlProbes {
   private readonly host: Pick<Host, "clock" | "timers">;
   private readonly awaited = new Set<Awaited>();
   private lastRound = 0;
@@ -49,8 +49,8 @@ export class Visits {
     for (const one of this.awaited) {
       if (one.program !== program) continue;
       const owners = instances.filter(({ url }) => url === one.url);
-      const visit = owners.find(({ lastVisit }) => lastVisit && lastVisit.round >= one.round)?.lastVisit;
-      if (visit !== undefined || owners.length === 0) one.end(visit?.result);
+      const probe = owners.find(({ lastVisit }) => lastVisit && lastVisit.round >= one.round)?.lastVisit;
+      if (probe !== undefined || owners.length === 0) one.end(probe?.result);
     }
   }
 }

@@ -1,7 +1,7 @@
 /** docs/reference/HTTP.md, made from the declarations of the routes. */
 
 import { limitsDefault } from "../../src/dashboard/http/limits.ts";
-import type { Route } from "../../src/dashboard/http/route.ts";
+import type { HttpRoute } from "../../src/dashboard/http/route.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
 import { outputCharactersMax, runsAtOnceMax } from "../../src/dashboard/runs/served-runs.ts";
 
@@ -109,19 +109,19 @@ function renderPath(path: string): string {
 }
 
 /** Leaves out a switch that the description explains, as `name=true` or `name=false`. */
-function parameterNames({ description = "", query }: Route): readonly string[] {
+function parameterNames({ description = "", query }: HttpRoute): readonly string[] {
   return Object.keys(query)
     .filter((name) => !new RegExp(`\`${name}=(true|false)\``).test(description))
     .map((name) => `\`${name}\``);
 }
 
 /** The summary is in the overview. */
-function renderText({ description, method }: Route): readonly string[] {
+function renderText({ description, method }: HttpRoute): readonly string[] {
   return description === undefined ? [] : [fill(`\`${method}\`: ${description}`.split(" "))];
 }
 
 /** Shows how to send a body. The OpenAPI document has an example of each answer. */
-function renderRequest({ bodyExample, method, path }: Route): string {
+function renderRequest({ bodyExample, method, path }: HttpRoute): string {
   const name = { "/v1/queries/{name}": "load", "/v1/deploys/{name}": "shop" }[path] ?? "deploy";
   const url = `${address}${path.replace("{name}", name)}`;
   const text = typeof bodyExample === "string" ? bodyExample : JSON.stringify(bodyExample);

@@ -22,8 +22,8 @@ import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/que
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
+import { announcedBalancers, type SurveyAnswer } from "../services/consumers/balancer-states.ts";
 import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
-import { announcedBalancers, type SurveyAnswer } from "../services/consumers/outages.ts";
 import { askForRoutes, serveRoutes } from "../services/consumers/route-channel.ts";
 import type { RouteQuestion } from "../services/consumers/routes.ts";
 import type { AttachedPrograms } from "../services/programs/attached-programs.ts";

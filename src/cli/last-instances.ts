@@ -8,7 +8,7 @@ import { messageOf } from "../base/errors.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askAllConsumers } from "../client/instance-details.ts";
-import { classifyBalancers } from "../services/consumers/outages.ts";
+import { classifyBalancers } from "../services/consumers/balancer-states.ts";
 import { describeNote, isEmpty, type Pool, showPool } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
 import type { Terminal } from "./command.ts";

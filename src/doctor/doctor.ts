@@ -7,7 +7,7 @@ import { findFailedDeploys } from "../client/runs/failed-deploys.ts";
 import { untilAborted } from "../library-support/abort.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
-import { announcedBalancers, questionAbout } from "../services/consumers/outages.ts";
+import { announcedBalancers, questionAbout } from "../services/consumers/balancer-states.ts";
 import { servicesOf } from "../services/instances.ts";
 import { diagnosisOf } from "./diagnosis.ts";
 import type { Facts } from "./facts.ts";

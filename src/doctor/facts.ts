@@ -1,7 +1,7 @@
 import type { FailedDeploy } from "../client/runs/failed-deploys.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
-import { type Balancers, classifyBalancers } from "../services/consumers/outages.ts";
+import { type Balancers, classifyBalancers } from "../services/consumers/balancer-states.ts";
 import type { MemberRoutes } from "../services/consumers/routes.ts";
 import { servicesOf } from "../services/instances.ts";
 import { PoolSurvey } from "../services/status/pool-survey.ts";

@@ -5,7 +5,7 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { lacksList } from "../base/cluster/services.ts";
 import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
-import { balancerPools, explainEmptyPool } from "../services/consumers/outages.ts";
+import { balancerPools, explainEmptyPool } from "../services/consumers/balancer-states.ts";
 import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/consumers/pools.ts";
 import { isDrain, isInOwnMaintenance } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";

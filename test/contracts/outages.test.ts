@@ -5,7 +5,7 @@ import { createAgent } from "../../src/agent/index.ts";
 import type { Terminal } from "../../src/cli/command.ts";
 import { warnOfEndedServices } from "../../src/cli/last-instances.ts";
 import { connectSerf } from "../../src/client/index.ts";
-import type { AbsentMember, Consumer, Route, RouteAnswer } from "../../src/services/consumers/routes.ts";
+import type { AbsentMember, Consumer, PoolRoute, RouteAnswer } from "../../src/services/consumers/routes.ts";
 import { watchSignals } from "../support/agents/outage-signals.ts";
 import { Sandbox } from "../support/sandbox.ts";
 
@@ -19,14 +19,14 @@ interface Case {
   readonly maint?: RegExp;
 }
 
-const route: Route = { pool: "shop", service: "shop", endpoint: "127.0.0.1:8000", state: "routed" };
+const route: PoolRoute = { pool: "shop", service: "shop", endpoint: "127.0.0.1:8000", state: "routed" };
 const refused = { ...route, isReachable: false };
 const shop = { name: "shop", service: "shop", members: 1, unlisted: 0 };
 const reader = (one: Partial<Consumer>): RouteAnswer => ({
   isBehind: false,
   readers: [{ name: "front", state: "known", problem: "", routes: [], ...one }],
 });
-const balancer = (routes: Route[], more?: Partial<Consumer>) =>
+const balancer = (routes: PoolRoute[], more?: Partial<Consumer>) =>
   reader({ isBalancer: true, pools: [shop], routes, ...more });
 const announced = { "serf.balancer": ":80/shop" };
 const [noRoute, unconfirmed] = ["no balancer routes to it", "lb cannot confirm that"];

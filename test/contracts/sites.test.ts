@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { UrlResult } from "../../src/base/cluster/service-instance.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { clusterHeadline } from "../../src/dashboard/page/verdict.ts";
+import { clusterHeadline } from "../../src/dashboard/page/headline.ts";
 import type { Diagnosis } from "../../src/doctor/finding.ts";
 import { historyReport } from "../../src/plugins/built-in/dashboard/history-report.ts";
 import { UrlWatch } from "../../src/services/own/url-watch.ts";

@@ -6,7 +6,7 @@ import { formatEndpoint } from "../../src/base/address.ts";
 import { Serf } from "../../src/serf/serf.ts";
 import { Consumers } from "../../src/services/consumers/consumers.ts";
 import { askForRoutes, serveRoutes } from "../../src/services/consumers/route-channel.ts";
-import type { Route } from "../../src/services/consumers/routes.ts";
+import type { PoolRoute } from "../../src/services/consumers/routes.ts";
 import { type DrainOutcome, waitForDrain } from "../../src/services/consumers/wait-for-drain.ts";
 import { listServices } from "../../src/services/instances.ts";
 import { readServices } from "../../src/services/own/declaration.ts";
@@ -79,7 +79,7 @@ function createCluster(seed: number) {
       await turn;
       balancer.hasAnswered = true;
       const state = balancer.routes ? "routed" : isWanted() ? "missing" : "out";
-      const route: Route = { pool: "shop", service: "shop", endpoint, state, requests: balancer.requests };
+      const route: PoolRoute = { pool: "shop", service: "shop", endpoint, state, requests: balancer.requests };
       return [{ name: "haproxy", state: "known", problem: "", routes: [route] }] as const;
     };
     serveRoutes(serf, { catalog: () => catalog, find: async () => answer });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { viewPools } from "../../services/consumers/pools.ts";
-import type { Consumer, MemberRoutes, Route } from "../../services/consumers/routes.ts";
+import type { Consumer, MemberRoutes, PoolRoute } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
 import { type GateDeps, HealthGate } from "./health-gate.ts";
 import { describeNotes, findUnready } from "./pool-rules.ts";
@@ -11,7 +11,7 @@ import { RunConsumers } from "./run-consumers.ts";
 const member = (host: number, verdict = "up", status = "alive") => {
   return { name: `web-${host}`, address: `10.0.0.${host}`, status, tags: { "svc.shop": `80:${verdict}` } };
 };
-const up = (host: number, changes: Partial<Route> = {}): Route => {
+const up = (host: number, changes: Partial<PoolRoute> = {}): PoolRoute => {
   return { pool: "shop", service: "shop", endpoint: `10.0.0.${host}:80`, state: "routed", ...changes };
 };
 const down = (host: number) => up(host, { isReachable: false });
@@ -19,14 +19,14 @@ const missing = (host: number) => up(host, { state: "missing" });
 const checking = (host: number) => up(host, { checkMs: 2_000, isChecking: true });
 
 function lb(
-  routes: Route[],
+  routes: PoolRoute[],
   { name = "lb", members = routes.length, ...rest }: Partial<Consumer> & { members?: number } = {},
 ) {
   const pools = [{ name: "shop", service: "shop", members, unlisted: 0 }];
   const consumer: Consumer = { name: "haproxy", state: "known", problem: "", routes, pools, ...rest };
   return { member: name, isBehind: false, readers: [consumer] };
 }
-const file = (files: Route[]) => lb([], { state: "blind", problem: "a typo", pools: [], files });
+const file = (files: PoolRoute[]) => lb([], { state: "blind", problem: "a typo", pools: [], files });
 const away = (balancer: "runs" | "off"): MemberRoutes => ({ member: "lb", absence: "left", problem: "", balancer });
 
 test.each<[string, MemberRoutes, string]>([

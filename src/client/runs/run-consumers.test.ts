@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import type { Route } from "../../services/consumers/routes.ts";
+import type { PoolRoute } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
 import { HealthGate } from "./health-gate.ts";
 import { RunConsumers } from "./run-consumers.ts";
@@ -8,11 +8,11 @@ import { RunConsumers } from "./run-consumers.ts";
 const members = ["a", "b"].map((name, at) => {
   return { name, address: `10.0.0.${at + 1}`, status: "alive", tags: { "svc.shop": "80:up", "svc.blog": "80:up" } };
 });
-const route = (host: number, changes: Partial<Route> = {}): Route => {
+const route = (host: number, changes: Partial<PoolRoute> = {}): PoolRoute => {
   return { pool: "shop", service: "shop", endpoint: `10.0.0.${host}:80`, state: "routed", requests: 0, ...changes };
 };
 
-function consumersWith(routes: readonly Route[], asked: string[] = [], requestsMs = 0) {
+function consumersWith(routes: readonly PoolRoute[], asked: string[] = [], requestsMs = 0) {
   return new RunConsumers({
     askForRoutes: async ({ endpoints }) => {
       asked.push(...endpoints);
@@ -30,7 +30,7 @@ const withoutA = (all: readonly ListedInstance[]) => ({
 });
 const unreachable = { isReachable: false };
 
-test.each<[string, Route[], string | RegExp]>([
+test.each<[string, PoolRoute[], string | RegExp]>([
   ["reaches both", [route(1), route(2)], "a"],
   ["cannot reach b", [route(1), route(2, unreachable)], /0 available.*b: haproxy on lb cannot reach 10.0.0.2:80/],
   ["lacks b", [route(1), route(2, { state: "missing" })], /b: haproxy on lb lacks 10.0.0.2:80/],

@@ -9,7 +9,7 @@ import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { type AskForRoutes, Consumers, concernsServices } from "../../services/consumers/consumers.ts";
 import { drainedEndpoints } from "../../services/consumers/drained-endpoints.ts";
 import { type ConsumerNote, describeNote, type PoolsView } from "../../services/consumers/pools.ts";
-import { endpointsMax, type Route } from "../../services/consumers/routes.ts";
+import { endpointsMax, type PoolRoute } from "../../services/consumers/routes.ts";
 import { type DrainOutcome, routingMsMax, waitForDrain } from "../../services/consumers/wait-for-drain.ts";
 import { hasPort } from "../../services/instances.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
@@ -80,7 +80,7 @@ export class RunConsumers {
     const question = { endpoints: drainedEndpoints(drained, others), services, draining: nodes };
     // Only routes of the drained services count. Another service can share the port, as a virtual host does, and keeps
     // serving.
-    const counts = ({ service }: Route) => concernsServices(service, services);
+    const counts = ({ service }: PoolRoute) => concernsServices(service, services);
     const drainStatus = async () => {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));

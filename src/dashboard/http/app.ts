@@ -19,7 +19,7 @@ import { logIn, loginPage, loginStyle } from "./login.ts";
 import { Problem, toProblem } from "./problem.ts";
 import { checkBody, checkQuery } from "./request-check.ts";
 import { problemResponse, toResponse } from "./response.ts";
-import type { Route } from "./route.ts";
+import type { HttpRoute } from "./route.ts";
 import { readTarget } from "./target.ts";
 import { limitRate, limitStall, limitStreams } from "./throttle.ts";
 
@@ -91,7 +91,7 @@ function admit(access: Access, limits: Limits, refuse?: (context: Context) => Re
 }
 
 async function call(
-  route: Route,
+  route: HttpRoute,
   context: Context<Env>,
   dashboard: Dashboard,
   countStream: (ended: AbortSignal) => void,

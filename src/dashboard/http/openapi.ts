@@ -4,7 +4,7 @@ import { type ConversionConfig, toJsonSchema, toJsonSchemaDefs } from "@valibot/
 import type * as v from "valibot";
 import { namedSchemas, problem } from "../shared/schemas.ts";
 import { isRepeatable } from "./request-check.ts";
-import type { AnswerDeclaration, Route } from "./route.ts";
+import type { AnswerDeclaration, HttpRoute } from "./route.ts";
 
 const conversion = {
   target: "draft-2020-12",
@@ -23,7 +23,7 @@ const problemAnswer = {
 };
 
 /** An OpenAPI 3.1 document. */
-export function describeApi(routes: readonly Route[], url: string): object {
+export function describeApi(routes: readonly HttpRoute[], url: string): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
     paths[route.path] ??= {};
@@ -53,7 +53,7 @@ export function describeApi(routes: readonly Route[], url: string): object {
   };
 }
 
-function describeRoute(route: Route): object {
+function describeRoute(route: HttpRoute): object {
   const { answers, body, bodyExample, description, isOpen, path, summary } = route;
   return {
     operationId: operationId(route),
@@ -86,7 +86,7 @@ function queryParameter([name, schema]: readonly [string, v.GenericSchema]): obj
   };
 }
 
-function describeBody(body: NonNullable<Route["body"]>, example: unknown): object {
+function describeBody(body: NonNullable<HttpRoute["body"]>, example: unknown): object {
   return body === "payload"
     ? {
         description: "The payload: any bytes, not encoded as JSON.",
@@ -100,7 +100,7 @@ function describeAnswer({ example, schema, type }: AnswerDeclaration): readonly 
 }
 
 /** "getMembers", "postEventsByName" */
-function operationId({ method, path }: Route): string {
+function operationId({ method, path }: HttpRoute): string {
   const words = path
     .replace("/v1/", "/")
     .replace("{name}", "by-name")

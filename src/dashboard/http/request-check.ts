@@ -4,10 +4,10 @@ import * as v from "valibot";
 import { nearestWord } from "../../base/text/nearest-word.ts";
 import { orList } from "../../base/text/or-list.ts";
 import { Problem } from "./problem.ts";
-import type { Route } from "./route.ts";
+import type { HttpRoute } from "./route.ts";
 
 /** Validates the query parameters, and returns them parsed. Throws a Problem for one that is unknown or wrong. */
-export function checkQuery({ query: declared, path }: Route, given: URLSearchParams): unknown {
+export function checkQuery({ query: declared, path }: HttpRoute, given: URLSearchParams): unknown {
   const found: Record<string, unknown> = {};
   for (const name of new Set(given.keys())) {
     const schema = declared[name];
@@ -22,7 +22,7 @@ export function checkQuery({ query: declared, path }: Route, given: URLSearchPar
 }
 
 /** Validates a JSON body and returns it parsed, or returns a payload's bytes. Throws a Problem. */
-export function checkBody({ body: declared }: Route, bytes: Uint8Array): unknown {
+export function checkBody({ body: declared }: HttpRoute, bytes: Uint8Array): unknown {
   if (declared === undefined || declared === "payload") return bytes;
   let json: unknown;
   try {

@@ -34,7 +34,7 @@ export interface AnswerDeclaration {
 }
 
 /** The declaration of a route. The validation of its requests and its OpenAPI entry are derived from it. */
-export interface Route {
+export interface HttpRoute {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   /** "/v1/members/{name}" */
   readonly path: string;
@@ -63,7 +63,7 @@ export function defineRoute<
   const Q extends Readonly<Record<string, v.GenericSchema>> = Record<never, never>,
   const B extends v.GenericSchema | "payload" | undefined = undefined,
 >(
-  route: Omit<Route, "query" | "body" | "handle"> & {
+  route: Omit<HttpRoute, "query" | "body" | "handle"> & {
     readonly query?: Q;
     readonly body?: B;
     handle(
@@ -71,8 +71,8 @@ export function defineRoute<
       dashboard: Dashboard,
     ): Answer | Promise<Answer>;
   },
-): Route {
-  return { query: {}, ...route } as unknown as Route;
+): HttpRoute {
+  return { query: {}, ...route } as unknown as HttpRoute;
 }
 
 export function json(value: unknown, status = 200): Answer {

@@ -6,7 +6,7 @@ import { crashingTagPrefix, isRestarting } from "../../base/cluster/services.ts"
 import { SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
 import type { AgentMetric } from "../../rpc/views.ts";
-import type { Balancers } from "../../services/consumers/outages.ts";
+import type { Balancers } from "../../services/consumers/balancer-states.ts";
 import { getsRequests } from "../../services/consumers/pools.ts";
 import { siteStatus } from "../../services/view/site-remarks.ts";
 import { type Site, sitesOf } from "../../services/view/sites.ts";

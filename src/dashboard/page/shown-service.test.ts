@@ -4,7 +4,7 @@ import type { PoolHealth } from "../../services/status/pool-survey.ts";
 import { serviceStatuses } from "../../services/status/service-status.ts";
 import type { Member } from "../shared/member.ts";
 import { groupServices } from "../shared/services.ts";
-import { siteStops } from "./request-way.ts";
+import { siteStops } from "./request-path.ts";
 import { showService } from "./shown-service.ts";
 
 function pool(state: PoolHealth["state"], service = "shop"): PoolHealth {

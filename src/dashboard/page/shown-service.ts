@@ -5,7 +5,7 @@ import { failingStage, isServing, type ServiceStatus, type Status } from "../../
 import { capitalize } from "../shared/format.ts";
 import type { MemberState } from "../shared/member.ts";
 import { isUnchecked, type Service, statusMarks } from "../shared/services.ts";
-import { type ClusterFacts, explainStatus } from "./verdict.ts";
+import { type ClusterFacts, explainStatus } from "./headline.ts";
 
 export interface ShownService extends Service, ServiceStatus {
   /** No failure is known, but nothing shows that it works. */

@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { describeApi } from "../http/openapi.ts";
-import { defineRoute, json, type Route } from "../http/route.ts";
+import { defineRoute, type HttpRoute, json } from "../http/route.ts";
 
 /** Returns the route that serves the OpenAPI document. The document covers `others` and this route. */
-export function describeRoutes(others: readonly Route[]): Route {
+export function describeRoutes(others: readonly HttpRoute[]): HttpRoute {
   let description: object | undefined;
   const route = defineRoute({
     method: "GET",

@@ -1,4 +1,4 @@
-import type { Route } from "../http/route.ts";
+import type { HttpRoute } from "../http/route.ts";
 import { showAgent, showHealth, showReadiness } from "./agent.ts";
 import {
   changeTags,
@@ -31,7 +31,7 @@ import {
 } from "./services.ts";
 import { listStatuses, retireService } from "./statuses.ts";
 
-const described: readonly Route[] = [
+const described: readonly HttpRoute[] = [
   listMembers,
   showMember,
   listServices,
@@ -74,4 +74,4 @@ const described: readonly Route[] = [
 ];
 
 /** Every route, in the order of the documentation. */
-export const routes: readonly Route[] = [...described, describeRoutes(described)];
+export const routes: readonly HttpRoute[] = [...described, describeRoutes(described)];

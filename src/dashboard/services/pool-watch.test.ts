@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { shopIn } from "../../../test/support/fakes/service-states.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
-import type { Route, RouteQuestion } from "../../services/consumers/routes.ts";
+import type { PoolRoute, RouteQuestion } from "../../services/consumers/routes.ts";
 import { observeServices } from "../../services/status/observed-service.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import type { ConnectionPool } from "../cluster/connection-pool.ts";
@@ -11,7 +11,7 @@ import { PoolWatch } from "./pool-watch.ts";
 function start(size: number, balancers: Set<string>) {
   const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
   const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];
-  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [] as Route[], pools }];
+  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [] as PoolRoute[], pools }];
   const routes = vi.fn(async (_: RouteQuestion, names: string[]) =>
     names.map((member) => ({ member, readers: balancers.has(member) ? consumers : [] })),
   );
@@ -68,7 +68,7 @@ test("an empty pool is the cause of an outage only if its service had an instanc
   await vi.waitFor(() => expect(watch.troubles?.empty).toMatchObject([{ services: ["shop"] }]));
 });
 
-const route: Route = {
+const route: PoolRoute = {
   pool: "shop",
   service: "shop",
   endpoint: "10.0.0.1:80",

@@ -2,7 +2,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import { isProgram } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
-import { announcedBalancers, questionAbout, surveyOf } from "../../services/consumers/outages.ts";
+import { announcedBalancers, questionAbout, surveyOf } from "../../services/consumers/balancer-states.ts";
 import { labelOf } from "../../services/consumers/pools.ts";
 import {
   type Consumer,

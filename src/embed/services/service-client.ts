@@ -7,7 +7,7 @@ import { listAbridged } from "../../base/text/abridge.ts";
 import { untilAborted } from "../../library-support/abort.ts";
 import { expectFunction, expectRecord, expectText } from "../../library-support/arguments.ts";
 import type { Payload } from "../../library-support/payload.ts";
-import type { Route } from "../../services/consumers/routes.ts";
+import type { PoolRoute } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
 import { ownersOf } from "../owners.ts";
@@ -19,7 +19,7 @@ import { snapshotOf } from "./request-body.ts";
 import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
-interface Way<T> extends ServiceCallOptions {
+interface Delivery<T> extends ServiceCallOptions {
   /** Whether this instance can be tried next. `refused` are the instances tried so far, which did not get the call. */
   suits(instance: ListedInstance, refused: readonly ListedInstance[]): boolean;
   send(instance: ListedInstance): Promise<T>;
@@ -138,7 +138,7 @@ export class ServiceClient implements Service {
    * Returns for each endpoint whether this client routes to it, and how many requests are under way. An endpoint that
    * is not routed and has no requests is left out.
    */
-  routesTo(endpoints: readonly string[], draining: readonly string[] = []): Route[] {
+  routesTo(endpoints: readonly string[], draining: readonly string[] = []): PoolRoute[] {
     const name = this.name.toLowerCase();
     const asked = new Set(endpoints);
     const isAsked = (instance: ListedInstance) => asked.has(formatEndpoint(instance));
@@ -197,7 +197,7 @@ export class ServiceClient implements Service {
     return () => void this.watchers.delete(watcher);
   }
 
-  private async spread<T>({ key, signal, suits, send, isFailure, whyNotSent }: Way<T>): Promise<T> {
+  private async spread<T>({ key, signal, suits, send, isFailure, whyNotSent }: Delivery<T>): Promise<T> {
     if (!this.hasView || this.candidates.length === 0 || this.deps.serf.state === "shutdown")
       await this.deps.keepingAlive(this.untilAvailable(signal, () => this.isPatient()));
     const refused: ListedInstance[] = [];

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
 import { problemTexts } from "../../services/consumers/problem-codes.ts";
-import { type PluginRoutes, type Route, surveyWord } from "../../services/consumers/routes.ts";
+import { type PluginRoutes, type PoolRoute, surveyWord } from "../../services/consumers/routes.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
@@ -240,7 +240,7 @@ export class Balancer<O extends CommonOptions> {
    * After a failed update, the file can lack changes that the program has received over its socket. Returns the routes
    * of these endpoints according to the file, or undefined if no such change affects the endpoints.
    */
-  private async findInStaleFile(endpoints: ReadonlySet<string>, isDrain: boolean): Promise<Route[] | undefined> {
+  private async findInStaleFile(endpoints: ReadonlySet<string>, isDrain: boolean): Promise<PoolRoute[] | undefined> {
     const { kind, report, updater } = this;
     if (report.failure === undefined || kind.program.drain === undefined) return undefined;
     const loaded = await readConfigFile(kind);

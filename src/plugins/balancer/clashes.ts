@@ -6,7 +6,7 @@ import { readByKeys } from "../../base/options/keyed-options.ts";
 import type { PluginContext } from "../plugin.ts";
 import { poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";
-import { findSameClaim, type Route, routesOf } from "./sites.ts";
+import { findSameClaim, routesOf, type SiteRoute } from "./sites.ts";
 
 export function findPoolsClash({ options, instance }: PluginContext<CommonOptions>): string | undefined {
   return findSameClaim(claimsOf(options, instance));
@@ -25,7 +25,7 @@ export async function findRivalClash(
     if (other.config !== "" && (await real(other.config)) === (await real(config)))
       return `the instance ${rival.name} already writes ${config}. ${advice}`;
     const sharesByHost = program.sharesByHost && options.run === "service" && other.run === "service";
-    const claimOf = ({ key, host }: Route) => (sharesByHost && host !== "" ? `${host} at ${key}` : key);
+    const claimOf = ({ key, host }: SiteRoute) => (sharesByHost && host !== "" ? `${host} at ${key}` : key);
     const taken = new Set(claimsOf(other, rival.name).map(claimOf));
     const claim = claimsOf(options, instance)
       .map(claimOf)
@@ -36,6 +36,6 @@ export async function findRivalClash(
 }
 
 /** Returns the routes that the pools claim. With an operator's template there are none, as its routing is unknown. */
-function claimsOf(options: CommonOptions, instance: string): Route[] {
+function claimsOf(options: CommonOptions, instance: string): SiteRoute[] {
   return options.template === "" ? poolsOf(options, instance).flatMap(routesOf) : [];
 }

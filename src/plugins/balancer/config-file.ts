@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import { type CheckedFile, writeFileChecked } from "../files/checked-file.ts";
 import { digestOf } from "../members/members-file.ts";
-import type { BalancerKind, Verdict } from "./program.ts";
+import type { BalancerKind, ConfigCheckResult } from "./program.ts";
 
 type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "rightsFor">;
 
@@ -36,7 +36,7 @@ export async function writeConfigFile(
   { program, config, rightsFor, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,
   content: string,
   hasWorked: boolean,
-  prepare: (verdict: Verdict) => Promise<void>,
+  prepare: (verdict: ConfigCheckResult) => Promise<void>,
 ): Promise<void> {
   const check = async (path: string): Promise<string | undefined> => {
     const { problem, ...verdict } = await program.check(path);

@@ -40,7 +40,7 @@ export interface BalancerKind<O> {
 }
 
 /** The result of a configuration check. With neither `problem` nor `isComplete`, missing rights cut it short. */
-export interface Verdict {
+export interface ConfigCheckResult {
   readonly problem?: string | undefined;
   readonly isComplete?: boolean;
   /** Set if the check is incomplete, and no running program was found whose reload could test the rest. */
@@ -88,7 +88,7 @@ export interface RunningServer {
    * before the first check has ended, and while a check runs.
    */
   readonly ownCheck?: { readonly result: "passed" | "awaited"; readonly intervalMs: number } | undefined;
-  /** This field and the next three mean the same as in `Route` of services/consumers/routes.ts. */
+  /** This field and the next three mean the same as in `PoolRoute` of services/consumers/routes.ts. */
   readonly checkMs?: number;
   readonly isChecking?: boolean;
   readonly isFixed?: boolean;
@@ -114,7 +114,7 @@ export interface BalancerProgram {
   /** The number of servers that get no new clients but still serve old ones. */
   readonly leavingCount?: number;
   /** Checks the whole configuration, with this file in place of the plugin's. */
-  check(path: string): Promise<Verdict>;
+  check(path: string): Promise<ConfigCheckResult>;
   /** Returns a message if the text would take requests away from another part of the configuration. */
   findClash?(text: string): Promise<string | undefined>;
   /**

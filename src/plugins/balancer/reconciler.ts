@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { digestOf } from "../members/members-file.ts";
 import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts";
-import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
+import { type BalancerProgram, type ConfigCheckResult, NotApplied } from "./program.ts";
 
 /**
  * After a failed reload, the same change is not retried for this multiple of the time that the reload took. Drains must
@@ -38,7 +38,7 @@ export interface Surroundings<O> {
   render(inputs: Inputs<O>): Promise<string>;
   read(): Promise<string | undefined>;
   /** Checks the text, calls `prepare`, and replaces the file. If it rejects, the file is unchanged. */
-  write(text: string, hasWorked: boolean, prepare: (verdict: Verdict) => Promise<void>): Promise<void>;
+  write(text: string, hasWorked: boolean, prepare: (verdict: ConfigCheckResult) => Promise<void>): Promise<void>;
   /** Saves the state for the next start. Never rejects. */
   save(state: State<O>): Promise<void>;
   nowMs(): number;

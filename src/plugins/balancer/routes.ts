@@ -6,8 +6,8 @@ import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts
 import {
   isEndpoint,
   type PluginRoutes,
+  type PoolRoute,
   type PoolSummary,
-  type Route,
   textLengthMax,
 } from "../../services/consumers/routes.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
@@ -60,9 +60,9 @@ export function routesOf(
   running: readonly RunningServer[],
   wanted: PoolsModel,
   hasOwnTemplate: boolean,
-): Route[] {
+): PoolRoute[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
-  const routes = new Map<string, Route>();
+  const routes = new Map<string, PoolRoute>();
   for (const { checkMs, isChecking, isDown, isFixed, oldConnections, ownCheck: _, ...server } of running) {
     routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
       ...server,
@@ -106,11 +106,11 @@ export async function testRoutes(
 
 /** Sets `isReachable` by connecting from the balancer's machine. Tests only servers that the balancer routes to. */
 export async function withReachability(
-  routes: readonly Route[],
+  routes: readonly PoolRoute[],
   { pools }: Pick<PluginContext, "pools">,
   isTested = (_pool: string) => true,
-): Promise<Route[]> {
-  const isUntested = ({ pool, state, isReachable }: Route) =>
+): Promise<PoolRoute[]> {
+  const isUntested = ({ pool, state, isReachable }: PoolRoute) =>
     state === "routed" && isReachable === undefined && isTested(pool);
   const untested = [...new Set(routes.filter(isUntested).map(({ endpoint }) => endpoint))];
   const results = new Map<string, boolean>();
@@ -130,7 +130,7 @@ export async function withReachability(
  * If a test connection has failed, uses the balancer's own health check instead: a firewall may block all but the
  * balancer. The route then has `checkMs`, so that an in-place deploy waits for the check's next result.
  */
-function withOwnChecks(routes: readonly Route[], running: readonly RunningServer[]): Route[] {
+function withOwnChecks(routes: readonly PoolRoute[], running: readonly RunningServer[]): PoolRoute[] {
   const checks = new Map(running.map(({ endpoint, ownCheck, pool }) => [`${pool} ${endpoint}`, ownCheck]));
   return routes.map((route) => {
     const { isReachable, ...rest } = route;
@@ -154,8 +154,8 @@ function needsProbes(pool: PoolChoice): boolean {
 }
 
 /** Adds to each route the listening port and the host names of its pool, and the weight of its server. */
-function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
-  const frontends = new Map<string, Pick<Route, "front" | "host">>();
+function withSettings(routes: readonly PoolRoute[], { pools }: PoolsModel): PoolRoute[] {
+  const frontends = new Map<string, Pick<PoolRoute, "front" | "host">>();
   const weights = new Map<string, number>();
   for (const { bind, host: hosts, name, servers } of pools) {
     const front = Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1]);
@@ -174,7 +174,7 @@ function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] 
  * Counts each pool's members, and the pool's servers that `routes` does not list. `ifHealthy` has the same pools as
  * `wanted`, as if all members were healthy. Servers also count as unlisted if the operator's template renames the pool.
  */
-function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
+function summarizePools(routes: readonly PoolRoute[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
   const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
   return wanted.pools.map(({ name, servers, service }, index) => ({
     name,

@@ -3,7 +3,7 @@
 import { isSite, type Site } from "./site-options.ts";
 
 /** The requests that a pool claims at an address. An empty host or path matches every request. */
-export interface Route {
+export interface SiteRoute {
   readonly pool: Site;
   /** The normalized address, which is equal for all its spellings. See `addressKey`. */
   readonly key: string;
@@ -25,7 +25,7 @@ export interface Frontend {
   /** The pools with a certificate for this address. */
   readonly certified: readonly Site[];
   /** In order of precedence: a request takes the first route that matches. */
-  readonly routes: readonly Route[];
+  readonly routes: readonly SiteRoute[];
 }
 
 const challengePath = "/.well-known/acme-challenge";
@@ -40,10 +40,10 @@ export function addressKey(address: string, settings = ""): string {
   return [plain.replace(/^((0\.0\.0\.0)?:)?(?=\d+$)/, "*:"), ...scope].join(" ");
 }
 
-export function routesOf(pool: Site): Route[] {
+export function routesOf(pool: Site): SiteRoute[] {
   const hosts = pool.host.length === 0 ? [""] : hostsOf(pool.host);
   const path = pool.path.replace(/\/$/, "");
-  const at = (binds: readonly string[], some: readonly string[], kind: Pick<Route, "isRedirect" | "toHost">) =>
+  const at = (binds: readonly string[], some: readonly string[], kind: Pick<SiteRoute, "isRedirect" | "toHost">) =>
     binds.flatMap(addressesOf).flatMap((place) => some.map((host) => ({ pool, ...place, host, path, ...kind })));
   return [
     ...at(pool.bind, hosts, { isRedirect: false }),
@@ -59,7 +59,7 @@ export function hostsOf(names: readonly string[]): string[] {
 /** Returns a frontend for each address of a site. An exact host wins over a wildcard, and then the longest path. */
 export function frontendsOf(pools: readonly Site[]): Frontend[] {
   const all = pools.flatMap(routesOf);
-  const rank = ({ host }: Route) => (host === "" || host.startsWith("*") ? host.length : 1_000);
+  const rank = ({ host }: SiteRoute) => (host === "" || host.startsWith("*") ? host.length : 1_000);
   return [...new Set(all.filter(({ pool }) => isSite(pool)).map(({ key }) => key))].map((key) => {
     const routes = withChallenges(all.filter((route) => route.key === key));
     const served = new Set(routes.filter(({ isRedirect }) => !isRedirect).map(({ pool }) => pool));
@@ -75,7 +75,7 @@ export function frontendsOf(pools: readonly Site[]): Frontend[] {
  * A pool without `host` can serve the path of ACME challenges. Adds a route to that pool for each host whose challenges
  * would otherwise be redirected. So a new site needs no change of that pool.
  */
-function withChallenges(routes: readonly Route[]): Route[] {
+function withChallenges(routes: readonly SiteRoute[]): SiteRoute[] {
   const own = routes.filter(({ path }) => path === challengePath);
   const general = own.find(({ host, isRedirect }) => host === "" && !isRedirect);
   const redirected = routes.filter(({ isRedirect, path }) => isRedirect && path === "");
@@ -110,8 +110,8 @@ export function sitesProblem(pools: readonly Site[]): string | undefined {
 }
 
 /** Returns an error message if two routes claim the same requests, or else undefined. */
-export function findSameClaim(routes: readonly Route[]): string | undefined {
-  const claims = new Map<string, Route>();
+export function findSameClaim(routes: readonly SiteRoute[]): string | undefined {
+  const claims = new Map<string, SiteRoute>();
   for (const route of routes) {
     const { pool, key, address, host, path, isRedirect } = route;
     const first = claims.get(`${key} ${host}${path}`) ?? route;
@@ -156,7 +156,7 @@ function frontendProblem(frontend: Frontend): string | undefined {
   return findSameClaim(routes);
 }
 
-function addressesOf(bind: string): Pick<Route, "key" | "address" | "settings">[] {
+function addressesOf(bind: string): Pick<SiteRoute, "key" | "address" | "settings">[] {
   const [list = "", ...words] = bind.trim().split(/\s+/);
   const settings = words.join(" ");
   return (list.match(/[^,]+/g) ?? []).map((address) => ({ key: addressKey(address, settings), address, settings }));

@@ -1,7 +1,7 @@
 /** The context that a plugin gets at its start. */
 
+import type { SurveyAnswer } from "../../services/consumers/balancer-states.ts";
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
-import type { SurveyAnswer } from "../../services/consumers/outages.ts";
 import type { RouteQuestion } from "../../services/consumers/routes.ts";
 import type {
   PluginEvents,

@@ -1,7 +1,7 @@
 /** Finds endpoints in a file whose program cannot be asked for its servers. */
 
 import { parseEndpoint } from "../../base/address.ts";
-import { type Route, textLengthMax } from "../../services/consumers/routes.ts";
+import { type PoolRoute, textLengthMax } from "../../services/consumers/routes.ts";
 import { countBarePorts } from "./file-ports.ts";
 
 export interface FileContents {
@@ -19,7 +19,7 @@ export interface FileContents {
  * For a drain, reports only endpoints that the wanted content drops, because a template may also list drained
  * instances.
  */
-export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): Route[] {
+export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): PoolRoute[] {
   const { loaded, path, wanted, written = loaded } = file;
   const isStale = loaded !== wanted || written !== wanted;
   const [inLoaded, inWritten, inWanted] = [loaded, written, wanted].map((text) => mentionsIn(text, isStale));

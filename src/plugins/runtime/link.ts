@@ -1,7 +1,7 @@
 /** The messages between a running plugin and its agent. They are plain data, because they pass between threads. */
 
+import type { SurveyAnswer } from "../../services/consumers/balancer-states.ts";
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
-import type { SurveyAnswer } from "../../services/consumers/outages.ts";
 import type { RouteQuestion } from "../../services/consumers/routes.ts";
 import type {
   PluginMember,

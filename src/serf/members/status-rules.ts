@@ -21,9 +21,9 @@ export interface KnownStatus {
  * What to do with a leave intent. "refute": the intent is about this node, which stays. "witness": record its time.
  * "leaving", "left": record its time and change to that status. The intent is gossiped in the last three cases.
  */
-export type LeaveVerdict = "ignore" | "refute" | "leaving" | "left" | "witness";
+export type LeaveIntentVerdict = "ignore" | "refute" | "leaving" | "left" | "witness";
 
-export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhileAlive: boolean): LeaveVerdict {
+export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhileAlive: boolean): LeaveIntentVerdict {
   // Refute at an equal time too. Members that received the leave intent first ignore this node's own intent of the same
   // time, so only a later intent can overrule the leave.
   if (aboutUsWhileAlive) return lamportTime >= known.statusTime ? "refute" : "ignore";
@@ -40,9 +40,9 @@ export function decideLeave(known: KnownStatus, lamportTime: number, aboutUsWhil
 }
 
 /** What to do with a join intent. "alive": the intent is newer than a leave under way, and cancels that leave. */
-export type JoinVerdict = "ignore" | "alive" | "witness";
+export type JoinIntentVerdict = "ignore" | "alive" | "witness";
 
-export function decideJoin(known: KnownStatus, lamportTime: number): JoinVerdict {
+export function decideJoin(known: KnownStatus, lamportTime: number): JoinIntentVerdict {
   if (lamportTime <= known.statusTime) return "ignore";
   return known.status === "leaving" ? "alive" : "witness";
 }

@@ -1,10 +1,10 @@
 import { listAbridged } from "../../base/text/abridge.ts";
-import type { Route } from "./routes.ts";
+import type { PoolRoute } from "./routes.ts";
 
 const namedMax = 3;
 
 /** Whether and how one balancer, or one program with `node.service`, routes requests to an instance. */
-export interface BalancerView extends Omit<Route, "endpoint" | "front" | "service"> {
+export interface BalancerView extends Omit<PoolRoute, "endpoint" | "front" | "service"> {
   readonly member: string;
   /** The name of the plugin instance, or "program". */
   readonly balancer: string;

@@ -14,7 +14,7 @@ import {
   viewPools,
   withCause,
 } from "./pools.ts";
-import { type Consumer, type MemberRoutes, programConsumer, type Route, type RouteQuestion } from "./routes.ts";
+import { type Consumer, type MemberRoutes, type PoolRoute, programConsumer, type RouteQuestion } from "./routes.ts";
 
 /**
  * Asks `members`, or by default all members, for their routes. Resolves to "unsupported" if the local agent is too old,
@@ -88,7 +88,7 @@ export class Consumers {
   /** Asks once which consumers block a drain. `counts` selects the drained routes. Down endpoints never block. */
   async drainStatus(
     question: RouteQuestion,
-    counts: (route: Route) => boolean,
+    counts: (route: PoolRoute) => boolean,
     isDown = (_endpoint: string) => false,
   ): Promise<DrainStatus> {
     for (const member of question.draining) this.drained.add(member);
@@ -132,7 +132,7 @@ export class Consumers {
     const sighted = this.sighted.get(member) ?? new Map<string, boolean>();
     this.sighted.set(member, sighted);
     if (state === "known" || state === "partial") {
-      const concerns = ({ service }: Pick<Route, "service">) => concernsServices(service, services);
+      const concerns = ({ service }: Pick<PoolRoute, "service">) => concernsServices(service, services);
       sighted.set(name, routes.some(concerns) || (pools?.some(concerns) ?? sighted.get(name) ?? true));
     }
     if (sighted.get(name) === false) return undefined;
@@ -181,7 +181,7 @@ function isSilent(answer: MemberRoutes): boolean {
 
 function addDrainBlockers(
   pool: Pool,
-  all: readonly Route[],
+  all: readonly PoolRoute[],
   isDown: (endpoint: string) => boolean,
   status: DrainStatus,
 ): void {

@@ -15,8 +15,8 @@ import {
   type Consumer,
   dnsProblem,
   type MemberRoutes,
+  type PoolRoute,
   programConsumer,
-  type Route,
 } from "./routes.ts";
 
 /**
@@ -28,7 +28,7 @@ import {
  */
 export type ServerUse = "takes" | "checking" | "unreachable" | "missing" | "idle";
 
-export interface PoolServer extends Route {
+export interface PoolServer extends PoolRoute {
   readonly use: ServerUse;
   /** The instances at this endpoint, of those passed to `viewPools`. Services and members can share an endpoint. */
   readonly instances: readonly ListedInstance[];
@@ -169,7 +169,7 @@ export function describeNote({ member, consumer, reason }: ConsumerNote): string
   return `${consumer === "" ? machine : `${consumer} on ${machine}`} ${reason}`;
 }
 
-export function nameEndpoints(routes: readonly Route[]): string {
+export function nameEndpoints(routes: readonly PoolRoute[]): string {
   const endpoints = [...new Set(routes.map(({ endpoint }) => endpoint))];
   return listAbridged(endpoints, endpointsNamedMax);
 }
@@ -222,12 +222,12 @@ function kindOf({ files, name }: Consumer): Pool["kind"] {
   return name === programConsumer ? "program" : "balancer";
 }
 
-function serverOf(route: Route, atEndpoint: readonly ListedInstance[]): PoolServer {
+function serverOf(route: PoolRoute, atEndpoint: readonly ListedInstance[]): PoolServer {
   const instances = atEndpoint.filter(({ service }) => route.service === "" || route.service === service);
   return { ...route, instances, use: useOf(route, instances) };
 }
 
-function useOf({ isChecking, isReachable, state, weight }: Route, instances: readonly ListedInstance[]): ServerUse {
+function useOf({ isChecking, isReachable, state, weight }: PoolRoute, instances: readonly ListedInstance[]): ServerUse {
   const weights = weight === undefined ? instances.map((one) => one.weight) : [weight];
   if (state === "out" || state === "doubtful" || Math.max(...weights) === 0) return "idle";
   if (state === "missing") return "missing";

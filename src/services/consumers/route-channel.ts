@@ -18,8 +18,8 @@ import {
   decodeAnswer,
   decodeQuestion,
   type MemberRoutes,
+  type PoolRoute,
   questionBytesMax,
-  type Route,
   type RouteAnswer,
   type RouteQuestion,
 } from "./routes.ts";
@@ -100,7 +100,7 @@ function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQu
   const owners = [...question.draining, question.owner ?? ""].flatMap((name) => serf.member(name)?.address ?? []);
   const isOther = (endpoint: string) =>
     owners.length > 0 && owners.every((owner) => addresses.isMisleading(parseEndpoint(endpoint)!.address, owner));
-  const ofOwners = (routes: readonly Route[]) => routes.filter(({ endpoint }) => !isOther(endpoint));
+  const ofOwners = (routes: readonly PoolRoute[]) => routes.filter(({ endpoint }) => !isOther(endpoint));
   return { ...consumer, routes: ofOwners(consumer.routes), ...(consumer.files && { files: ofOwners(consumer.files) }) };
 }
 

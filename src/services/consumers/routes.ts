@@ -47,7 +47,7 @@ export type RouteState = (typeof routeStates)[number];
 const routeStates = ["routed", "missing", "doubtful", "out"] as const;
 
 /** One endpoint in one pool. */
-export interface Route {
+export interface PoolRoute {
   readonly pool: string;
   /** Empty for a pool by tag. */
   readonly service: string;
@@ -105,11 +105,11 @@ export interface Consumer {
   readonly state: ConsumerState;
   /** Why the consumer does not know all routes, or cannot apply changes of the members. Otherwise empty. */
   readonly problem: string;
-  readonly routes: readonly Route[];
+  readonly routes: readonly PoolRoute[];
   /** The pools of a balancer, also empty ones. Absent during a drain, and before 0.7.0. */
   readonly pools?: readonly PoolSummary[];
   /** For a consumer in the state "blind": the endpoints in the files that it writes. Each file counts as a pool. */
-  readonly files?: readonly Route[];
+  readonly files?: readonly PoolRoute[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
   /** Whether a plugin declares that it is a load balancer. Absent before 0.7.0. */
@@ -121,7 +121,7 @@ export interface Consumer {
 /** The result of a plugin's actions `routes` and `reach`. */
 export interface PluginRoutes extends Omit<Consumer, "name"> {
   /** The endpoints in the balancer's file, if the running balancer uses different ones. A reload applies the file. */
-  readonly staleFile?: readonly Route[];
+  readonly staleFile?: readonly PoolRoute[];
 }
 
 export interface RouteAnswer {
@@ -203,7 +203,7 @@ function isSummary(json: unknown): json is PoolSummary {
   return isText(name) && isText(service) && isCount(members) && isCount(unlisted);
 }
 
-function isRoute(json: unknown): json is Route {
+function isRoute(json: unknown): json is PoolRoute {
   const {
     pool,
     service,
@@ -224,7 +224,7 @@ function copySummary({ name, service, members, unlisted }: PoolSummary): PoolSum
   return { name, service, members, unlisted };
 }
 
-function copyRoute(route: Route): Route {
+function copyRoute(route: PoolRoute): PoolRoute {
   const { pool, service, endpoint, state, isReachable, isChecking, isFixed, weight, requests, front, host } = route;
   return {
     pool,

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { Consumers } from "./consumers.ts";
 import { describeNote } from "./pools.ts";
-import type { AbsentMember, Consumer, MemberRoutes, Route } from "./routes.ts";
+import type { AbsentMember, Consumer, MemberRoutes, PoolRoute } from "./routes.ts";
 import { type DrainTimes, waitForDrain } from "./wait-for-drain.ts";
 
 const question = { endpoints: ["10.0.0.2:80"], services: ["shop"], draining: ["web"] };
-const route = (state: Route["state"], requests: number | undefined = 0, service = "shop"): Route => ({
+const route = (state: PoolRoute["state"], requests: number | undefined = 0, service = "shop"): PoolRoute => ({
   pool: "p",
   service,
   endpoint: "10.0.0.2:80",
@@ -17,7 +17,7 @@ const lb = (consumer: Partial<Consumer>, isBehind = false): MemberRoutes => ({
   isBehind,
   readers: [{ name: "haproxy", state: "known", problem: "", routes: [], ...consumer }],
 });
-const has = (...routes: Route[]) => lb({ routes });
+const has = (...routes: PoolRoute[]) => lb({ routes });
 const program = lb({ name: "program", routes: [route("routed")] });
 const absent = (
   absence: "older" | "silent" | "failed" | "left",

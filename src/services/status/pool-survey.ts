@@ -6,7 +6,7 @@ import {
   classifyBalancers,
   explainEmptyPool,
   type SurveyAnswer,
-} from "../consumers/outages.ts";
+} from "../consumers/balancer-states.ts";
 import {
   describeNote,
   getsRequests,

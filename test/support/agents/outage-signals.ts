@@ -1,5 +1,5 @@
 import { serveAgent } from "../../../src/dashboard/index.ts";
-import { clusterHeadline } from "../../../src/dashboard/page/verdict.ts";
+import { clusterHeadline } from "../../../src/dashboard/page/headline.ts";
 import type { Diagnosis } from "../../../src/doctor/finding.ts";
 import { ask, askJson } from "../fakes/dashboard.ts";
 import type { Sandbox } from "../sandbox.ts";

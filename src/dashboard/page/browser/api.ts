@@ -8,8 +8,8 @@ import type { Member } from "../../shared/member.ts";
 import type { PoolTroubles } from "../../shared/pool-rows.ts";
 import type { Run } from "../../shared/run.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
-import type { DetailedInstance } from "../request-way.ts";
-import type { OutageStart } from "../verdict.ts";
+import type { OutageStart } from "../headline.ts";
+import type { DetailedInstance } from "../request-path.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { escapeDisturbing } from "../../shared/disturbing.ts";
-import { clusterHeadline, type Verdict } from "../verdict.ts";
+import { type ClusterHeadline, clusterHeadline } from "../headline.ts";
 import { BalancersPage } from "./balancers-page.tsx";
 import { Banner } from "./banner.tsx";
 import type { Connection } from "./connection.ts";
@@ -44,14 +44,14 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const pools = agent?.pools;
   // A known outage matters more than an agent that has not joined.
   const hasOutage = state === "live" && agent?.connected && statuses.some(({ status }) => status === "down");
-  const verdict = useMemo(
+  const headline = useMemo(
     () => clusterHeadline({ members, statuses, starts, missing, doubt: hasOutage ? undefined : doubt, pools }),
     [members, statuses, starts, missing, doubt, hasOutage, pools],
   );
-  const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
+  const alarm = headline.state === "alive" || state === "starting" ? "" : `(${headline.text}) `;
   // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,
   // because a script that has succeeded may have caused that outage.
-  const hasNoGreen = doubt !== undefined || (view.path === "runs" && verdict.state === "failed");
+  const hasNoGreen = doubt !== undefined || (view.path === "runs" && headline.state === "failed");
   useEffect(() => {
     // The title of the tab shows the alarm, so that the alarm is visible while the page is in the background.
     document.title = escapeDisturbing(`${alarm}${title} · Serf`);
@@ -78,12 +78,12 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
         <ConnectionState connection={connection} />
       </header>
       <main ref={main} tabIndex={-1} aria-label={title} class={hasNoGreen ? "stale" : undefined}>
-        {view.path !== "" && state !== "starting" && <Banner verdict={verdict} />}
+        {view.path !== "" && state !== "starting" && <Banner headline={headline} />}
         {agent?.history?.problem && <p class="warning text">History is not being saved: {agent.history.problem}</p>}
         {connection.state === "starting" ? (
           <p class="notice">Reading the members …</p>
         ) : (
-          <View view={view.path} name={name} parts={parts} connection={connection} verdict={verdict} />
+          <View view={view.path} name={name} parts={parts} connection={connection} headline={headline} />
         )}
       </main>
     </>
@@ -94,13 +94,13 @@ interface ViewProps {
   readonly view: (typeof views)[number]["path"];
   /** The member, service or run that the page's URL names, if any. */
   readonly name: string | undefined;
-  readonly verdict: Verdict;
+  readonly headline: ClusterHeadline;
   readonly parts: URLSearchParams;
   readonly connection: Connection;
 }
 
-function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Element {
-  if (view === "") return <Overview verdict={verdict} connection={connection} parts={parts} />;
+function View({ connection, name, parts, headline, view }: ViewProps): JSX.Element {
+  if (view === "") return <Overview headline={headline} connection={connection} parts={parts} />;
   if (view === "events") return <EventsPage connection={connection} parts={parts} />;
   if (view === "services")
     return name === undefined ? (
@@ -115,7 +115,7 @@ function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Elemen
     ) : (
       <RunPage key={name} id={name} agent={connection.agent} members={connection.view.members} />
     );
-  if (view === "doctor") return <DoctorPage cluster={verdict} />;
+  if (view === "doctor") return <DoctorPage cluster={headline} />;
   if (view === "log") return <LogPage key={parts.get("text")} wanted={parts.get("text") ?? ""} />;
   if (view === "map") return <MapPage members={connection.view.members} parts={parts} />;
   if (name !== undefined) return <MemberPage key={name} name={name} connection={connection} />;

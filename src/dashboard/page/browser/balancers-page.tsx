@@ -3,7 +3,7 @@ import { asSentence, capitalize } from "../../shared/format.ts";
 import type { MemberState } from "../../shared/member.ts";
 import type { PoolRow } from "../../shared/pool-rows.ts";
 import { balancerCommand } from "../command-line.ts";
-import { poolMarks } from "../request-way.ts";
+import { poolMarks } from "../request-path.ts";
 import { type Answer, Shown, useAnswer } from "./answer.tsx";
 import { isHashiCorp } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";

@@ -1,13 +1,13 @@
 import type { JSX } from "preact";
-import type { Verdict } from "../verdict.ts";
+import type { ClusterHeadline } from "../headline.ts";
 import { linkTo } from "./place.ts";
 import { StateShape } from "./state-mark.tsx";
 
 /** Repeats the overview's headline as a banner on all other views. It shows nothing while all is well. */
 export function Banner({
-  verdict: { isOutage, service, state, text },
+  headline: { isOutage, service, state, text },
 }: {
-  readonly verdict: Verdict;
+  readonly headline: ClusterHeadline;
 }): JSX.Element | null {
   if (state === "alive") return null;
   return (

@@ -4,7 +4,7 @@ import type { ServiceStatus } from "../../../services/status/status.ts";
 import type { ClusterEvent } from "../../shared/cluster-event.ts";
 import type { ListChanges } from "../../shared/instance-list.ts";
 import { ClusterView } from "../cluster-view.ts";
-import type { OutageStart } from "../verdict.ts";
+import type { OutageStart } from "../headline.ts";
 import { type AgentInfo, getAgent, getJson, getRecords, type MemberList } from "./api.ts";
 
 /** The polling interval of the browser tab that has the focus. Other tabs use `pollMs`. */

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { Diagnosis, Finding } from "../../../doctor/finding.ts";
 import { clockTime } from "../../shared/format.ts";
-import type { Verdict } from "../verdict.ts";
+import type { ClusterHeadline } from "../headline.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import { MemberLinks } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
@@ -12,7 +12,7 @@ const verdictStates = { healthy: "alive", incomplete: "suspected", problems: "fa
 const severityStates = { problem: "failed", unexamined: "suspected", note: "left" } as const;
 
 /** Shows the findings of `serf doctor`. An examination asks many members, so it is repeated only on request. */
-export function DoctorPage({ cluster }: { readonly cluster: Verdict }): JSX.Element {
+export function DoctorPage({ cluster }: { readonly cluster: ClusterHeadline }): JSX.Element {
   const [round, setRound] = useState(0);
   // "stale" turns green to grey while the cluster has trouble. The findings may not show that trouble: they get old,
   // and the agent does not know the members that only the dashboard remembers.

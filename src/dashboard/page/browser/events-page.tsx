@@ -71,7 +71,7 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
           )}
         </search>
         <p class="found" role="status">
-          {problem || (isPaused && `Paused. ${current.problem ?? describeNews(history, current)}`)}
+          {problem || (isPaused && `Paused. ${current.problem ?? describeNewEvents(history, current)}`)}
         </p>
         <Shown answer={history}>{({ entries }) => <EventList entries={entries} isFiltered={parts.size > 0} />}</Shown>
         {more && (
@@ -94,7 +94,7 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
   );
 }
 
-function describeNews(shown: Answer<HistoryPage>, { value }: Answer<HistoryPage>): string {
+function describeNewEvents(shown: Answer<HistoryPage>, { value }: Answer<HistoryPage>): string {
   const known = new Set(shown.value?.entries.map(({ number }) => number));
   const news = value?.entries.filter(({ number }) => !known.has(number)).length ?? 0;
   return `${value?.more && news === value.entries.length ? "At least " : ""}${count(news, "new event")}.`;

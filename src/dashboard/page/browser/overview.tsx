@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { countStates, type Member, memberStates } from "../../shared/member.ts";
+import type { ClusterHeadline } from "../headline.ts";
 import { writeFilter } from "../member-filter.ts";
-import type { Verdict } from "../verdict.ts";
 import { Action } from "./action.tsx";
 import { Shown, useHistory } from "./answer.tsx";
 import { forgetMissing } from "./api.ts";
@@ -23,12 +23,12 @@ const servicesMax = 10;
 
 interface OverviewProps {
   readonly connection: Connection;
-  readonly verdict: Verdict;
+  readonly headline: ClusterHeadline;
   readonly parts: URLSearchParams;
 }
 
 /** The start page. It shows whether everything is up, what has just changed, and which members are affected. */
-export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Element {
+export function Overview({ connection, parts, headline }: OverviewProps): JSX.Element {
   const { agent, view } = connection;
   const { members } = view;
   const history = useHistory(`${eventTopics}&limit=${4 * eventsMax}`);
@@ -39,7 +39,7 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
   const score = agent?.stats["serf"]?.["health_score"] ?? "0";
   return (
     <div class="overview">
-      <Headline {...verdict} />
+      <Headline {...headline} />
       {services.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={servicesMax} />}
       {isLarge && <Counts members={members} isSmall={services.length > 0} />}
       <div class="columns">

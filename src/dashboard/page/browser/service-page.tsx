@@ -8,7 +8,7 @@ import { asSentence, clockTime, length, shortVersion } from "../../shared/format
 import type { RollbackStep, RunEntry } from "../../shared/run.ts";
 import { siteRemarks } from "../../shared/services.ts";
 import type { Outage, Past } from "../../shared/strip.ts";
-import { balancerStops, instanceStops, siteStops } from "../request-way.ts";
+import { balancerStops, instanceStops, siteStops } from "../request-path.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { describeDeploy } from "../run-wording.ts";
 import type { ShownService } from "../shown-service.ts";
@@ -19,7 +19,7 @@ import type { Connection } from "./connection.ts";
 import { InstanceTable } from "./instances.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
-import { RequestWay } from "./request-way-view.tsx";
+import { RequestPath } from "./request-path-view.tsx";
 import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
@@ -179,7 +179,7 @@ function Present({ connection: { doubt, view }, deploys, service }: PartProps): 
   ];
   return (
     <>
-      <RequestWay stops={stops} place={stage} />
+      <RequestPath stops={stops} place={stage} />
       {notes.slice(0, 10).map((text) => (
         <p key={text} class="muted text">
           {text}

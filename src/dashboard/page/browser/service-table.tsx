@@ -5,7 +5,7 @@ import { count, shortVersion } from "../../shared/format.ts";
 import type { RunEntry } from "../../shared/run.ts";
 import { groupServices, versionsOf } from "../../shared/services.ts";
 import type { Past } from "../../shared/strip.ts";
-import { siteStops, worstFirst } from "../request-way.ts";
+import { siteStops, worstFirst } from "../request-path.ts";
 import { type ShownService, showService } from "../shown-service.ts";
 import type { Connection } from "./connection.ts";
 import { ServiceLink, SiteLink } from "./member-link.tsx";

@@ -3,7 +3,7 @@
 import { access, constants, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Verdict } from "../../balancer/program.ts";
+import type { ConfigCheckResult } from "../../balancer/program.ts";
 import { describeFailure } from "../../files/file-commands.ts";
 import type { PluginContext } from "../../plugin.ts";
 import { explain } from "./master.ts";
@@ -11,7 +11,7 @@ import type { HaproxyOptions } from "./options.ts";
 
 type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes">;
 
-export async function checkConfig(context: Context, path: string): Promise<Verdict> {
+export async function checkConfig(context: Context, path: string): Promise<ConfigCheckResult> {
   const { baseConfig, config, run } = context.options;
   // Messages name the real file, because the operator does not know the temporary file.
   const refusal = (problem: string) => ({ problem: problem.replaceAll(path, config || "haproxy.cfg") });

@@ -5,7 +5,7 @@ import { mkdir, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { quoteForHaproxy } from "../../balancer/quote.ts";
 import { forgeableHeaders, type Site } from "../../balancer/site-options.ts";
-import { type Frontend, frontendsOf, hostsOf, httpsPortOf, ownBinds, type Route } from "../../balancer/sites.ts";
+import { type Frontend, frontendsOf, hostsOf, httpsPortOf, ownBinds, type SiteRoute } from "../../balancer/sites.ts";
 import { writeFileChecked } from "../../files/checked-file.ts";
 import { digestOf } from "../../members/members-file.ts";
 
@@ -47,7 +47,7 @@ export async function siteVariables(pools: readonly Site[], config: string) {
   };
 }
 
-function conditionOf({ host, path }: Route): string {
+function conditionOf({ host, path }: SiteRoute): string {
   const [method, name] = host.startsWith("*") ? ["end", host.slice(1)] : ["str", host];
   const tests = [
     host && `{ req.hdr(host),field(1,:) -i -m ${method} -- ${name} ${name}. }`,

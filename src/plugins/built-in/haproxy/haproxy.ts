@@ -6,10 +6,10 @@ import { findBlocked, type Reload, recordRefusal } from "../../balancer/blocked-
 import {
   type BalancerProcess,
   type BalancerProgram,
+  type ConfigCheckResult,
   type Departures,
   NotApplied,
   type RunningServers,
-  type Verdict,
 } from "../../balancer/program.ts";
 import type { PluginContext } from "../../plugin.ts";
 import { checkConfig, listFiles } from "./check.ts";
@@ -84,7 +84,7 @@ export class Haproxy implements BalancerProgram {
     return this.process.runs && (this.process.socket !== "" || this.usesMaster);
   }
 
-  async check(path: string): Promise<Verdict> {
+  async check(path: string): Promise<ConfigCheckResult> {
     const verdict = await checkConfig(this.context, path);
     return verdict.isComplete ? verdict : { ...verdict, isStopped: (await this.whyNotServing("")) !== undefined };
   }

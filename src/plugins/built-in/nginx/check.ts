@@ -4,15 +4,15 @@ import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { Verdict } from "../../balancer/program.ts";
+import type { ConfigCheckResult } from "../../balancer/program.ts";
 import { quoteForNginx } from "../../balancer/quote.ts";
 import type { ConfigFile, ConfigTree } from "./config-tree.ts";
 
 /** Runs `nginx -t`. */
-export type Test = (main: string, prefix: string) => Promise<Verdict>;
+export type Test = (main: string, prefix: string) => Promise<ConfigCheckResult>;
 
 /** Tests the file alone, inside a minimal `http` section. */
-export function testAlone(test: Test, path: string): Promise<Verdict> {
+export function testAlone(test: Test, path: string): Promise<ConfigCheckResult> {
   return inFolder(async (folder) => {
     const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
     const http = ["access_log off;", ...temporary, `include ${quoteForNginx(path)};`].join(" ");
@@ -25,7 +25,12 @@ export function testAlone(test: Test, path: string): Promise<Verdict> {
  * Tests the whole configuration with `path` in place of the plugin's file. For that, it copies each file that includes
  * the plugin's file, directly or not, and rewrites the `include`. The copies keep the line numbers.
  */
-export function testWhole(test: Test, { main, files }: ConfigTree, prefix: string, path: string): Promise<Verdict> {
+export function testWhole(
+  test: Test,
+  { main, files }: ConfigTree,
+  prefix: string,
+  path: string,
+): Promise<ConfigCheckResult> {
   return inFolder(async (folder) => {
     // nginx looks for relative paths beside its main file.
     for (const name of await readdir(dirname(main))) await symlink(join(dirname(main), name), join(folder, name));

@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { ChildProgram, commandOf, until } from "../../balancer/child-program.ts";
-import type { Verdict } from "../../balancer/program.ts";
+import type { ConfigCheckResult } from "../../balancer/program.ts";
 import type { PluginContext } from "../../plugin.ts";
 import type { Test } from "./check.ts";
 import type { NginxProcess } from "./nginx.ts";
@@ -51,7 +51,7 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     return this.pid === undefined ? [] : [this.pid];
   }
 
-  check(path: string, test: Test): Promise<Verdict> {
+  check(path: string, test: Test): Promise<ConfigCheckResult> {
     return test(path, this.folder);
   }
 

@@ -1,7 +1,7 @@
 /** Describes the sites for nginx's template. */
 
 import { forgeableHeaders, isForwarded, type Site } from "../../balancer/site-options.ts";
-import { type Frontend, frontendsOf, hasTls, httpsPortOf, ownBinds, type Route } from "../../balancer/sites.ts";
+import { type Frontend, frontendsOf, hasTls, httpsPortOf, ownBinds, type SiteRoute } from "../../balancer/sites.ts";
 
 export function siteVariables(pools: readonly Site[]) {
   const frontends = frontendsOf(pools);
@@ -20,7 +20,7 @@ export function siteVariables(pools: readonly Site[]) {
  */
 function serverOf(frontend: Frontend, host: string, frontends: readonly Frontend[]) {
   const { address, settings, certified } = frontend;
-  const covers = ({ host: wider }: Route) =>
+  const covers = ({ host: wider }: SiteRoute) =>
     wider === "" || wider === host || (wider.startsWith("*") && host.endsWith(wider.slice(1)));
   const matching = frontend.routes.filter(covers);
   const routes = matching.filter(

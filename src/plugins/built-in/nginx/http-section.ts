@@ -1,6 +1,6 @@
 /** Parses the section `http` of a whole configuration, with all includes, as nginx reads it. It does no I/O. */
 
-import { addressKey, type Route } from "../../balancer/sites.ts";
+import { addressKey, type SiteRoute } from "../../balancer/sites.ts";
 import { type Directive, directivesIn } from "./config-text.ts";
 import type { ConfigTree } from "./config-tree.ts";
 
@@ -53,7 +53,7 @@ export function readHttpSection({ files, main }: Pick<ConfigTree, "files" | "mai
 }
 
 /** Returns an error message if an operator's `server` block would take requests from one of the routes. */
-export function findRivalServer({ servers }: HttpSection, routes: readonly Route[]): string | undefined {
+export function findRivalServer({ servers }: HttpSection, routes: readonly SiteRoute[]): string | undefined {
   for (const { address, host, key } of routes) {
     const listensOf = ({ listens }: Server) => (listens.length > 0 ? listens : [{ key: "*:80", isDefault: false }]);
     const there = servers.filter((server) => listensOf(server).some((one) => one.key === key));

@@ -4,9 +4,9 @@ import { findBlocked, recordRefusal } from "../../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
+  type ConfigCheckResult,
   NotApplied,
   type RunningServers,
-  type Verdict,
 } from "../../balancer/program.ts";
 import { describeFailure } from "../../files/file-commands.ts";
 import type { StateFolder } from "../../files/plugin-state.ts";
@@ -29,7 +29,7 @@ export interface NginxProcess extends BalancerProcess {
   readonly folder: string;
   /** Starts or reloads nginx. `errorLog` has the arguments that send errors to standard error. */
   load(errorLog: readonly string[]): Promise<void>;
-  check(path: string, test: Test): Promise<Verdict>;
+  check(path: string, test: Test): Promise<ConfigCheckResult>;
   /** Resolves to the masters' process ids: none if nginx is stopped, and undefined if nginx may be running unseen. */
   findMasters(): Promise<readonly number[] | undefined>;
   whyNotServing?(running: string): Promise<string | undefined>;
@@ -97,13 +97,13 @@ export class Nginx implements BalancerProgram {
     return this.process.whyNotServing?.(running);
   }
 
-  async check(path: string): Promise<Verdict> {
+  async check(path: string): Promise<ConfigCheckResult> {
     const verdict = await this.process.check(path, (main, prefix) => this.test(main, prefix));
     // Messages name the real file, because the operator does not know the temporary file.
     return { ...verdict, problem: verdict.problem?.replaceAll(path, this.options.config || "nginx.conf") };
   }
 
-  private async test(main: string, prefix: string): Promise<Verdict> {
+  private async test(main: string, prefix: string): Promise<ConfigCheckResult> {
     const flags = [...(prefix === "" ? [] : ["-p", prefix]), ...(await this.findErrorLog())];
     const result = await this.processes.run([this.options.program, "-t", ...flags, "-c", main]);
     const failure = describeFailure(result);

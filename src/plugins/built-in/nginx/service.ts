@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { poolsOf } from "../../balancer/pools.ts";
-import type { Verdict } from "../../balancer/program.ts";
+import type { ConfigCheckResult } from "../../balancer/program.ts";
 import { routesOf } from "../../balancer/sites.ts";
 import { runOn } from "../../files/file-commands.ts";
 import type { PluginContext } from "../../plugin.ts";
@@ -79,7 +79,7 @@ export class NginxService implements NginxProcess {
 
   async stop(): Promise<void> {}
 
-  async check(path: string, test: Test): Promise<Verdict> {
+  async check(path: string, test: Test): Promise<ConfigCheckResult> {
     const { check } = this.options;
     const problem = check === "" ? undefined : await runOn(path, check, this.processes);
     if (check !== "") return problem === undefined ? { isComplete: true } : { problem };
@@ -131,7 +131,7 @@ export class NginxService implements NginxProcess {
    * unknown, or fail in the same way without the new file. The main file's path comes from the option `reload`, never
    * from a process: any user can name a process "nginx", and `nginx -t` would load the modules in that user's file.
    */
-  private async checkWhole(path: string, test: Test): Promise<Verdict | undefined> {
+  private async checkWhole(path: string, test: Test): Promise<ConfigCheckResult | undefined> {
     const { config, reload } = this.options;
     const place = placeIn(reload, await this.findDefaultConfig());
     const tree = place && (await readTree(place.main, config));

@@ -41,7 +41,7 @@ interface Waiting {
 }
 
 /** The result of one attempt. */
-type Verdict =
+type AttemptResult =
   | { readonly kind: "taken" }
   | { readonly kind: "again"; readonly why: string; readonly afterMs: number }
   | { readonly kind: "refused" | "exhausted"; readonly why: string };
@@ -117,9 +117,9 @@ export class Delivery {
     for (;;) {
       this.current ??= this.takeNext();
       if (this.current === undefined) return;
-      const verdict = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
-      this.settle(verdict);
-      const waitMs = Math.max(this.pause.ms, verdict.kind === "again" ? verdict.afterMs : 0);
+      const result = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
+      this.settle(result);
+      const waitMs = Math.max(this.pause.ms, result.kind === "again" ? result.afterMs : 0);
       if (waitMs > 0 && !this.closing) return this.workAfter(waitMs);
     }
   }
@@ -139,13 +139,13 @@ export class Delivery {
     return { ...first, id: mergedId(first), body: renderMessage(text, format) };
   }
 
-  private settle(verdict: Verdict): void {
-    this.problem = verdict.kind === "taken" ? undefined : verdict.why;
-    if (verdict.kind !== "again" || this.closing) {
-      this.release(this.current!, verdict);
+  private settle(result: AttemptResult): void {
+    this.problem = result.kind === "taken" ? undefined : result.why;
+    if (result.kind !== "again" || this.closing) {
+      this.release(this.current!, result);
       this.current = undefined;
       // The plugin is stopping, so drop the other posts too. The server will hardly recover before the agent ends.
-      if (verdict.kind === "again") for (const post of this.queue.splice(0)) this.release(post, verdict);
+      if (result.kind === "again") for (const post of this.queue.splice(0)) this.release(post, result);
     }
     this.deps.changed();
   }
@@ -154,17 +154,17 @@ export class Delivery {
    * Makes a post's last attempt while the plugin stops. First waits out the pause that the server wants, with a real
    * timer, because the plugin's scheduler has stopped.
    */
-  private async attemptLast(post: Waiting): Promise<Verdict> {
+  private async attemptLast(post: Waiting): Promise<AttemptResult> {
     const leftMs = this.pause.sinceMs + this.pause.ms - this.deps.wallClockMs();
     if (leftMs <= 0 || (await sleepUnlessAborted(leftMs, this.ended.signal))) return this.attempt(post);
     return { kind: "again", why: "the plugin stopped while the server wanted a pause", afterMs: 0 };
   }
 
-  private async attempt(post: Waiting): Promise<Verdict> {
+  private async attempt(post: Waiting): Promise<AttemptResult> {
     post.attempts += 1;
     this.pause = { ms: 0, sinceMs: 0 };
     const { url, format, headers, secret, timeoutMs, attemptsMax } = this.target;
-    const verdict = await this.deps
+    const result = await this.deps
       .post({
         url,
         headers: {
@@ -185,13 +185,15 @@ export class Delivery {
         signal: this.ended.signal,
       })
       .then((answer) => this.handleAnswer(answer, post))
-      .catch((error: unknown): Verdict => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }));
-    if (verdict.kind === "again" && post.attempts >= attemptsMax)
-      return { kind: "exhausted", why: `${verdict.why}, after ${post.attempts} attempts` };
-    return verdict;
+      .catch(
+        (error: unknown): AttemptResult => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }),
+      );
+    if (result.kind === "again" && post.attempts >= attemptsMax)
+      return { kind: "exhausted", why: `${result.why}, after ${post.attempts} attempts` };
+    return result;
   }
 
-  private handleAnswer({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): Verdict {
+  private handleAnswer({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): AttemptResult {
     const { format } = this.target;
     const isTaken = status >= 200 && status < 300;
     const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
@@ -210,10 +212,10 @@ export class Delivery {
     return fullMs * (1 - this.deps.random() / 2);
   }
 
-  private release({ attempts, parts }: Waiting, verdict: Verdict): void {
-    const isFinal = verdict.kind === "taken" || verdict.kind === "refused";
-    if (verdict.kind === "taken") this.counts.sent += 1;
-    else if (isFinal || parts.includes(undefined)) this.drop(verdict.why);
+  private release({ attempts, parts }: Waiting, result: AttemptResult): void {
+    const isFinal = result.kind === "taken" || result.kind === "refused";
+    if (result.kind === "taken") this.counts.sent += 1;
+    else if (isFinal || parts.includes(undefined)) this.drop(result.why);
     for (const kept of parts) kept?.settled(isFinal, attempts);
   }
 

@@ -1,7 +1,7 @@
 /** Reviews the cluster's services regularly, and saves the alerts and what each receiver has of them. */
 
 import * as v from "valibot";
-import { announcedBalancers, surveyOf } from "../../../services/consumers/outages.ts";
+import { announcedBalancers, surveyOf } from "../../../services/consumers/balancer-states.ts";
 import { servicesOf } from "../../../services/instances.ts";
 import { PoolSurvey, surveyEveryMs } from "../../../services/status/pool-survey.ts";
 import { readPluginState, savePluginState } from "../../files/plugin-state.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import type { Stage } from "../../../services/status/status.ts";
-import type { Stop } from "../request-way.ts";
+import type { Stop } from "../request-path.ts";
 import { SiteLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
@@ -17,7 +17,7 @@ const columns: readonly { place: Stage; title: string; none: string; outage: str
   { place: "instances", title: "Instances", none: "None.", outage: "The outage lies here" },
 ];
 
-interface RequestWayProps {
+interface RequestPathProps {
   /** A column is undefined while its stops are not known. */
   readonly stops: Readonly<Record<Stage, readonly Stop[] | undefined>>;
   /** The column in which the outage lies, if there is one. */
@@ -25,9 +25,9 @@ interface RequestWayProps {
 }
 
 /** Draws the path of a request: site, balancers, instances. The line to a stop that gets no requests is dashed. */
-export function RequestWay({ place, stops }: RequestWayProps): JSX.Element {
+export function RequestPath({ place, stops }: RequestPathProps): JSX.Element {
   return (
-    <section aria-label="Request path" class="way card">
+    <section aria-label="Request path" class="request-path card">
       {columns.map((column) => (
         <Column key={column.place} {...column} stops={stops[column.place]} hasOutage={column.place === place} />
       ))}
@@ -43,7 +43,7 @@ type ColumnProps = (typeof columns)[number] & {
 function Column({ hasOutage, none, outage, stops, title }: ColumnProps): JSX.Element {
   const [shown, more] = useRows(stops ?? [], 8);
   return (
-    <div class={hasOutage ? "way-column has-outage" : "way-column"}>
+    <div class={hasOutage ? "path-column has-outage" : "path-column"}>
       <h2>
         {title} {hasOutage && <span class="here">{outage}</span>}
       </h2>

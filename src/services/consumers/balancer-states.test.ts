@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ServiceProvider } from "../instances.ts";
 import { servicesOf } from "../instances.ts";
-import { classifyBalancers, type SurveyAnswer } from "./outages.ts";
+import { classifyBalancers, type SurveyAnswer } from "./balancer-states.ts";
 import type { Consumer } from "./routes.ts";
 
 type Balancer = readonly [services: string, answer: object];

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { serviceStatuses } from "../../services/status/service-status.ts";
 import { clockTime } from "../shared/format.ts";
 import type { Member } from "../shared/member.ts";
-import { clusterHeadline } from "./verdict.ts";
+import { clusterHeadline } from "./headline.ts";
 
 const headlineOf = (members: Member[], missing: number, doubt?: string) =>
   clusterHeadline({ members, missing, doubt, statuses: serviceStatuses(members, { pools: [], nowMs: 0 }) });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { shopIn } from "../../../test/support/fakes/service-states.ts";
 import { listServices } from "../../services/instances.ts";
 import { markOf } from "../shared/services.ts";
-import { instanceStops, siteStops } from "./request-way.ts";
+import { instanceStops, siteStops } from "./request-path.ts";
 
 test("the URL of a failed member stays in the request path", () => {
   const instances = listServices(shopIn("works").map((one) => ({ ...one, status: "failed" })));

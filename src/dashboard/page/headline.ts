@@ -30,7 +30,7 @@ export interface ClusterFacts {
 }
 
 /** The cluster's headline. "failed" is red, for an outage or an empty pool. "suspected" is yellow: something needs attention. */
-export interface Verdict {
+export interface ClusterHeadline {
   readonly state: "failed" | "suspected" | "alive";
   readonly text: string;
   readonly more: string;
@@ -43,7 +43,7 @@ export interface Verdict {
 const reasonsMax = 2;
 const namedServicesMax = 5;
 
-export function clusterHeadline(facts: ClusterFacts): Verdict {
+export function clusterHeadline(facts: ClusterFacts): ClusterHeadline {
   const { doubt, members, missing = 0, pools, statuses } = facts;
   if (doubt !== undefined) return { state: "suspected", text: "The state of the cluster is unknown", more: doubt };
   const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
@@ -63,7 +63,7 @@ export function clusterHeadline(facts: ClusterFacts): Verdict {
   const starting = instances.filter(({ health }) => health === "starting").length;
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
-  const findings: readonly (readonly [size: number, state: Verdict["state"], text: string])[] = [
+  const findings: readonly (readonly [size: number, state: ClusterHeadline["state"], text: string])[] = [
     [service === undefined ? down.length : out.length, "failed", `${servicesAre(down)} unavailable`],
     [
       empty.length,
@@ -95,11 +95,11 @@ export function clusterHeadline(facts: ClusterFacts): Verdict {
   const further = others.map(([, , text]) => text);
   const more = [...further, ...reasons, ...ofSites, ...notes].join(" · ");
   if (worst === undefined) return describeHealth(total - leaving, maintenance, facts, more);
-  const verdict = { state: worst[1], text: worst[2], ...(service && { service }) };
+  const headline = { state: worst[1], text: worst[2], ...(service && { service }) };
   // The other findings are usually consequences of an outage, so the outage stands alone.
-  if (down.length > 0) return { ...verdict, isOutage: true, more: explainOutages(down, facts) };
+  if (down.length > 0) return { ...headline, isOutage: true, more: explainOutages(down, facts) };
   const isPlanned = paused.length > 0 && empty.length === 0;
-  return { ...verdict, more: isPlanned ? [explainOutages(paused, facts), ...further].join(" · ") : more };
+  return { ...headline, more: isPlanned ? [explainOutages(paused, facts), ...further].join(" · ") : more };
 }
 
 /** Returns the start of the outages, with the cause of a single one, or with the names of several. */
@@ -133,7 +133,7 @@ function describeStart({ fromMs, isPartial }: OutageStart): string {
 }
 
 /** The headline if no member, pool or URL needs attention. It leads with the services, if there are any. */
-function describeHealth(alive: number, maintenance: number, facts: ClusterFacts, more: string): Verdict {
+function describeHealth(alive: number, maintenance: number, facts: ClusterFacts, more: string): ClusterHeadline {
   const { members, statuses: services } = facts;
   if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };
   const ofMembers = `${alive === 1 ? "The only member is" : allAre(alive, "member")} alive`;

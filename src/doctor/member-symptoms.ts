@@ -22,10 +22,10 @@ export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): S
 
 /** Reports the members in maintenance. That explains why their services are unavailable although no check fails. */
 function maintenance({ members }: Facts): Symptom[] {
-  const inMaintenance = members.filter((member) => member.status === "alive" && maintenanceOf(member) !== undefined);
+  const paused = members.filter((member) => member.status === "alive" && maintenanceOf(member) !== undefined);
   return grouped(
     "maintenance",
-    inMaintenance.map((member) => [maintenanceOf(member) || "out of pools and DNS", member.name]),
+    paused.map((member) => [maintenanceOf(member) || "out of pools and DNS", member.name]),
   );
 }
 

@@ -72,17 +72,17 @@ test("a new instance that passes every third check stays down, and its quick che
 test("after a script, a healthy instance stays up, and one that restarts is back after two quick passes", async () => {
   const bench = watchOf({}, "+++--+");
   await bench.run(1_000);
-  bench.checks.checkAnew("after a script");
+  bench.checks.checkAgain("after a script");
   await bench.run(1_000);
   expect([bench.changes, bench.checkedAt]).toEqual([["up at 0"], [0, 1_000, 1_250]]);
-  bench.checks.checkAnew("after a script");
+  bench.checks.checkAgain("after a script");
   await bench.run(2_000);
   expect(bench.changes).toEqual(["up at 0", "down at 2000", "up at 3250"]);
 });
 
 test("scripts that nobody waits for neither run a command with an interval, nor keep it from rising", async () => {
   const bench = watchOf({ command: "x", interval: "2s" }, "-+");
-  await bench.run(4_100, () => bench.checks.checkAnew("after a script"));
+  await bench.run(4_100, () => bench.checks.checkAgain("after a script"));
   expect([bench.changes.at(-1), bench.checkedAt]).toEqual(["up at 4000", [0, 2_000, 4_000]]);
 });
 
@@ -104,7 +104,7 @@ test("a command that still fails returns to its interval when the run has stoppe
 test("a drained instance has no verdict after its script until it has passed twice", async () => {
   const bench = watchOf({}, "+");
   await bench.run(1_000);
-  bench.checks.checkAnew("after a drained script");
+  bench.checks.checkAgain("after a drained script");
   await bench.run(200);
   expect(bench.verdict()).toBe("starting");
   await bench.run(200);

@@ -136,7 +136,7 @@ async function drainUnderFaults(seed: number) {
   shop.own.drains.begin("run", scopeOfRun(service), 3_600_000).catch(() => undefined);
   const seen = { outcome: undefined as DrainOutcome | undefined };
   const deps = {
-    judge: () => consumers.drainStatus(question, () => true),
+    drainStatus: () => consumers.drainStatus(question, () => true),
     nowMs: () => caller.host.clock.monotonicMs(),
     sleep: (ms: number) => new Promise<boolean>((resolve) => caller.timers.after(ms, () => resolve(true))),
     waitsFor: () => undefined,

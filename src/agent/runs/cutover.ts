@@ -29,7 +29,7 @@ export interface CutoverDeps {
   readonly serf: Pick<Serf, "localMember" | "member">;
   readonly records: Pick<RunRecords, "save">;
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
-  readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
+  readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAgain" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
   readonly urls: Pick<DeployUrls, "probeFormer">;
   /** Rereads the containers. Resolves to the problems of containers and programs that may affect the service, or "". */
@@ -171,7 +171,7 @@ export class Cutover {
     const { picks } = scopeOfCutover(this.state);
     for (const one of this.instances)
       if (picks(one.service, one.id) && one.maintenance !== undefined)
-        this.deps.checks.checkOneAnew("after a drained script", instanceKey(one));
+        this.deps.checks.checkOneAgain("after a drained script", instanceKey(one));
   }
 
   private get instances(): readonly AnnouncedInstance[] {

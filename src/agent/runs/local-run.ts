@@ -26,7 +26,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
   readonly drains: Drains;
   readonly instances: CutoverDeps["instances"] &
     Pick<OwnInstances, "expectFailures" | "requiredChecks" | "of" | "reportedServices">;
-  readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
+  readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAgain">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly urls: Pick<DeployUrls, keyof DeployUrls>;
   readonly health: {
@@ -99,7 +99,7 @@ export class LocalRun {
 
     // After the script, also if it has failed: the instances must prove their health.
     if (hasStarted(outcome) && record.cutover) outcome = await this.concludeCutover(outcome);
-    if (hasStarted(outcome)) outcome = await this.checkAnew(outcome);
+    if (hasStarted(outcome)) outcome = await this.checkAgain(outcome);
     // Checks alone would miss a crash loop, because a crashing instance passes its checks after each restart.
     if (outcome === ok && record.cutover?.crashedId)
       outcome = {
@@ -161,7 +161,7 @@ export class LocalRun {
 
   private async runScript(request: ScriptRequest): Promise<Outcome> {
     const { record, script } = this;
-    this.tell("started");
+    this.reportPhase("started");
     let ending: ScriptEnding | undefined;
     try {
       ending = await script.start(request, this.report, this.isSaved);
@@ -188,7 +188,7 @@ export class LocalRun {
   private async awaitRestart(ofScript: Outcome): Promise<Outcome> {
     const { restartMs } = this.record.plan;
     this.record.phase = "restarting";
-    this.tell("restarting");
+    this.reportPhase("restarting");
     await this.wait(restartMs);
     await this.unlessStopping();
     const missed: Outcome = {
@@ -225,19 +225,19 @@ export class LocalRun {
     return left === "" ? ok : { status: "failed", reason };
   }
 
-  private async checkAnew(ofScript: Outcome): Promise<Outcome> {
+  private async checkAgain(ofScript: Outcome): Promise<Outcome> {
     const { deploy, plan } = this.record;
     const isDrained = plan.drainMs > 0;
     const waits = isDrained || (ofScript === ok && plan.healthMs > 0);
     if (waits) this.beginChecking(ofScript);
-    this.deps.checks.checkAnew(isDrained ? "after a drained script" : "after a script", deploy?.service);
+    this.deps.checks.checkAgain(isDrained ? "after a drained script" : "after a script", deploy?.service);
     return waits ? this.awaitHealth(ofScript) : ofScript;
   }
 
   /** Enters the phase "checking". After a failed script, the caller gets no report of it: the result follows soon. */
   private beginChecking(ofScript: Outcome): void {
     this.record.phase = "checking";
-    if (ofScript === ok) this.tell("checking");
+    if (ofScript === ok) this.reportPhase("checking");
   }
 
   /** Waits for the checks. After a failed script, that failure stays the result. */
@@ -340,7 +340,7 @@ export class LocalRun {
     });
   }
 
-  private tell(kind: "started" | "restarting" | "checking"): void {
+  private reportPhase(kind: "started" | "restarting" | "checking"): void {
     this.report({ kind, run: this.record, isSaved: this.isSaved });
   }
 }

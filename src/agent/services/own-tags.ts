@@ -155,6 +155,6 @@ export class OwnTags {
   private change(parts: Partial<OwnState>, mustSave: boolean): void {
     const wasInMaintenance = this.maintenance !== undefined;
     this.instances.change(parts, { mustSave });
-    if (wasInMaintenance && this.maintenance === undefined) this.instances.checks.checkAnew("after maintenance");
+    if (wasInMaintenance && this.maintenance === undefined) this.instances.checks.checkAgain("after maintenance");
   }
 }

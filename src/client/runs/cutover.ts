@@ -100,7 +100,7 @@ export class CalledCutover {
       return doneWith(status.plan ? await this.cutOver(status, status.plan) : status);
     } catch (error) {
       const unknown = (cause: unknown) => ({ kind: "unknown", reason: messageOf(cause) }) as const;
-      return error instanceof Failure ? this.retreat(error.message).catch(unknown) : unknown(error);
+      return error instanceof Failure ? this.rollBack(error.message).catch(unknown) : unknown(error);
     }
   }
 
@@ -221,7 +221,7 @@ export class CalledCutover {
   }
 
   /** Puts the old instances back into their pools, and waits for any requests at the new instances to end. */
-  private async retreat(cause: string): Promise<CutoverResult> {
+  private async rollBack(cause: string): Promise<CutoverResult> {
     const before = await this.take("look");
     const status = await this.take("retreat");
     const { sourceProblem, fresh, node, old, plan } = status;

@@ -82,12 +82,12 @@ export class Balancer<O extends CommonOptions> {
     this.announce();
     const askUpdate = scheduler.debounce(() => this.inTurn(() => this.update()), options);
     let isQueued = false;
-    const changeAtOnce = (): Promise<void> => {
+    const changeImmediately = (): Promise<void> => {
       isQueued = false;
-      return this.changeAtOnce();
+      return this.changeImmediately();
     };
     const follow = (): void => {
-      if (!isQueued) void this.inTurn(changeAtOnce);
+      if (!isQueued) void this.inTurn(changeImmediately);
       isQueued = true;
       askUpdate();
     };
@@ -154,7 +154,7 @@ export class Balancer<O extends CommonOptions> {
   }
 
   /** Removes and moves servers without waiting for the delayed update. Also adds servers, if that needs no reload. */
-  private async changeAtOnce(): Promise<void> {
+  private async changeImmediately(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;
     const before = this.report.model?.servers;

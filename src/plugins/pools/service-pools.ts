@@ -53,8 +53,8 @@ export class ServicePools {
     );
     this.saveLater = context.scheduler.debounce(() => known.save(), saveTimes);
     known.followsTag = (key) => key === poolOptions.weightTag.default;
-    known.onChange(() => this.tell());
-    this.silent.onChange(() => this.tell());
+    known.onChange(() => this.notify());
+    this.silent.onChange(() => this.notify());
   }
 
   /** A remark for the plugin's status if the pools keep saved or failed members. Otherwise empty. */
@@ -116,7 +116,7 @@ export class ServicePools {
     );
   }
 
-  private tell(): void {
+  private notify(): void {
     this.saveLater();
     for (const [service, one] of this.followed) {
       const instances = this.instances(service);

@@ -71,11 +71,11 @@ export class LateReturn {
     const hasAges = events.length > 0 && allHaveAges(events);
     if (fellows === undefined || !statusTimes.has(nodeName) || hasAges || eventTime <= 1) return undefined;
     mark("a node returns to members without ages after it has met others");
-    if (this.notice === undefined) this.tell({ eventTime, names: fellows.slice(0, namesMax) });
+    if (this.notice === undefined) this.announce({ eventTime, names: fellows.slice(0, namesMax) });
     return eventTime;
   }
 
-  private tell(notice: NonNullable<PushPullMessage["lateReturn"]>): void {
+  private announce(notice: NonNullable<PushPullMessage["lateReturn"]>): void {
     this.lastNotice = notice;
     this.noticeUntilMs = this.host.clock.monotonicMs() + noticeMs;
     for (const fellow of notice.names)

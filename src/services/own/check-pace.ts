@@ -16,32 +16,32 @@ const quickChecksMax = 600;
 export class CheckPace {
   private readonly check: HealthCheck<InstanceCheck>;
   /** Set during quick checks. Quick checks end when the instance is up and has passed `passes` checks in a row. */
-  private haste: { readonly passes: number; checksLeft: number } | undefined;
+  private quickChecks: { readonly passes: number; checksLeft: number } | undefined;
 
   constructor(check: HealthCheck<InstanceCheck>) {
     this.check = check;
-    if (!check.options.keepsInterval) this.haste = { passes: 1, checksLeft: quickChecksMax };
+    if (!check.options.keepsInterval) this.quickChecks = { passes: 1, checksLeft: quickChecksMax };
   }
 
   get isQuick(): boolean {
-    return this.haste !== undefined;
+    return this.quickChecks !== undefined;
   }
 
   /** Checks quickly until `rise` checks pass in a row. With `keepsInterval`, each call allows only one quick check. */
   hurry(): void {
     const { keepsInterval, rise } = this.check.options;
-    this.haste = { passes: rise, checksLeft: keepsInterval ? 1 : quickChecksMax };
+    this.quickChecks = { passes: rise, checksLeft: keepsInterval ? 1 : quickChecksMax };
   }
 
   /** Call it once after each result. */
   nextDelayMs(): number {
-    const { haste } = this;
+    const { quickChecks } = this;
     const { isUp, options, passesInRow } = this.check;
-    if (haste === undefined || haste.checksLeft === 0 || (isUp && passesInRow >= haste.passes)) {
-      this.haste = undefined;
+    if (quickChecks === undefined || quickChecks.checksLeft === 0 || (isUp && passesInRow >= quickChecks.passes)) {
+      this.quickChecks = undefined;
       return options.intervalMs;
     }
-    haste.checksLeft -= 1;
+    quickChecks.checksLeft -= 1;
     const retryMs = options.keepsInterval ? afterFailedCommandMs : afterFailureMs;
     return Math.min(options.intervalMs, passesInRow > 0 ? afterPassMs : retryMs);
   }

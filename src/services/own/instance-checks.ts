@@ -49,12 +49,12 @@ export class InstanceChecks {
   }
 
   /** Makes the instances of `service`, or of all services, pass their checks again. */
-  checkAnew(occasion: Occasion, service?: string): void {
+  checkAgain(occasion: Occasion, service?: string): void {
     for (const [key, { declaration }] of this.watches)
-      if (service === undefined || declaration.service === service) this.checkOneAnew(occasion, key);
+      if (service === undefined || declaration.service === service) this.checkOneAgain(occasion, key);
   }
 
-  checkOneAnew(occasion: Occasion, key: string): void {
+  checkOneAgain(occasion: Occasion, key: string): void {
     const watch = this.watches.get(key);
     if (watch !== undefined) this.watches.set(key, this.anew(watch, watch.declaration, occasion));
   }

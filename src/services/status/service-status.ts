@@ -116,7 +116,7 @@ function examinePath(
   const down = sites.find(({ state }) => state === "down");
   if (down) return finding("down", "url-fails", `${down.url} fails (${describeProbes(down, "fails")})`);
   const missing = lacksReport(instances, sites) ? "its members have not reported yet" : unknownPool?.reason;
-  const flaw = findFlaw(instances, pools, sites);
+  const flaw = findDegradation(instances, pools, sites);
   // "degraded" would end an outage, although the missing input may be the one that has caused it.
   if (missing !== undefined && (flaw === undefined || previous === "down"))
     return finding("unknown", "unreported", missing);
@@ -142,7 +142,7 @@ function lacksReport(instances: readonly ObservedInstance[], sites: readonly Sit
   );
 }
 
-function findFlaw(
+function findDegradation(
   instances: readonly ObservedInstance[],
   pools: readonly PoolState[],
   sites: readonly Site[],

@@ -30,7 +30,7 @@ const versions = {
   forget: ignore,
   restore: ignore,
 };
-const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
+const checks = { checkAgain: ignore, checkOneAgain: ignore, checkOf: () => undefined, hurry: ignore };
 const withoutInstances = {
   instances: {
     reportedServices: () => [],
@@ -165,7 +165,7 @@ export class TargetBench {
       ...withoutInstances,
       checks: {
         ...checks,
-        checkAnew: (occasion) => void (occasion === "after a drained script" && this.trace.push("forget")),
+        checkAgain: (occasion) => void (occasion === "after a drained script" && this.trace.push("forget")),
       },
       announce: async () => announce(),
       scripts: () => this.scripts,

@@ -70,7 +70,7 @@ function mayHaveKeepAlive(template: string): boolean {
   return /\b(keepalive_min_timeout|include)\s/.test(template);
 }
 
-/** Returns the template's variables other than the pools. `siteVariables` is included only for older templates. */
+/** Returns the template's variables other than the pools. The built-in template needs `frontends` too. */
 async function variablesOf(options: NginxOptions, instance: string, process: NginxProcess, maySetKeepAlive: boolean) {
   const pools = templatePools(options, instance);
   const sites = siteVariables(pools);

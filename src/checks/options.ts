@@ -57,7 +57,7 @@ export const checkFields = {
   timeoutMs: {
     type: durationMs(10, 30_000),
     default: 3000,
-    doc: "Time limit of a check. Then it fails.",
+    doc: "A health check fails if it takes longer than this.",
   },
   rise: { type: integer(1, 100), default: 2, doc: "Checks in a row that must pass before a failed service is up." },
   fall: { type: integer(1, 100), default: 1, doc: "Checks in a row that must fail before a service is down." },

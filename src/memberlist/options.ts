@@ -119,7 +119,7 @@ export const memberlistOptions = {
   dissemination: option(
     choice("eager", "timer"),
     "eager",
-    "When updates are sent. eager: at once, directly to all members, or to 256 of them in larger clusters. timer: only at the gossip interval and with pings, as in HashiCorp's memberlist. A cluster can have nodes of both kinds.",
+    "When updates are sent. eager: immediately, directly to all members, or to 256 of them in larger clusters. timer: only at the gossip interval and with pings, as in HashiCorp's memberlist. A cluster can have nodes of both kinds.",
   ),
   eagerPacketsPerSecond: option(
     integer(10, 1_000_000),

@@ -59,13 +59,13 @@ export const serfOptions = {
   callsMax: option(
     integer(1, 10_000_000),
     100_000,
-    "Calls that this node has under way. Further ones fail as not sent. One member gets at most 15/16 of each limit.",
+    "In-flight calls from this node. Further ones fail as not sent. One member gets at most 15/16 of each limit.",
   ),
   callsBytesMax: option(integer(4_096, 2 ** 40), 2 * 1024 ** 3, "Bytes in the requests of those calls."),
   servedCallsMax: option(
     integer(1, 10_000_000),
     100_000,
-    "Calls that this node serves at once, each until its handler has returned. Further ones fail as not sent.",
+    "Calls that this node serves at the same time, each until its handler has returned. Further ones fail as not sent.",
   ),
   servedBytesMax: option(
     integer(4_096, 2 ** 40),
@@ -80,22 +80,22 @@ export const serfOptions = {
   coalescePeriodMs: option(
     durationMs(0, dayMs),
     0,
-    "Longest delay of a member event, to report several together. 0 reports each at once.",
+    "Longest delay of a member event, to report several together. 0 reports each immediately.",
   ),
   quiescentPeriodMs: option(
     durationMs(0, dayMs),
     0,
-    "Delayed member events are reported earlier if no other arrives for this time. 0 reports each at once.",
+    "Delayed member events are reported earlier if no other arrives for this time. 0 reports each immediately.",
   ),
   userCoalescePeriodMs: option(
     durationMs(0, dayMs),
     0,
-    "Longest delay of a user event that can be coalesced, to report only the newest with its name. 0 reports each at once.",
+    "Longest delay of a user event that can be coalesced, to report only the newest with its name. 0 reports each immediately.",
   ),
   userQuiescentPeriodMs: option(
     durationMs(0, dayMs),
     0,
-    "Delayed user events are reported earlier if no other arrives for this time. 0 reports each at once.",
+    "Delayed user events are reported earlier if no other arrives for this time. 0 reports each immediately.",
   ),
   reapIntervalMs: option(
     durationMs(1, dayMs),
@@ -156,7 +156,7 @@ export const serfOptions = {
   eventOrderWaitMs: option(
     durationMs(0, minuteMs),
     secondMs,
-    "How long a user event of another member waits for missing earlier ones, so that events are reported in the order of their Lamport times. 0 reports each event at once, as HashiCorp Serf does.",
+    "How long a user event of another member waits for missing earlier ones, so that events are reported in the order of their Lamport times. 0 reports each event immediately, as HashiCorp Serf does.",
   ),
   eventsPerSecond: option(
     integer(1, 1_000_000),

@@ -18,7 +18,7 @@ export const eventOptions = {
   coalesce: {
     type: serfOptions.coalesce.type,
     default: "leading",
-    doc: "When event handlers, plugins and RPC clients receive events. leading: at once after a quiet second, with the events of the next second merged. trailing: merged, and only after a quiet second, as in HashiCorp Serf.",
+    doc: "When event handlers, plugins and RPC clients receive events. leading: immediately after a quiet second, with the events of the next second merged. trailing: merged, and only after a quiet second, as in HashiCorp Serf.",
     flag: "coalesce",
     key: "coalesce",
   },

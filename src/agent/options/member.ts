@@ -71,7 +71,7 @@ export const memberOptions = {
   restartOnTerminate: {
     type: boolean(),
     default: false,
-    doc: "SIGTERM means that a supervisor starts the agent again at once. The node then stays in pools and DNS, even with leave_on_terminate, and the exit code is 75. The systemd unit sets it.",
+    doc: "SIGTERM means that a supervisor restarts the agent immediately. The node then stays in pools and DNS, even with leave_on_terminate, and the exit code is 75. The systemd unit sets it.",
     key: "restart_on_terminate",
   },
   skipLeaveOnInterrupt: {

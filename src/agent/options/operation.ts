@@ -99,7 +99,7 @@ export const operationOptions = {
   pluginAccess: {
     type: choice("owner", "anyone", "files"),
     default: "owner",
-    doc: "The RPC clients that can install and configure plugins, or register an instance whose check is a command, and so run any command. owner: those with rpc_auth or the Unix socket, and root and the agent's user on this machine. anyone: every client. files: none, so plugins and such checks change only by their files.",
+    doc: "The RPC clients that can install and configure plugins, or register an instance whose health check is a command, and so run any command. owner: those with rpc_auth or the Unix socket, and root and the agent's user on this machine. anyone: every client. files: none, so plugins and such checks change only by their files.",
     flag: "plugin-access",
     key: "plugin_access",
   },

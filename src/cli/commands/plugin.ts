@@ -132,7 +132,7 @@ export const pluginCommand = defineCommand({
   description: [
     "Install, configure and inspect the plugins of a running agent.",
     "list: show all instances with their state.\nsearch [WORD]: list the built-in plugins, and with -npm also those in the npm registry.\ninfo NAME: explain a plugin and its options.\ninstall NAME|FOLDER|PACKAGE [-as INSTANCE] [KEY=VALUE ...]: install and start a built-in plugin, or one from a folder or from npm.\nupgrade NAME [PACKAGE]: change to a newer or older package, and keep options and data. Without PACKAGE, use the latest version in the registry that it came from.\nconfigure NAME KEY=VALUE ...: change options. KEY= restores the default. Repeat a key to set a list. In a list of objects with names, KEY.NAME='{...}' adds or changes one, and KEY.NAME= removes it.\nenable NAME, disable NAME, remove NAME: change an instance, unless another plugin needs it.\nlogs NAME [-follow]: show the log of an instance.\nNAME ACTION [WORD ...]: run an action of the plugin. `serf plugin info NAME` lists them.",
-    "Changes take effect at once, and the agent keeps them for its next start. It checks each change first. If the check fails, the plugin keeps its old options. Put -- before words that begin with a dash.",
+    "Changes take effect immediately, and the agent keeps them for its next start. It checks each change first. If the check fails, the plugin keeps its old options. Put -- before words that begin with a dash.",
   ],
   example: "plugin install haproxy -as web bind=:8080 tag=role=web",
   flagAdvice: adviseOnNodeFlag,

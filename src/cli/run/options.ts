@@ -66,14 +66,14 @@ export const runOptions = {
   waitHealthy: {
     type: boolean(),
     default: false,
-    doc: "After each script, wait until the member's checks have passed again.",
+    doc: "After each script, wait until the member's health checks have passed again.",
     flag: "wait-healthy",
     refusesEmpty: true,
   },
   healthTimeoutMs: {
     type: durationMs(1, runWaitMsMax),
     default: 60_000,
-    doc: "The longest wait for enough available instances, and with -wait-healthy for the checks of a member.",
+    doc: "The longest wait for enough available instances, and with -wait-healthy for the health checks of a member.",
     flag: "health-timeout",
   },
   minAvailable: {
@@ -94,14 +94,14 @@ export const runOptions = {
   drainTimeoutMs: {
     type: durationMs(0, runWaitMsMax),
     default: drainTimeoutMsDefault,
-    doc: "The longest wait of a drain for requests under way. If you give only -drain, its value applies here too.",
+    doc: "The longest wait of a drain for in-flight requests. If you give only -drain, its value applies here too.",
     flag: "drain-timeout",
     refusesEmpty: true,
   },
   waitRestart: {
     type: boolean(),
     default: false,
-    doc: "After each script, wait until the member's agent has started anew. The member to which this command is connected goes last.",
+    doc: "After each script, wait until the member's agent has restarted. The member to which this command is connected goes last.",
     flag: "wait-restart",
     refusesEmpty: true,
   },
@@ -151,12 +151,13 @@ const { service, waitRestart, list, cancel, result, ...sharedOptions } = runOpti
 
 export const deployOptions = {
   ...sharedOptions,
-  batch: { ...runOptions.batch, default: "1", doc: "Deploy to at most this many members at once, such as 2 or 25%." },
+  nodes: { ...runOptions.nodes, doc: "Deploy to members whose name matches, such as one canary. Repeatable." },
+  batch: { ...runOptions.batch, default: "1", doc: "The most members that deploy at the same time, such as 2 or 25%." },
   maxFailures: { ...runOptions.maxFailures, doc: "Stop when more than this number of members are not ok." },
   waitHealthy: {
     ...runOptions.waitHealthy,
     default: true,
-    doc: "Require that the service has checks, and passes them.",
+    doc: "Require that the service has health checks, and passes them.",
   },
   healthTimeoutMs: { ...runOptions.healthTimeoutMs, doc: "The longest wait for checks, and for enough instances." },
   minAvailable: {
@@ -166,7 +167,7 @@ export const deployOptions = {
   drainMs: {
     ...runOptions.drainMs,
     default: deployDrainMsDefault,
-    doc: "The minimum time of each drain. With 0, no load balancer is asked. Without this flag, a stop-first deploy does not drain a service on one member, and a start-first drain ends as soon as all balancers confirm it.",
+    doc: "The minimum time of each drain. A zero-downtime deploy needs a drain. With 0, no load balancer is asked. Without this flag, a stop-first deploy does not drain a service on one member, and a start-first drain ends as soon as all balancers confirm it.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
   handler: {

@@ -29,7 +29,7 @@ export const showAgent = defineRoute({
         ),
         history: v.pipe(
           v.exactOptional(v.object({ problem: v.exactOptional(v.string()) })),
-          v.description("Only if history is kept on disk. `problem` says why it cannot be saved."),
+          v.description("Only if history is kept on disk. `problem` explains why it cannot be saved."),
         ),
         listsId: v.pipe(v.exactOptional(v.string()), v.description("Changes with `/v1/instance-lists`.")),
         pools: v.pipe(

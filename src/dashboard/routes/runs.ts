@@ -48,7 +48,7 @@ export const startRun = defineRoute({
   path: "/v1/runs/{name}",
   summary: "Run a handler, as `serf run` does",
   description:
-    "The request body is the payload, with no line feed added. The status is 502 unless all members are ok. `wait=false` answers at once. The run continues if the client disconnects, but not if the server ends.",
+    "The request body is the payload, with no line feed added. The status is 502 unless all members are ok. `wait=false` answers immediately. The run continues if the client disconnects, but not if the server ends.",
   changes: true,
   query,
   body: "payload",

@@ -92,7 +92,7 @@ const route = v.looseObject({ member: v.string(), balancer: v.string(), pool: v.
 export const showServiceDetails = defineRoute({
   method: "GET",
   path: "/v1/service-details/{name}",
-  summary: "Show one service with its checks and balancers",
+  summary: "Show one service with its health checks and balancers",
   description:
     "As `serf services -detailed`. Each request asks all members. `files` has the files of templates that list an instance. `unconfirmed` names the members and plugins that may have further routes.",
   answers: [
@@ -183,7 +183,7 @@ export const listTargets = defineRoute({
 export const listChecks = defineRoute({
   method: "GET",
   path: "/v1/checks/{name}",
-  summary: "Show the checks of a member",
+  summary: "Show the health checks of a member",
   answers: [
     {
       type: "application/json",

@@ -71,7 +71,7 @@ export const event = v.variant("kind", [
     instances: v.pipe(
       v.exactOptional(v.object({ down: v.array(v.string()), up: v.array(v.string()) })),
       v.description(
-        'Only in the history: instances whose checks began or ceased to fail. A long list ends in "N more".',
+        'Only in the history: instances whose health checks began or ceased to fail. A long list ends in "N more".',
       ),
     ),
     changes: v.pipe(

@@ -33,7 +33,7 @@ export const siteOptions = {
   redirectHost: option(
     words(word(hostForm, 'a host name such as "www.shop.example", without a port, in ASCII')),
     [],
-    'Host names whose requests are redirected to the first `host`: "www.shop.example". The certificate must have them too. Repeatable.',
+    'Host names whose requests are redirected to the first `host`: "www.shop.example". It needs HTTPS, with a certificate that has these names too. Repeatable.',
   ),
   forwarded: option<boolean | undefined>(
     boolean(),

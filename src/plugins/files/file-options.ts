@@ -27,7 +27,7 @@ export const fileOptions = {
 export const startWaitOption = option<number | undefined>(
   durationMs(0, 600_000),
   undefined,
-  "The longest time after a start for which the plugin keeps its former members, until the agent has joined. Default: as long as the agent looks for its cluster, or 10s if it has no other address to join. 0s drops them at once.",
+  "The longest time after a start for which the plugin keeps its previous members, until the agent has joined. Default: as long as the agent looks for its cluster, or 10s if it has no other address to join. 0s drops them immediately.",
 );
 
 /** The options that control when files are written. */

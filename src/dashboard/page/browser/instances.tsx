@@ -66,7 +66,7 @@ export function InstanceTable({
       <table class="facts">
         <thead>
           <tr>
-            {["State", "Instance", "Version", "Check", "Balancers"].map((title) => (
+            {["State", "Instance", "Version", "Health check", "Balancers"].map((title) => (
               <th key={title} scope="col">
                 {title}
               </th>

@@ -105,10 +105,10 @@ function Checks({ name }: { readonly name: string }): JSX.Element {
   });
   return (
     <section aria-labelledby="checks">
-      <h2 id="checks">Checks</h2>
+      <h2 id="checks">Health checks</h2>
       <Shown answer={answer}>
         {({ checks }) =>
-          checks.length === 0 ? <p class="muted">Its agent runs no checks.</p> : <CheckRows checks={checks} />
+          checks.length === 0 ? <p class="muted">Its agent runs no health checks.</p> : <CheckRows checks={checks} />
         }
       </Shown>
     </section>

@@ -11,7 +11,7 @@ const columns: readonly { place: Stage; title: string; none: string; outage: str
     place: "site",
     title: "Site",
     none: "Add a url to the service to test the site.",
-    outage: "The outage lies here, on the way to the balancers",
+    outage: "The outage lies here, before the balancers",
   },
   { place: "balancers", title: "Balancers", none: "No balancer is known.", outage: "The outage lies here" },
   { place: "instances", title: "Instances", none: "None.", outage: "The outage lies here" },

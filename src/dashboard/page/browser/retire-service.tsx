@@ -50,7 +50,7 @@ function RetireLeft({ agent, all, service: { left, name } }: RetireServiceProps)
 function RetireVanished({ agent, service: { name } }: RetireServiceProps): JSX.Element {
   return (
     <div class="send">
-      <p>Its last instance has vanished. Start it again, or retire the service if it is gone for good.</p>
+      <p>Its last instance has vanished. Start it again, or retire the service if you no longer need it.</p>
       {agent?.readOnly === false && <Action label={`Retire ${name}`} done="Retired." act={() => retireService(name)} />}
     </div>
   );

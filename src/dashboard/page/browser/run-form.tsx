@@ -19,7 +19,7 @@ const runFields = [
   ["name", "Handler", "such as backup, for run:backup"],
   ["payload", "Payload", "standard input of the script"],
   ...targetFields,
-  ["batch", "Batch", "such as 2 or 25%; all at once if empty"],
+  ["batch", "Batch", "such as 2 or 25%; all members if empty"],
   ["timeout", "Time limit", "such as 5m; that of the handler if empty"],
 ] as const;
 
@@ -130,7 +130,7 @@ export function RunForm({ agent, deploy, onCancel, onStart }: RunFormProps): JSX
                 type="checkbox"
                 onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })}
               />
-              Wait until the checks of each member pass
+              Wait until the health checks of each member pass
             </label>
           )}
           <p class="check">
@@ -209,7 +209,7 @@ function Confirmation({ cancel, confirm, question, run }: ConfirmationProps): JS
         {hasChanged && "The targets have changed, and nothing was run. "}
         {isDeploy ? `Deploy version ${shortVersion(payload)} of` : "Run"} <b>{name}</b> on{" "}
         {targets.length === 1 ? "this member" : `these ${targets.length} members`}
-        {targets.length > 1 && (batch === "" ? ", all at once" : `, ${batch} at a time`)}?
+        {targets.length > 1 && (batch === "" ? ", all at the same time" : `, ${batch} at a time`)}?
         {!isDeploy && nodes.length + tags.length === 0 && " Nothing is selected, so all members are targets."}
       </p>
       <p class="text">{targets.map(describe).join(", ")}</p>

@@ -17,7 +17,7 @@ export const plugin = definePlugin({
   checkOptions: checkCheckOptions,
   actions: {
     status: { usage: "", doc: "Shows each check: its state, since when, and its last result.", open: true },
-    run: { usage: "", doc: "Runs all checks now, and then shows them." },
+    run: { usage: "", doc: "Runs all health checks now, and then shows them." },
   },
   start: async (context) => {
     const watch = new HealthWatch(context);

@@ -14,7 +14,7 @@ export const taggedCheckFields = {
 } as const;
 
 export const checkPluginOptions = {
-  checks: { type: records(taggedCheckFields, 64), default: [], doc: "The checks." },
+  checks: { type: records(taggedCheckFields, 64), default: [], doc: "The health checks." },
 } as const;
 
 export type TaggedCheckOptions = ResolvedOptions<typeof taggedCheckFields>;

@@ -72,7 +72,7 @@ const options = {
   rateMax: {
     type: integer(0, 1_000_000),
     default: 1_000,
-    doc: "Answers per second over UDP to one network (/24 for IPv4, /56 for IPv6). Beyond it, every second query is told to use TCP, and the others get no answer. Loopback has no limit. 0: no limit.",
+    doc: "Answers per second over UDP to one network (/24 for IPv4, /56 for IPv6). Beyond it, every second query gets a request to use TCP, and the others get no answer. Loopback has no limit. 0: no limit.",
   },
   udpBytesMax: {
     type: integer(512, 4_096),

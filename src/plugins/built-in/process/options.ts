@@ -36,7 +36,7 @@ export const programOptions = {
   check: {
     type: text(),
     default: "",
-    doc: "Shell command that succeeds while the program works. Use at most one of check, check_tcp and check_http. Without a check, the program is ready after one second.",
+    doc: "Shell command that succeeds while the program works. Use at most one of check, check_tcp and check_http. Without a health check, the program is ready after one second.",
   },
   checkTcp: {
     type: text(256),
@@ -56,7 +56,7 @@ export const programOptions = {
   checkTimeoutMs: {
     type: durationMs(100, 60_000),
     default: 5000,
-    doc: "Time limit of a check. Then it fails.",
+    doc: "A health check fails if it takes longer than this.",
   },
   checkFailures: {
     type: integer(1, 100),

@@ -29,7 +29,7 @@ const guides: Readonly<Record<string, string>> = {
   deploy: "../guides/DEPLOY.md",
   deregister: "../guides/SERVICES.md",
   register: "../guides/SERVICES.md",
-  maint: "../guides/SERVICES.md#maintenance",
+  maint: "../guides/SERVICES.md#maintenance-mode",
   plugin: "../guides/PLUGINS.md",
   run: "../guides/RUN.md",
   services: "../guides/SERVICES.md",

@@ -47,7 +47,7 @@ export async function renderCommandsPage(): Promise<string> {
 
 ${table(["Task", "Commands"], taskRows)}
 
-Write flags before other arguments, except with \`serf plugin\`.
+Write flags before other arguments, except with \`serf deploy\`, \`serf plugin\` and \`serf services\`.
 \`serf help COMMAND\` prints a command's section. The exit code is 0 for success, 127 for an
 unknown command, and 1 for other errors. \`serf cutover\` can also exit with 2, an interrupted \`serf simulate\` with 130,
 and [a restarting agent](AGENT.md) with 75.

@@ -78,12 +78,12 @@ function renderLimits(): string {
     ["Requests per second to one route, of all clients together", limitsDefault.requestsPerSecond, "429"],
     ["Requests in one burst", limitsDefault.requestsAtOnceMax, "429"],
     ["Open streams", limitsDefault.streamsMax, "503"],
-    ["Runs at once", runsAtOnceMax, "503"],
+    ["Runs at the same time", runsAtOnceMax, "503"],
     ["Characters of output in one run", outputCharactersMax, "the end is kept"],
     ["Connections", limitsDefault.connectionsMax, "closed"],
   ];
   const lines = rows.map(([what, most, status]) => `| ${what} | ${most.toLocaleString("en-US")} | ${status} |`);
-  return `## Limits\n\n| Limit | Value | Beyond it |\n|---|---|---|\n${lines.join("\n")}\n\nA slow reader of a stream loses the oldest events, and is told how many. It is disconnected if it reads nothing for a\nminute.`;
+  return `## Limits\n\n| Limit | Value | Beyond it |\n|---|---|---|\n${lines.join("\n")}\n\nA slow reader of a stream loses the oldest events, and receives their number. It is disconnected if it reads nothing for a\nminute.`;
 }
 
 /** False if the row in the overview says everything about the path. */
@@ -122,7 +122,8 @@ function renderText({ description, method }: Route): readonly string[] {
 
 /** Shows how to send a body. The OpenAPI document has an example of each answer. */
 function renderRequest({ bodyExample, method, path }: Route): string {
-  const name = { "/v1/queries/{name}": "load", "/v1/deploys/{name}": "shop" }[path] ?? "deploy";
+  const name =
+    { "/v1/queries/{name}": "load", "/v1/runs/{name}": "backup", "/v1/deploys/{name}": "shop" }[path] ?? "deploy";
   const url = `${address}${path.replace("{name}", name)}`;
   const text = typeof bodyExample === "string" ? bodyExample : JSON.stringify(bodyExample);
   return `$ curl ${method === "POST" ? "" : `-X ${method} `}-d '${text}' ${url}`;

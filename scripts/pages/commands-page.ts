@@ -14,6 +14,9 @@ const width = 120;
 /** The flags of these commands are the agent's options, which have a page of their own. */
 const withAgentOptions = ["agent", "validate"];
 
+/** These commands get only the first paragraph of their help, because other pages have the rest. */
+const explainedInGuide = ["agent", "compose-deploy", "cutover", "keys", "run"];
+
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
@@ -42,17 +45,22 @@ export async function renderCommandsPage(): Promise<string> {
     task,
     names.map((name) => `[${name}](#serf-${name})`).join(", "),
   ]);
+  const unconnected = commands.filter((command) =>
+    groupOptions(command).every(({ options }) => options !== rpcOptions),
+  );
   return `<!-- \`npm run docs\` writes this page from src/cli/commands. -->
 # Commands
 
 ${table(["Task", "Commands"], taskRows)}
 
 Write flags before other arguments, except with \`serf deploy\`, \`serf plugin\` and \`serf services\`.
-\`serf help COMMAND\` prints a command's section. The exit code is 0 for success, 127 for an
+\`serf help COMMAND\` prints a command's whole help. The exit code is 0 for success, 127 for an
 unknown command, and 1 for other errors. \`serf cutover\` can also exit with 2, an interrupted \`serf simulate\` with 130,
 and [a restarting agent](AGENT.md) with 75.
 
 ## Connection to the agent
+
+All commands take these flags, except ${unconnected.map(({ name }) => `\`${name}\``).join(", ")}.
 
 ${flagTable(Object.values(rpcOptions))}
 
@@ -63,11 +71,12 @@ ${commands.map(renderCommand).join("\n\n")}
 function renderCommand(command: Command): string {
   const { description, example, name, usage } = command;
   const guide = guides[name];
+  const paragraphs = explainedInGuide.includes(name) ? description.slice(0, 1) : description;
   return [
     `## serf ${name}`,
     `\`${`serf ${name} ${usage}`.trim()}\``,
-    ...description.map(renderParagraph),
-    `\`\`\`sh\nserf ${example}\n\`\`\``,
+    ...paragraphs.map(renderParagraph),
+    ...(example === name ? [] : [`\`\`\`sh\nserf ${example}\n\`\`\``]),
     ...renderFlags(command),
     ...(guide === undefined ? [] : [`See also [${titleOf(guide)}](${guide}).`]),
   ].join("\n\n");
@@ -81,11 +90,9 @@ function renderParagraph(paragraph: string): string {
 
 function renderFlags(command: Command): string[] {
   if (withAgentOptions.includes(command.name)) return ["[Configuration](CONFIG.md) lists its flags."];
-  return groupOptions(command).map(({ options }) =>
-    options === rpcOptions
-      ? "It takes the flags for the [connection to the agent](#connection-to-the-agent)."
-      : flagTable(Object.values(options)),
-  );
+  return groupOptions(command)
+    .filter(({ options }) => options !== rpcOptions)
+    .map(({ options }) => flagTable(Object.values(options)));
 }
 
 function flagTable(options: readonly Option<unknown>[]): string {

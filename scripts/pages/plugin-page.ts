@@ -28,7 +28,7 @@ export function renderPluginPage(
     ...(buildsOn.length === 0
       ? []
       : [
-          `It uses the plugin ${buildsOn.map((base) => `[${base}](${base}.md)`).join(", ")}, which the agent starts for it.`,
+          `It uses the ${buildsOn.map((base) => `[${base}](${base}.md)`).join(", ")} plugin, which the agent starts for it.`,
         ]),
     ...(guide === "" ? [] : [guide.trim()]),
     "## Options",

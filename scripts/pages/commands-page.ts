@@ -14,8 +14,16 @@ const width = 120;
 /** The flags of these commands are the agent's options, which have a page of their own. */
 const withAgentOptions = ["agent", "validate"];
 
-/** These commands get only the first paragraph of their help, because other pages have the rest. */
-const explainedInGuide = ["agent", "compose-deploy", "cutover", "keys", "run"];
+/** The number of paragraphs to take from a command's help, if other pages have the rest. */
+const paragraphsMax: Readonly<Record<string, number>> = {
+  agent: 1,
+  "compose-deploy": 1,
+  cutover: 1,
+  deploy: 2,
+  keys: 1,
+  run: 1,
+  simulate: 2,
+};
 
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
@@ -71,11 +79,10 @@ ${commands.map(renderCommand).join("\n\n")}
 function renderCommand(command: Command): string {
   const { description, example, name, usage } = command;
   const guide = guides[name];
-  const paragraphs = explainedInGuide.includes(name) ? description.slice(0, 1) : description;
   return [
     `## serf ${name}`,
     `\`${`serf ${name} ${usage}`.trim()}\``,
-    ...paragraphs.map(renderParagraph),
+    ...description.slice(0, paragraphsMax[name]).map(renderParagraph),
     ...(example === name ? [] : [`\`\`\`sh\nserf ${example}\n\`\`\``]),
     ...renderFlags(command),
     ...(guide === undefined ? [] : [`See also [${titleOf(guide)}](${guide}).`]),

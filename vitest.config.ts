@@ -8,14 +8,14 @@ const slowSimulations = [
   "test/simulation/{machines,member-streams,mutants,overload,scenarios,serf-reach,serf-seed-restart,serf-seeds}.test.ts",
 ];
 const slowContracts = [
-  "test/contracts/{daily-operation,deploy,deploy-bystanders,doctor,library-services,programs}.test.ts",
-  "test/contracts/{checks-after-scripts,deploy-trial,rollout,run-records,service-fetch,who-may}.test.ts",
+  "test/contracts/*/{daily-operation,deploy,deploy-bystanders,doctor,library-services,programs}.test.ts",
+  "test/contracts/*/{checks-after-scripts,deploy-trial,rollout,run-records,service-fetch,who-may}.test.ts",
 ];
-const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
+const quickInterop = "test/interop/*/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
 
 /** CI runs these as an ordinary user, so none of their tests may need root. */
 const unprivileged =
-  "test/interop/{balancer-scripts,balancers,documentation,haproxy,haproxy-agent,runnable-pages}.test.ts";
+  "test/interop/*/{balancer-scripts,balancers,documentation,haproxy,haproxy-agent,runnable-pages}.test.ts";
 
 /**
  * These files run one at a time.
@@ -23,7 +23,7 @@ const unprivileged =
  * - `nginx-routes` stops its nginx, and the plugin can then take that of another test for its own.
  * - In `pools`, DNS clients wait 5 seconds for an agent's restart. On a busy machine, that takes longer.
  */
-const alone = "test/interop/{demo,deploy-faults,nginx-routes,pools}.test.ts";
+const alone = "test/interop/*/{demo,deploy-faults,nginx-routes,pools}.test.ts";
 
 const fixedSeed = "test/support/runner/fixed-seed.ts";
 const noIo = "test/support/runner/no-io.ts";

@@ -1,5 +1,5 @@
 // `npm test`: runs the quick tests, from any state of the clone. `npm test -- NAME` runs one of the parts or long checks
-// below. Other arguments go to the test runner: `npm test -- test/interop/secrets.test.ts`.
+// below. Other arguments go to the test runner: `npm test -- test/interop/agent/secrets.test.ts`.
 
 import { spawnSync } from "node:child_process";
 import { fetchSerf, prepareClone, root } from "./clone.mjs";

@@ -1,4 +1,4 @@
-/** The Dockerfile and the examples on Docker. test/interop/container-image.test.ts runs the image there too. */
+/** The Dockerfile and the examples on Docker. test/interop/packaging/container-image.test.ts runs the image there too. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { jsonFile, sh, until } from "./programs.ts";

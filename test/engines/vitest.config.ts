@@ -2,7 +2,7 @@ import { defineConfig } from "vitest/config";
 
 export default defineConfig({
   test: {
-    include: ["test/engines/*.test.ts", "test/interop/{container-image,docker-plugin}.test.ts"],
+    include: ["test/engines/*.test.ts", "test/interop/{packaging/container-image,plugins/docker-plugin}.test.ts"],
     globalSetup: "test/engines/global-setup.ts",
     reporters: "verbose",
     // The files share one Docker and one network.

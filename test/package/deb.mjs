@@ -28,7 +28,7 @@ if (!existsSync(join(lower, "usr/bin/node"))) {
   mkdirSync(out, { recursive: true });
   run("mmdebstrap", ["--mode=root", "--variant=apt", `--include=${packages}`, suite, lower]);
 }
-run(process.execPath, [join(root, "node_modules/vitest/vitest.mjs"), "run", "test/interop/debian-"], {
+run(process.execPath, [join(root, "node_modules/vitest/vitest.mjs"), "run", "test/interop/packaging/debian-"], {
   SERF_TS_SPARE_SYSTEM: lower,
 });
 

@@ -1,4 +1,4 @@
-// Checks `./serf` in a fresh clone, with the real npm. `test/contracts/prepare.test.ts` covers when it installs what.
+// Checks `./serf` in a fresh clone, with the real npm. `test/contracts/tooling/prepare.test.ts` covers when it installs what.
 
 import { execFile, execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -211,7 +211,7 @@ describe("the caller's verdict", () => {
   });
 });
 
-// Real signatures are in test/contracts/run-signing.test.ts.
+// Real signatures are in test/contracts/runs/run-signing.test.ts.
 describe("handlers with signers", () => {
   const unsigned = "refused: the handler runs only signed orders. Use -sign KEY";
   const notSigned = "refused: the payload or the order is not the signed one";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { quoteForHaproxy, quoteForNginx } from "./quote.ts";
 
-// test/interop/balancer-quoting.test.ts checks that the real HAProxy and nginx read the quoted values correctly.
+// test/interop/balancers/balancers.test.ts checks that the real HAProxy and nginx read the quoted values correctly.
 test("plain values stay unquoted for HAProxy and nginx, and other values are escaped or quoted", () => {
   expect([quoteForHaproxy("/run/a.sock"), quoteForHaproxy("admin:a #1")]).toEqual(["/run/a.sock", "admin:a\\ \\#1"]);
   expect([quoteForNginx("www-data"), quoteForNginx('a "b";')]).toEqual(["www-data", '"a \\"b\\";"']);

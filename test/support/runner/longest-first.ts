@@ -1,10 +1,13 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** The longest files of each part, in order. If one of them starts late, all others wait for it at the end. */
+/**
+ * The longest files of each part, in order. If one of them starts late, all others wait for it at the end. The names
+ * leave out the subject's folder, so that they also match the tests of releases.
+ */
 const longest = [
   "simulation/scenarios",
   "simulation/mutants",
-  "swarm/swarm",
+  "simulation/swarm",
   "properties/fuzz",
   "interop/balancer-refusals",
   "interop/production-guide",
@@ -13,7 +16,7 @@ const longest = [
   "interop/clusters-meet",
   "interop/keys-while-down",
   "interop/seeds",
-  "differential/differential",
+  "interop/differential",
   "interop/rolling-upgrade",
   "interop/dev",
   "interop/faults",
@@ -34,7 +37,8 @@ const longest = [
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rankOf = ({ moduleId }: TestSpecification) => {
-      const index = longest.findIndex((name) => moduleId.endsWith(`/${name}.test.ts`));
+      const [, folder, name] = /.*\/test\/(\w+)\/(?:.*\/)?(.*)\.test\.ts$/.exec(moduleId) ?? [];
+      const index = longest.indexOf(`${folder}/${name}`);
       return index < 0 ? longest.length : index;
     };
     return (await super.sort(files)).toSorted((one, other) => rankOf(one) - rankOf(other));

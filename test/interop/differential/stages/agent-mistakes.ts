@@ -1,6 +1,6 @@
 /**
  * What `serf agent` says to mistakes in its flags and files. None of these agents is to run. Where serf-ts has its own
- * messages, one or two steps show that; `test/interop/bad-configuration.test.ts` and the unit tests have the messages.
+ * messages, one or two steps show that; `test/contracts/agent` and the unit tests have the messages.
  */
 
 import { byOurAgent, type CommandStep, type Deviation, run, type Stage, type Step } from "../step.ts";

@@ -1,0 +1,57 @@
+/** The deploys that a service's page shows, with real agents. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { serveAgent } from "../../../src/dashboard/index.ts";
+import { describeDeploy } from "../../../src/dashboard/page/run-wording.ts";
+import type { RunEntry } from "../../../src/dashboard/shared/run.ts";
+import { ask, askJson } from "../../support/fakes/dashboard.ts";
+import { quick, startSites } from "../deploys/deploy-cluster.ts";
+import { gate } from "../runs/run-cluster.ts";
+
+const soon = { timeout: 30_000 };
+
+async function start(script: string) {
+  const sites = await startSites(script);
+  const { close, url } = await serveAgent(
+    { address: sites.agents[0]!.rpcAddress, authKey: "" },
+    { listen: "127.0.0.1:0" },
+  );
+  onTestFinished(close);
+  const deploys = async (): Promise<RunEntry[]> => (await askJson(`${url}/v1/deploys/shop`)).runs;
+  return {
+    ...sites,
+    url,
+    deploys,
+    texts: async () => (await deploys()).map(describeDeploy),
+    post: (body: string, query: string, status = 200) =>
+      askJson(`${url}/v1/deploys/shop?handler=job&drain=50ms&${query}`, { method: "POST", body }, status),
+  };
+}
+
+test("a deploy that the members refuse is listed with their reason", { timeout: 60_000 }, async () => {
+  const { client, openGate, post, texts, untilFile } = await start(gate);
+  const first = client.deploy("shop", "1", quick);
+  // If the first deploy ends before its script begins, the failure shows its report.
+  expect(await Promise.race([first, untilFile("order")])).toBe(true);
+  await post("2", "", 502);
+  expect((await texts())[0]).toMatch(/^The deploy of 2 was refused: web-1: busy with run/);
+  openGate();
+  await first;
+});
+
+test("a deploy that waits says why, and stays listed after it was stopped", { timeout: 60_000 }, async () => {
+  const { post, texts, url } = await start("true");
+  const { id } = await post("1", "wait=false&minAvailable=2");
+  await expect.poll(texts, soon).toEqual([expect.stringMatching(/^Deploying 1: 0 of 2 members done. Waiting: .*shop/)]);
+  await ask(`${url}/v1/runs/${id}`, { method: "DELETE" });
+  await expect.poll(texts, soon).toEqual(["The deploy of 1 has failed: web-1: interrupted."]);
+});
+
+test("a deploy stays listed after its only member has failed", { timeout: 60_000 }, async () => {
+  const { agents, client, deploys, url } = await start("true");
+  await client.deploy("shop", "1.7", { ...quick, nodes: ["web-2"] });
+  await expect.poll(async () => (await askJson(`${url}/v1/history?text=ended`)).entries.length, soon).toBe(1);
+  await agents[1]!.shutdown();
+  await expect.poll(() => askJson(`${url}/v1/runs`), soon).toMatchObject({ runs: [] });
+  expect(await deploys()).toMatchObject([{ state: "ok", deploy: { version: "1.7" } }]);
+});

@@ -1,0 +1,224 @@
+/** The outages of the webhook plugin, in virtual time and with real HTTP on loopback. */
+
+import { once } from "node:events";
+import { copyFile, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { plugin } from "../../../src/plugins/built-in/webhook/index.ts";
+import type { Plugin } from "../../../src/plugins/plugin.ts";
+import { type BenchMember, createPluginBench, type PluginBench } from "../../../src/plugins/runtime/bench.ts";
+
+/** Each entry of `urls` gets the path of its name. The path /refuses answers 404. */
+async function setUp(...urls: { readonly name: string; readonly [key: string]: unknown }[]) {
+  const received: { path: string | undefined; type: string | undefined; text: string }[] = [];
+  const ids: unknown[] = [];
+  /** The answer at /chat. */
+  const chat = { status: 200, headers: {} };
+  const server = createServer(async (message, response) => {
+    let text = "";
+    for await (const chunk of message) text += chunk;
+    received.push({ path: message.url, type: message.headers["content-type"], text });
+    if (message.url === "/chat") {
+      ids.push(message.headers["serf-delivery"]);
+      response.writeHead(chat.status, chat.headers).end();
+    } else response.writeHead(message.url === "/refuses" ? 404 : 200).end();
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const folder = await mkdtemp(join(tmpdir(), "serf-ts-outages-"));
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    server.close();
+    server.closeAllConnections();
+    await rm(folder, { recursive: true });
+  });
+  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const fileOptions = { urls: urls.map((entry) => ({ ...entry, url: `${base}/${entry.name}` })) };
+  // The bench's own folder does not outlast a restart.
+  const lasting: typeof plugin = {
+    ...plugin,
+    start: (context) => plugin.start({ ...context, dataDirectory: async () => folder }),
+  };
+  const start = (member: BenchMember, more = {}) =>
+    createPluginBench(lasting as Plugin, { fileOptions: { ...fileOptions, ...more }, members: [member] }).start();
+  const take = () => received.splice(0).map(({ path, text }) => `${path} ${JSON.parse(text).kind}`);
+  return { base, chat, folder, ids, received, start, take };
+}
+
+async function pass(bench: PluginBench, seconds: number): Promise<void> {
+  for (let passed = 0; passed < seconds; passed += 2) {
+    vi.setSystemTime(Date.now() + 2000);
+    await bench.advance(2000);
+  }
+}
+
+function web(verdict: "up" | "down", name = "web-1"): BenchMember {
+  return { name, instances: [{ service: "shop", id: "shop", port: 80, verdict }] };
+}
+
+test("an outage is posted once across a restart, and only to URLs that ask for it", async () => {
+  const { folder, received, start } = await setUp({ name: "default" }, { name: "asks", events: ["outage"] });
+  const first = await start(web("down"));
+  await pass(first, 58);
+  expect(received).toEqual([]);
+  await pass(first, 4);
+  expect(first.status).toBe("2 URLs: 1 sent, 0 waiting, 0 dropped; down: shop");
+  await first.stop();
+  const second = await start(web("down"));
+  await pass(second, 70);
+  second.setMember(web("up"));
+  await pass(second, 24);
+  await second.stop("removed");
+  expect(received.map(({ path, text }) => [path, JSON.parse(text)])).toMatchObject([
+    ["/asks", { kind: "service-down", service: "shop", cause: "no instance works (check fails on web-1)" }],
+    ["/default", { kind: "member-update" }],
+    ["/asks", { kind: "service-up", service: "shop", down_seconds: 132 }],
+  ]);
+  expect(await readdir(folder)).toEqual([]);
+});
+
+const outages = { name: "chat", events: ["outage"] };
+
+test("a receiver that was away across a restart gets what it lacks, in order and with the same ID", async () => {
+  const { chat, folder, ids, start, take } = await setUp(
+    { ...outages, attempts_max: 2 },
+    { ...outages, name: "other" },
+  );
+  chat.status = 503;
+  const first = await start(web("down"));
+  await pass(first, 200);
+  first.setMember(web("up"));
+  await pass(first, 24);
+  expect(first.status).toBe("2 URLs: 2 sent, 2 waiting, 0 dropped");
+  await first.stop();
+  expect(take().filter((post) => post.startsWith("/chat"))).toEqual(Array(4).fill("/chat service-down"));
+  expect(await readFile(join(folder, "outages.json"), "utf8")).not.toMatch(/127\.0\.0\.1|chat/);
+  chat.status = 200;
+  const second = await start(web("up"));
+  await pass(second, 200);
+  await second.stop();
+  expect(take()).toEqual(["/chat service-down", "/chat service-up"]);
+  expect(new Set(ids.slice(0, -1)).size).toBe(1);
+});
+
+test("a final answer holds, and a corrected URL gets the open outage", async () => {
+  const { base, start, take } = await setUp({ ...outages, name: "refuses" });
+  for (const more of [{}, {}, { urls: [{ ...outages, url: `${base}/chat` }] }]) {
+    const bench = await start(web("down"), more);
+    await pass(bench, 200);
+    await bench.stop();
+  }
+  expect(take()).toEqual(["/refuses service-down", "/chat service-down"]);
+});
+
+test("Retry-After holds after the last attempt, and across a restart", async () => {
+  const { chat, start, take } = await setUp({ ...outages, attempts_max: 1 });
+  Object.assign(chat, { status: 429, headers: { "Retry-After": "400" } });
+  const first = await start(web("down"));
+  await pass(first, 200);
+  await first.stop();
+  const second = await start(web("down"));
+  await pass(second, 250);
+  expect(take()).toHaveLength(1);
+  await pass(second, 20);
+  expect(take()).toHaveLength(1);
+  await second.stop();
+});
+
+test("an alert that a full queue has displaced still arrives, and other events are dropped", async () => {
+  const { chat, start, take } = await setUp({ name: "chat", events: ["outage", "member-join"], queue_max: 1 });
+  chat.status = 503;
+  const bench = await start(web("down"));
+  for (const name of ["a", "b", "c"]) {
+    await pass(bench, 34);
+    bench.setMember({ name });
+  }
+  take();
+  chat.status = 200;
+  await pass(bench, 200);
+  await bench.stop();
+  expect(take().filter((post) => post.includes("service"))).toEqual(["/chat service-down"]);
+  expect(bench.status).toMatch(/0 waiting, [12] dropped/);
+});
+
+test("what 0.8.0 has posted is not posted again, and its outage gets an end", async () => {
+  const { folder, start, take } = await setUp(outages);
+  await copyFile(new URL("../../fixtures/outages-0.8.0/outages.json", import.meta.url), join(folder, "outages.json"));
+  vi.setSystemTime(80 * 86_400_000);
+  const urlResult = { state: "works", answer: "", certificate: { fromMs: 0, untilMs: 90 * 86_400_000 } } as const;
+  const site = (verdict: "up" | "down") => ({
+    name: "web-1",
+    instances: [{ service: "shop", id: "shop", port: 80, verdict, url: "https://shop.example/", urlResult }],
+  });
+  const bench = await start(site("down"));
+  await pass(bench, 100);
+  bench.setMember(site("up"));
+  await pass(bench, 30);
+  await bench.stop();
+  expect(take()).toEqual(["/chat service-up"]);
+});
+
+test("a member whose agent restarts keeps its instances for a minute", async () => {
+  const { start, take } = await setUp(outages);
+  const bench = await start(web("up"));
+  await pass(bench, 62);
+  const restarting = { ...web("up"), tags: { "serf.restarting": "" } };
+  bench.setMember(restarting);
+  bench.setMember({ ...restarting, status: "failed" });
+  await pass(bench, 56);
+  expect(take()).toEqual([]);
+  await pass(bench, 30);
+  expect(take()).toEqual(["/chat service-down"]);
+  await bench.stop();
+});
+
+test("the option repeat posts a reminder with a new ID", async () => {
+  const { ids, received, start } = await setUp(outages);
+  const bench = await start(web("down"), { repeat: "1m" });
+  await pass(bench, 200);
+  await bench.stop();
+  expect(new Set(ids).size).toBe(3);
+  expect(received.map(({ text }) => JSON.parse(text).reminder)).toEqual([undefined, true, true]);
+});
+
+test("the heartbeat is requested once a minute, and its failure is shown without the URL", async () => {
+  const { base, chat, received, start } = await setUp();
+  const bench = await start(web("down"), { heartbeat: `${base}/chat` });
+  await pass(bench, 150);
+  expect([received.length, bench.problem]).toEqual([3, undefined]);
+  chat.status = 404;
+  await pass(bench, 60);
+  expect(bench.problem).toBe("heartbeat: HTTP 404");
+  await expect(bench.action("test")).rejects.toThrow("heartbeat: HTTP 404");
+  await bench.stop();
+});
+
+test("a member's name in an outage notifies nobody", async () => {
+  const { received, start } = await setUp({ name: "chat", format: "slack", events: ["outage"] });
+  const bench = await start(web("down", "<!channel>"));
+  await pass(bench, 62);
+  await bench.stop();
+  expect(received.map(({ text }) => JSON.parse(text).text)).toEqual([
+    "shop is down: no instance works (check fails on &lt;!channel&gt;)",
+  ]);
+});
+
+test("the action test posts at once, as plain text for ntfy", async () => {
+  const { received, start } = await setUp({ name: "phone", format: "ntfy", events: ["outage"] });
+  const bench = await start(web("up"));
+  expect(await bench.action("test")).toBe("phone: accepted");
+  expect(received).toEqual([
+    { path: "/phone", type: "text/plain; charset=utf-8", text: "test from self: posts of serf-ts arrive here" },
+  ]);
+  await bench.stop();
+});
+
+test("the action test fails if a URL refuses the post", async () => {
+  const { start } = await setUp({ name: "ci" }, { name: "refuses" });
+  const bench = await start(web("up"));
+  await expect(bench.action("test")).rejects.toThrow("ci: accepted; refuses: HTTP 404");
+  await bench.stop();
+});

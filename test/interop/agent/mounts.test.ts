@@ -1,0 +1,82 @@
+/** What only the machine around an agent can show: a disk that is full, and a host name with several addresses. */
+
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { connectSerf } from "../../../src/client/connect.ts";
+import { waitForView } from "../../support/agents/agent.ts";
+import { directions } from "../../support/agents/directions.ts";
+import { loopback } from "../../support/network/loopback.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
+import { type Sandbox, useSandbox } from "../../support/sandbox.ts";
+import { whyNoMounts, withMounts } from "../../support/system/mounts.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const skip = requirePeer("serf") === undefined || whyNoMounts() !== undefined;
+
+/** Loopback, with ports of its own and mounts of its own. */
+async function placeWith(sandbox: Sandbox, mounts: string) {
+  const host = { exec: withMounts(mounts), address: loopback };
+  return { host, place: { bindPort: await sandbox.port(), rpcPort: await sandbox.port() } };
+}
+
+describe.skipIf(skip).concurrent("an agent whose snapshot is on a full disk", () => {
+  const sandbox = useSandbox();
+
+  test("an agent logs a full disk, stays a member, and rewrites its snapshot once there is space", {
+    timeout: 180_000,
+  }, async () => {
+    const disk = await sandbox.folder();
+    const seed = await sandbox.startAgent({ kind: "debian", name: "seed" });
+    const agent = await sandbox.startAgent({
+      kind: "ours",
+      name: "full",
+      join: [seed],
+      args: [`-snapshot=${disk}/snapshot`],
+      ...(await placeWith(sandbox, `mount -t tmpfs -o size=64k none ${disk}`)),
+    });
+    await waitForView([seed, agent], { seed: "alive", full: "alive" });
+    // The disk as the agent sees it.
+    const inside = `/proc/${agent.process.pid}/root${disk}`;
+    const filler = join(inside, "filler");
+    await writeFile(filler, "x".repeat(1 << 20)).catch(() => undefined);
+    const client = await connectSerf({ address: seed.rpcAddress });
+    sandbox.onClose(async () => client.close());
+    await waitFor(
+      async () => {
+        await client.userEvent("more", "", { coalesce: false });
+        return /\[ERR\] serf: Failed to update snapshot: .*no space left/i.test(agent.log);
+      },
+      { what: "the disk to be full", deadlineMs: 60_000, intervalMs: 1, witnesses: [agent] },
+    );
+    await waitForView([seed, agent], { seed: "alive", full: "alive" });
+    expect((await agent.command(["event", "while-full"])).code).toBe(0);
+    await rm(filler);
+    await waitFor(() => agent.log.includes("Finished compaction, successfully recovered from error state"), {
+      what: "the snapshot to be written",
+      deadlineMs: 60_000,
+      witnesses: [agent],
+    });
+    expect(seed.log).not.toContain("EventMemberFailed");
+    await agent.kill();
+  });
+});
+
+describe.skipIf(skip).concurrent.each(directions)("a host name with several addresses, $title", (direction) => {
+  const sandbox = useSandbox();
+
+  test("a join by a host name with several addresses succeeds if one of them answers", async () => {
+    const founder = await sandbox.startAgent({ kind: direction.founder, name: "founder" });
+    const hosts = join(await sandbox.folder(), "hosts");
+    const addresses = ["127.0.0.7", loopback, "127.0.0.8"];
+    await writeFile(hosts, addresses.map((address) => `${address} seeds\n`).join(""));
+    const newcomer = await sandbox.startAgent({
+      kind: direction.newcomer,
+      name: "newcomer",
+      args: [`-join=seeds:${founder.place.bindPort}`],
+      ...(await placeWith(sandbox, `mount --bind ${hosts} /etc/hosts`)),
+    });
+    await waitForView([founder, newcomer], { founder: "alive", newcomer: "alive" });
+    for (const gone of ["127.0.0.7", "127.0.0.8"]) expect(newcomer.log).toContain(`Failed to join ${gone}: `);
+  });
+});

@@ -1,0 +1,138 @@
+/** The services on the page of the dashboard, in a real browser, with real agents and deploys. */
+
+import { rmSync, writeFileSync } from "node:fs";
+import { chromium } from "playwright-core";
+import { expect, onTestFinished, test } from "vitest";
+import { serveAgent } from "../../../src/dashboard/index.ts";
+import { quick, startSites } from "../../contracts/deploys/deploy-cluster.ts";
+import { gate, statuses } from "../../contracts/runs/run-cluster.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
+
+const executablePath = requirePeer("chromium");
+const withBrowser = test.skipIf(executablePath === undefined);
+
+async function openSites(script: string) {
+  const sites = await startSites(script, 2, { events: "run:deploy" });
+  const serve = async (readOnly = false) => {
+    const address = sites.agents[1]!.rpcAddress;
+    const { url, close } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", readOnly });
+    onTestFinished(close);
+    return url;
+  };
+  const url = await serve();
+  const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage();
+  page.setDefaultTimeout(60_000);
+  await page.goto(url);
+  return {
+    ...{ ...sites, page, serve },
+    go: (view: string) => page.goto(`${url}/#/${view}`),
+    click: (name: string) => page.getByRole("button", { name, exact: true }).click(),
+    see: (text: string | RegExp) => page.getByText(text).first().waitFor(),
+    stops: page.getByRole("list", { name: "Instances" }).getByRole("listitem"),
+  };
+}
+
+withBrowser("a service's page follows a deploy, finishes it and rolls back", { timeout: 300_000 }, async () => {
+  const { agents, click, client, go, openGate, page, see, serve, shown, stops, untilFile } = await openSites(gate);
+  const running = client.deploy("shop", "1.2", { drainMs: quick.drainMs });
+  await untilFile("order");
+  const deploys = page.getByRole("region", { name: "Deploys" });
+  await deploys.getByRole("link", { name: "shop 1.2" }).waitFor();
+  await page.getByRole("region", { name: "Services" }).getByRole("link", { name: "Deploying 1.2" }).waitFor();
+  await go("services/shop");
+  await see("Deploying 1.2: 0 of 2 members done");
+  await expect
+    .poll(() => stops.allTextContents(), { timeout: 30_000 })
+    .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
+  await page.getByRole("row", { name: /^drained web-1 \S+ No requests version unknown/ }).waitFor();
+  expect(await page.getByText("Versions:").count()).toBe(0);
+  await page.getByRole("link", { name: "Show or stop it" }).click();
+  await click("Start no more scripts");
+  await see("cancelled by dashboard on web-2 (unsigned)");
+  openGate();
+  expect(statuses(await running)).toBe("ok skipped");
+  await go("");
+  await deploys.getByText("failed").waitFor();
+  expect(agents[1]!.metrics().map(({ name }) => name)).toContain("serf.queries._serf_ping");
+
+  await go("services/shop");
+  await click("Deploy");
+  await page.locator("label:has(:focus)").getByText("Version").waitFor();
+  await page.keyboard.type("1.2");
+  await page.getByLabel("Pause").fill("10ms");
+  await see(/^serf deploy .*-pause=10ms shop 1\.2$/);
+  await page.keyboard.press("Enter");
+  await see("Deploy version 1.2 of shop on these 2 members, 1 at a time?");
+  const posted = page.waitForRequest(/dryRun=false.*pause=10ms/);
+  await click("Yes, deploy it");
+  await posted;
+  await expect.poll(shown, { timeout: 60_000 }).toBe("up 1.2, up 1.2");
+  await deploys.getByText("2 ok").waitFor();
+
+  await client.deploy("shop", "1.3", { drainMs: quick.drainMs, nodes: ["web-1"] });
+  await page.getByRole("row", { name: /web-1.*1\.3 exit code 0 In no pool/ }).waitFor();
+  await click("Roll back to 1.2");
+  await see("Deploy version 1.2 of shop on this member?");
+  await see(/^web-1: 1\.3 → 1\.2$/);
+  await page.locator(":focus").getByText("Cancel").waitFor();
+  expect(await page.locator("input").count()).toBe(0);
+  await deploys.getByRole("link", { name: "shop 1.3" }).click();
+  await see(/^Started .* by .*web-1 \(unsigned\)$/);
+  await see(/^serf deploy .*-node=web-1 shop 1\.2$/);
+
+  await page.goto(`${await serve(true)}/#/services/shop`);
+  await deploys.getByRole("link", { name: "shop 1.3" }).waitFor();
+  expect(await page.getByRole("button").allTextContents()).toEqual([]);
+});
+
+withBrowser("each page shows an outage, and the history has its length", { timeout: 300_000 }, async () => {
+  const { click, client, go, page, path, see, stops } = await openSites("rm -f down-shop-$SERF_SELF_NAME");
+  await client.deploy("shop", "1.2", { drainMs: quick.drainMs });
+  const row = page.getByRole("region", { name: "Services" }).getByRole("listitem").filter({ hasText: "shop" });
+  await page.getByRole("heading", { name: "Both services are up" }).waitFor();
+  await expect
+    .poll(() => row.getByRole("img").getAttribute("aria-label"), { timeout: 60_000 })
+    .toMatch(/no outage seen, 1 deploy, not watched for \d min/);
+  await expect.poll(() => row.textContent(), { timeout: 30_000 }).toMatch(/^shopUpversion 1\.22 of 2 ready100% up$/);
+  const members = page.getByRole("region", { name: "Members" }).getByRole("listitem");
+  expect(await members.first().textContent()).toMatch(/web-1Alive · .*shop 1\.2/);
+  expect(await page.getByRole("heading", { level: 2 }).allTextContents()).toEqual(["Latest events", "Members"]);
+  await row.locator(".strip > span").last().click();
+  await row.getByText(/^From [\d:]+: no outage/).waitFor();
+
+  await go("events");
+  writeFileSync(path("down-shop-web-1"), "");
+  await page.locator(".banner.suspected").getByText("Needs attention: Checks fail on 1 of 2 members").waitFor();
+  writeFileSync(path("down-shop-web-2"), "");
+  const outage = page.locator(".banner.failed").getByText("Outage: The service shop is unavailable");
+  for (const view of ["services", "balancers", "members", "members/web-1", "events", "doctor", "log", "map", "runs"]) {
+    await go(view);
+    await outage.waitFor();
+  }
+  expect(await page.locator("[placeholder*=deploy]").count()).toBe(0);
+  await page.getByLabel("Handler").fill("deploy");
+  await click("Start run");
+  await page.getByRole("alert").getByText('Use "serf deploy shop VERSION"').waitFor();
+
+  await outage.click();
+  await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
+  await stops.getByText("its check fails: exit code 1").first().waitFor();
+  await see(/^Since [\d:]+: no instance works/);
+  expect((await page.getByRole("heading", { level: 2 }).allTextContents()).slice(-2)).toEqual(["Outages", "Deploys"]);
+  const outages = page.getByRole("region", { name: "Outages" });
+  await outages.getByText(/ so far$/).waitFor();
+  rmSync(path("down-shop-web-2"));
+  await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
+  await page.getByRole("heading", { name: "shop is up", exact: true }).waitFor();
+  await outages.getByText(/ so far$/).waitFor({ state: "detached" });
+  await outages
+    .getByText(/\d+ (s|min)$/)
+    .first()
+    .waitFor();
+  await outages.getByRole("img", { name: /down for \d+ (s|min).*, 2 deploys/ }).waitFor();
+  await go("events");
+  await see("shop on web-1 is up");
+  await page.locator(".events code").getByText("exit code 1").first().waitFor();
+});

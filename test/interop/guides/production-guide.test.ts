@@ -1,0 +1,257 @@
+/** Follows docs/guides/PRODUCTION.md and OPERATION.md word by word, on machines with systemd. Each test continues the one before. */
+
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
+import { type GuideStep, guideSteps } from "../../support/pages/production-guide.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
+import { useSandbox } from "../../support/sandbox.ts";
+import { MachineRoom, whyNoMachineRoom } from "../../support/system/machine-room.ts";
+import type { SpareSystem } from "../../support/system/spare-system.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const missing = (["haproxy", "promtool", "nft", "curl", "python3", "sudo", "ssh-keygen"] as const).find(
+  (peer) => requirePeer(peer) === undefined,
+);
+const obstacle = missing === undefined ? whyNoMachineRoom() : `${missing} is missing`;
+if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the production guide is not tested\n`);
+
+/** What the reader has before the first step. Debian 13 would have a package of Node, and Prometheus its folder. */
+const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
+  [ -e /usr/bin/node ] || ln -s ${process.execPath} /usr/bin/node
+  mkdir -p /srv/node/DEBIAN
+  printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= 20.19)\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
+  dpkg-deb -b /srv/node && dpkg -i /srv/node.deb
+  echo 10.0.0.1 www.example blog.example >>/etc/hosts
+  chown prometheus /var/lib/prometheus`;
+const balancer = `for site in www blog; do
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$site.example -keyout key -out crt
+    cat crt key >/etc/ssl/private/$site.pem
+    cat crt >>trusted.pem
+  done
+  echo cacert=/root/trusted.pem >.curlrc`;
+/** SIGTERM ends a service at once. With "?slow", it sends the body 2 seconds after the head, so HAProxy cannot retry. */
+const webServer = `cat >/srv/server.py <<END
+import http.server, sys, time
+class Handler(http.server.SimpleHTTPRequestHandler):
+    def copyfile(self, *files):
+        if "slow" in self.path: time.sleep(2)
+        super().copyfile(*files)
+http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
+END
+  port=8000
+  for service in web blog; do
+    for version in 1.0 1.1; do
+      echo ok | install -D /dev/stdin /srv/$service/$version/health
+      echo "$(hostname) $version" >/srv/$service/$version/index.html
+    done
+    ln -s 1.0 /srv/$service/current
+    systemd-run --unit=$service --working-directory=/srv/$service/current python3 /srv/server.py $((port++))
+  done`;
+const newerPackage = `dpkg-deb -R /package.deb /srv/newer && sed -i 's/^Version: .*/Version: 99/' /srv/newer/DEBIAN/control
+  rm /root/*.deb && dpkg-deb -Znone -b /srv/newer /root/serf-ts_99_all.deb`;
+const client = `systemd-run --unit=client -E HOME=/root -p StandardOutput=file:/root/requests sh -c \\
+  'while :; do curl -sf -m 10 --fail-early -o /dev/null https://blog.example/ https://www.example/ || echo failed; sleep 0.2; done'`;
+const slowClients = `systemd-run -E HOME=/root -p StandardOutput=append:/root/slow sh -c \\
+  'while :; do for site in www blog; do curl -sf -m 20 https://$site.example/?slow || echo failed & done; sleep 0.3; done'`;
+const configurePools = (edit: string) => `serf plugin configure haproxy pools="$(sed '${edit}' pools.json)"`;
+const addForeignAddress = 's/"\\*:443"/&, "10.9.9.9:81"/';
+
+describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_000 }, () => {
+  const sandbox = useSandbox();
+  const machines = new Map<string, SpareSystem>();
+  /** What the reader copies from the output of one command into another. */
+  let publicKey = "";
+  /** The commands of the guide that have run, with their expanded arguments. */
+  let commandLines = "";
+  const followed = new Set<GuideStep>();
+  let room: MachineRoom;
+
+  /** In a login shell that stops at the first failure, also at one before "&&". */
+  async function run(name: string, script: string): Promise<string> {
+    const checked = script.replace(/^.* && .*[^&\\\n]$/gm, "$& || exit");
+    const shell = machines.get(name)!.launch(`cd /root && env -i HOME=/root DEBIAN_FRONTEND=noninteractive \\
+      SSH_ASKPASS=/bin/true SSH_ASKPASS_REQUIRE=force bash -lec '${checked.replaceAll("'", "'\\''")}' </dev/null`);
+    if ((await shell.exited) === 0) return shell.stdout;
+    const journal = machines.get(name)!.run("journalctl --lines 30").output;
+    throw new Error(`${name}: ${script}\n${shell.stdout}\n${journal}`);
+  }
+  const until = (name: string, script: string) =>
+    waitFor(() => run(name, script), { what: script, deadlineMs: 90_000, intervalMs: 1_000 });
+
+  const read = async (file: string) => (await run("lb-1", `cat ${file}`)).trim();
+  const copy = async (file: string, to: string) => run(to, `echo ${await read(file)} >${file}`);
+
+  async function play(step: GuideStep, name: string, edit = (script: string) => script): Promise<void> {
+    const script = edit(step.script.replace("PUBLIC_KEY", publicKey));
+    const output = await run(name, `exec 9>trace; BASH_XTRACEFD=9; set -x\n${script}`);
+    commandLines += await run(name, "cat trace");
+    publicKey = output.match(/^ssh-ed25519 .*/m)?.[0] ?? publicKey;
+    const keyFile = script.match(/^serf keygen .* (\w+\.key)$/m)?.[1];
+    if (keyFile !== undefined) for (const other of ["web-1", "web-2"]) await copy(keyFile, other);
+    followed.add(step);
+  }
+  const stepsOf = (section: RegExp) => guideSteps.filter((step) => section.test(step.section));
+  async function follow(steps: readonly GuideStep[]): Promise<void> {
+    for (const step of steps) for (const name of step.machines) await play(step, name);
+  }
+
+  async function boot(name: string, address: string): Promise<void> {
+    machines.set(name, await room.boot(name, `${address}/16`));
+    await run(name, everyMachine);
+    await run(name, name === "lb-1" ? balancer : webServer);
+  }
+  /** The reader's certificates come from an authority that Node trusts. */
+  async function trustSites(name: string): Promise<void> {
+    const unit = "[Service]\nEnvironment=NODE_EXTRA_CA_CERTS=/etc/sites.pem";
+    await run(name, `echo "${await read("trusted.pem")}" >/etc/sites.pem`);
+    await run(name, `echo "${unit}" | install -D -m 0644 /dev/stdin /etc/systemd/system/serf-ts.service.d/trust.conf`);
+  }
+  const expectAnswers = (...answers: string[]) =>
+    until("lb-1", `[ "$(tail -n 8 requests | sort -u | xargs)" = "${answers.join(" ")}" ]`);
+  const expectNoFailure = async () => expect(await run("lb-1", "cat requests")).not.toContain("failed");
+  const alerts = "curl -sf 127.0.0.1:9090/api/v1/alerts";
+
+  beforeAll(async () => {
+    const build = [join(import.meta.dirname, "../../../scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
+    room = await MachineRoom.open(sandbox, execFileSync(process.execPath, build, { encoding: "utf8" }).trim());
+    await Promise.all([boot("lb-1", "10.0.0.1"), boot("web-1", "10.0.0.2"), boot("web-2", "10.0.0.3")]);
+    await Promise.all(["web-1", "web-2"].map(trustSites));
+  }, 400_000);
+
+  test("three agents of the user serf form an encrypted cluster, which other users and networks cannot reach", async () => {
+    await follow(stepsOf(/^[12]\./));
+    expect(await run("web-1", "serf info; ps -o user= -C serf")).toMatch(/encrypted = true\n[\s\S]*\nserf\n$/);
+    await expect(run("web-1", "runuser -u nobody -- serf members")).rejects.toThrow("no permission to open");
+    await expect(run("web-1", "serf members -rpc-addr=127.0.0.1:7373")).rejects.toThrow("connection refused");
+    const knock = (from: string) =>
+      `python3 -c 'import socket; socket.create_connection(("10.0.0.1", 7946), 2, ("${from}", 0))'`;
+    await run("web-1", `ip address add 10.0.9.9/16 dev eth0; ${knock("10.0.0.2")}`);
+    await expect(run("web-1", knock("10.0.9.9"))).rejects.toThrow("timed out");
+    await run("web-1", "ip address delete 10.0.9.9/16 dev eth0");
+  });
+
+  test("HAProxy serves both sites by HTTPS, and a reload over a broken file fails without harm", async () => {
+    await follow(stepsOf(/^3\./));
+    expect(await run("lb-1", "curl -s -w %{redirect_url} http://blog.example/a")).toBe("https://blog.example/a");
+    await run("lb-1", client);
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await expect(run("web-1", "echo { >/etc/serf/typo.json; systemctl reload serf")).rejects.toThrow(
+      /typo\.json.*line/,
+    );
+    await run("web-1", "rm /etc/serf/typo.json; systemctl reload serf; serf wait -service web -members 2");
+    await expectNoFailure();
+  });
+
+  test("concurrent clients lose no request while a web server refuses connections", async () => {
+    // Only the balancer is refused. If web-2's own check failed, it would still be down in the next test.
+    const rule = "ip saddr 10.0.0.1 tcp dport 8000 tcp flags syn reject with tcp reset";
+    await run("web-2", `nft insert rule inet serf input ${rule}`);
+    await run("lb-1", "seq 40 | xargs -P 8 -I@ curl -sf -o /dev/null https://www.example/");
+    await run("web-2", "systemctl restart nftables");
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await expectNoFailure();
+  });
+
+  test("serf plugin configure fails, and keeps the options, if HAProxy cannot open an address", async () => {
+    await run("lb-1", "systemctl stop client");
+    await expect(run("lb-1", configurePools(addForeignAddress))).rejects.toThrow("It keeps its former options");
+    expect(await run("lb-1", "cat /var/lib/serf/plugins/haproxy.json")).not.toContain("10.9.9.9");
+    await run("lb-1", `serf doctor; rm requests; ${client}`);
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+  });
+
+  test("after a restart with an address that HAProxy cannot open, the pool still follows maintenance", async () => {
+    const file = "/var/lib/serf/plugins/haproxy.json";
+    await run("lb-1", `systemctl stop client; sed -i '${addForeignAddress}' ${file}; systemctl restart serf`);
+    await until("lb-1", "serf plugin list | grep 'running.*old configuration'");
+    await expect(run("lb-1", configurePools(`${addForeignAddress}; s/"host"/"balance": "first", &/`))).rejects.toThrow(
+      "former options",
+    );
+    await run("lb-1", `serf plugin list | grep 'haproxy.* running'; rm requests; ${client}`);
+    await run("web-1", "serf maint -enable");
+    await expectAnswers("web-2 1.0");
+    await run("web-1", "serf maint -disable");
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await run("lb-1", configurePools(""));
+    await expectNoFailure();
+  });
+
+  test("a signed deploy loses no request, and an unsigned one is refused", async () => {
+    await follow(stepsOf(/^4\./));
+    await expect(run("lb-1", "serf deploy web 1.0")).rejects.toThrow(/refused.*sign/);
+    await expectAnswers("web-1 1.1", "web-2 1.1");
+    expect(await run("lb-1", "curl -sf https://blog.example/")).toMatch(/^web-\d 1\.0\n$/);
+    await expectNoFailure();
+  });
+
+  test.for([
+    ["nftables", "1.0", "not a service"],
+    ["web", "../blog/1.0", "not a version"],
+    ["web", "9", "version 9 is missing"],
+  ])("the script of root refuses %s %s", async ([service, version, message]) => {
+    const script = `echo ${version} | SERF_RUN_SERVICE=${service} runuser -u serf -- sudo /usr/local/sbin/deploy-site`;
+    await expect(run("web-1", script)).rejects.toThrow(message);
+  });
+
+  test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
+    await follow(stepsOf(/^Use Prometheus/));
+    await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
+    expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
+    expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);
+    const edit = (from: string, to: string) =>
+      run("lb-1", `sed -i 's/:${from}"/:${to}"/' /var/lib/serf/plugins/haproxy.json; systemctl reload serf`);
+    await edit("443", "443 bogus");
+    await until("lb-1", `${alerts} | grep SerfPluginFailing`);
+    await edit("443 bogus", "443");
+    await until("lb-1", "serf doctor");
+  });
+
+  test("a changed key outlasts an upgrade, neither loses a request, and no command line has a secret", async () => {
+    const before = await read("serf.key");
+    const steps = stepsOf(/^Change the key/);
+    // The page says that the second block can be repeated.
+    await follow([...steps.slice(0, 2), ...steps.slice(1)]);
+    await Promise.all([...machines.keys()].map((name) => run(name, newerPackage)));
+    const pid = await run("web-2", "systemctl show -p MainPID serf");
+    await follow(stepsOf(/^Upgrade/));
+    expect(await run("web-2", "systemctl show -p MainPID serf")).not.toBe(pid);
+    const key = await read("serf.key");
+    expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[3\/3\])/g)).toEqual([key]);
+    expect(key).not.toBe(before);
+    expect(JSON.parse(await read("/etc/serf/key.json"))).toEqual({ encrypt_key: key });
+    expect(commandLines).toContain("serf keys -use=-");
+    for (const secret of [before, key, await read("/etc/prometheus/serf.token")])
+      expect(commandLines).not.toContain(secret);
+    await expectNoFailure();
+  });
+
+  test("a lost seed raises an alert, and its replacement serves and ends it", async () => {
+    await machines.get("web-2")!.close();
+    await Promise.all([boot("web-3", "10.0.0.4"), until("lb-1", `${alerts} | grep 'SerfMemberFailed.*web-2'`)]);
+    const [changeList, removeLost] = stepsOf(/^Replace a seed/);
+    await follow([changeList!]);
+    await Promise.all([copy("serf.key", "web-3"), trustSites("web-3")]);
+    for (const step of stepsOf(/^[1-4]\./).filter(({ machines }) => machines.includes("web-2")))
+      await play(step, "web-3", (script) => script.replace('"10.0.0.3"', '"10.0.0.4"'));
+    await follow([removeLost!]);
+    await expectAnswers("web-1 1.1", "web-3 1.1");
+    await until("lb-1", `${alerts} | grep -F '"alerts":[]'`);
+    expect(followed.size).toBe(guideSteps.length);
+  });
+
+  test("an orderly shutdown of a web server loses no request", async () => {
+    await run("lb-1", `systemctl stop client; ${slowClients}`);
+    await until("lb-1", "grep 'web-3 1.1' slow && grep 'web-3 1.0' slow");
+    const machine = machines.get("web-3")!;
+    machine.run("systemctl poweroff");
+    await waitFor(() => machine.run("true").status !== 0, {
+      what: "web-3 to be off",
+      deadlineMs: 120_000,
+      intervalMs: 1_000,
+    });
+    const answered = (await read("slow")).split("\n").length;
+    await until("lb-1", `[ $(wc -l <slow) -gt ${answered + 30} ]`);
+    expect(await read("slow")).not.toContain("failed");
+  });
+});

@@ -1,0 +1,156 @@
+/** Plugins from npm packages, with the real npm and a registry on loopback. */
+
+import { execFile } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { describe, expect, test } from "vitest";
+import type { Agent } from "../../support/agents/agent.ts";
+import { askAgent, pluginsOf } from "../../support/agents/ask-agent.ts";
+import { pack, packPool, startRegistry } from "../../support/agents/plugin-package.ts";
+import { useSandbox } from "../../support/sandbox.ts";
+
+const sandbox = useSandbox();
+
+async function setUp() {
+  const [folder, registry] = [await sandbox.folder(), await startRegistry(sandbox)];
+  const start = (env: Record<string, string>) =>
+    sandbox.startAgent({ kind: "ours", name: "a", args: [`-plugin-dir=${folder}`], env });
+  let agent: Agent = await start(registry.env);
+  const plugin = async (...words: string[]) => {
+    const { code, stdout } = await askAgent(agent, "plugin", ...words);
+    return `${code} ${stdout.trim()}`;
+  };
+  const crash = async (env = registry.env) => {
+    await agent.process.kill();
+    agent = await start(env);
+  };
+  const statuses = async () => (await pluginsOf(agent)).map(({ state, status }) => `${state} ${status}`);
+  return { crash, folder, list: () => pluginsOf(agent), plugin, registry, statuses };
+}
+
+describe("serf plugin upgrade", () => {
+  test("all instances of a package change to a newer or older one, with their options and data", async () => {
+    const { folder, list, plugin, statuses } = await setUp();
+    const [first, second] = [await packPool(sandbox, "1.0.0"), await packPool(sandbox, "2.0.0")];
+    await plugin("install", first, "word=a");
+    await plugin("install", first, "-as=twin", "word=b");
+    const file = readFileSync(join(folder, "pool.json"), "utf8");
+    expect(await plugin("upgrade", "pool", second)).toMatch(/^0 Now at version 2\.0\.0: pool is running/);
+    expect(await statuses()).toEqual(["running 2.0.0 a since 1.0.0", "running 2.0.0 b since 1.0.0"]);
+    expect(await plugin("info", "twin")).toContain("Version: 2.0.0");
+    await plugin("disable", "twin");
+    await plugin("upgrade", "pool", first);
+    expect(await list()).toMatchObject([{ version: "1.0.0" }, { version: "1.0.0", state: "disabled" }]);
+    expect(readFileSync(join(folder, "pool.json"), "utf8")).toBe(file);
+    expect(readdirSync(folder)).toEqual(["data", "packages", "pool.json", "twin.json"]);
+  });
+
+  test("if one instance does not start, or the agent dies meanwhile, all run the previous code", async () => {
+    const { crash, folder, plugin, statuses } = await setUp();
+    const first = await packPool(sandbox, "1.0.0");
+    await plugin("install", first, "word=a");
+    await plugin("install", first, "-as=twin", "word=b");
+    rmSync(first);
+    const previous = ["running 1.0.0 a since 1.0.0", "running 1.0.0 b since 1.0.0"];
+    const picky = await packPool(sandbox, "2.0.0", 'if (context.instance === "twin") null.field;');
+    expect(await plugin("upgrade", "pool", picky)).toMatch(
+      /^1 .*twin: .*null.* \(at \S+pool\/index\.js:6\)\. It keeps/,
+    );
+    expect(await statuses()).toEqual(previous);
+    expect(await plugin("install", picky)).toMatch(/^1 .*already installed.*serf plugin upgrade/);
+    const hanging = await packPool(sandbox, "3.0.0", 'appendFileSync(file + ".new", ""); await new Promise(() => {});');
+    const cutOff = plugin("upgrade", "pool", hanging);
+    await expect.poll(() => existsSync(join(folder, "data/pool/versions.new"))).toBe(true);
+    await crash();
+    await cutOff;
+    await expect.poll(statuses).toEqual(previous);
+  });
+
+  test("a package for which npm has installed a real serf-ts is upgraded", async () => {
+    const { crash, folder, plugin, registry } = await setUp();
+    registry.publish(await pack(sandbox, { name: "serf-ts", version: "0.8.0", exports: {} }, {}));
+    registry.publish(await pack(sandbox, { name: "plain", version: "1.0.0" }, {}));
+    const needs = { dependencies: { plain: "1" }, peerDependencies: { "serf-ts": ">=0.8.0" } };
+    const words = ["install", "--no-audit", `--prefix=${folder}/packages`, await packPool(sandbox, "1.0.0", "", needs)];
+    await promisify(execFile)("npm", words, { env: { ...process.env, ...registry.env } });
+    writeFileSync(join(folder, "pool.json"), JSON.stringify({ plugin: "pool", package: "serf-ts-plugin-pool" }));
+    await crash();
+    expect(await plugin("upgrade", "pool", await packPool(sandbox, "2.0.0", "", needs))).toMatch(/^0 Now at version 2/);
+  });
+
+  test("without a source, only a package from the same registry is upgraded", async () => {
+    const { crash, plugin, registry, statuses } = await setUp();
+    await plugin("install", await packPool(sandbox, "1.0.0"));
+    registry.publish(await packPool(sandbox, "2.0.0"));
+    expect(await plugin("upgrade", "pool")).toMatch(/^1 .*not known to come from a registry/);
+    expect(registry.asked).toEqual([]);
+    expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool")).toMatch(/^0 Now at version 2\.0\.0/);
+    registry.publish(await packPool(sandbox, "3.0.0"));
+    expect(await plugin("upgrade", "pool")).toMatch(/^0 Now at version 3\.0\.0/);
+    const other = await startRegistry(sandbox);
+    other.publish(await packPool(sandbox, "9.0.0"));
+    await crash(other.env);
+    expect(await plugin("upgrade", "pool")).toMatch(/^1 .*it came from 127\.0\.0\.1:\d+, but npm now uses/);
+    await expect.poll(statuses).toEqual(["running 3.0.0  since 1.0.0"]);
+  });
+});
+
+const declared = '{ name: "form", description: "", options: {}, start: () => ({}) }';
+const [esm, cjs] = [`export const plugin = ${declared};`, `exports.plugin = ${declared};`];
+
+describe("the code of a plugin", async () => {
+  const { folder, plugin, registry } = await setUp();
+  let count = 0;
+  const install = (manifest: object, files: Record<string, string>) => {
+    const source = join(folder, `source-${++count}`);
+    for (const [name, text] of Object.entries({ "package.json": JSON.stringify(manifest), ...files })) {
+      mkdirSync(dirname(join(source, name)), { recursive: true });
+      writeFileSync(join(source, name), text);
+    }
+    return plugin("install", source, `-as=form-${count}`);
+  };
+
+  test("a failed first installation leaves no package", async () => {
+    expect(await plugin("install", await packPool(sandbox, "1.0.0", 'throw new Error("no");'))).toMatch(/^1 .*no \(at/);
+    expect(readdirSync(folder).filter((name) => name.startsWith("packages"))).toEqual([]);
+  });
+
+  test("dependencies of every kind are installed, serf-ts comes from the agent, and no script runs", async () => {
+    for (const name of ["plain", "peer", "optional"])
+      registry.publish(
+        await pack(sandbox, { name, version: "1.0.0", dependencies: { "serf-ts": "7" } }, { "index.js": "" }),
+      );
+    const manifest = {
+      dependencies: { plain: "1" },
+      peerDependencies: { peer: "1", "serf-ts": ">=0.8.0" },
+      optionalDependencies: { optional: "1", absent: "1" },
+      devDependencies: { tool: "workspace:*" },
+      scripts: { postinstall: "exit 1", prepare: "exit 1" },
+    };
+    const code = `for (const name of ["plain", "peer", "optional"]) await import(name);
+      const client = await (await import("serf-ts/client")).connectSerf(await context.agent.rpcAccess());
+      await client.members().finally(() => client.close());`;
+    expect(await plugin("install", await packPool(sandbox, "1.0.0", code, manifest))).toMatch(/^0 Installed/);
+    expect(registry.asked).not.toContain("/serf-ts");
+  });
+
+  test.each([
+    [{ main: "lib/plugin" }, { "lib/plugin.js": cjs }],
+    [{ main: "./lib" }, { "lib/index.js": cjs }],
+    [{ main: "missing.js" }, { "index.js": `module.exports = ${declared};` }],
+    [{ main: "a.js" }, { "a.js": `exports.__esModule = true; exports.default = ${declared};` }],
+    [{ exports: { ".": { types: "./a.d.ts", require: "./a.cjs" } } }, { "a.cjs": `require("serf-ts/client"); ${cjs}` }],
+    [{ exports: { ".": [{ import: "./a.mjs" }, "./b.js"] } }, { "a.mjs": `export default ${declared};` }],
+    [{ exports: { import: { types: "./a.d.ts", default: "./a.mjs" }, require: "./b.js" } }, { "a.mjs": esm }],
+  ])("a package.json with %j is understood", async (manifest, files) => {
+    expect(await install(manifest, files)).toMatch(/^0 Installed/);
+  });
+
+  test.each([
+    ["a syntax error in an imported module", { "index.mjs": 'import "./a.mjs";', "a.mjs": "\nconst = 1;" }, "a.mjs:2"],
+    ["an error while it loads", { "index.cjs": '\n\nJSON.parse("{");' }, "index.cjs:3"],
+  ])("%s is shown with its file and line", async (_, files, place) => {
+    expect(await install({}, files)).toContain(`/${place})`);
+  });
+});

@@ -1,3 +1,4 @@
+import { groupBy } from "../base/group-by.ts";
 import { listAbridged } from "../base/text/abridge.ts";
 
 export function sortNames(names: Iterable<string>): string[] {
@@ -11,10 +12,6 @@ export function listNames(names: Iterable<string>, shownMax = 5): string {
 
 /** Collects the names that have the same key. */
 export function groupNames(pairs: readonly (readonly [key: string, name: string])[]): [string, string[]][] {
-  const groups = new Map<string, string[]>();
-  for (const [key, name] of pairs) {
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)!.push(name);
-  }
-  return [...groups];
+  const groups = groupBy(pairs, ([key]) => key);
+  return [...groups].map(([key, group]) => [key, group.map(([, name]) => name)]);
 }

@@ -2,6 +2,7 @@
 
 import { installedBut } from "../../base/cluster/run-problem.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import { groupBy } from "../../base/group-by.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -21,12 +22,9 @@ export function wordFor(status: RunStatus, { deploy, problem, state }: RunReport
 /** Returns one line for each group of members with the same status and reason. */
 export function summaryLines(report: RunReport, dryRun: boolean): string[] {
   return runStatuses.flatMap((status) => {
-    const groups = new Map<string, string[]>();
-    for (const { node, reason } of report.results.filter((result) => result.status === status)) {
-      if (!groups.has(reason)) groups.set(reason, []);
-      groups.get(reason)?.push(node);
-    }
-    return [...groups].map(([reason, nodes]) => {
+    const results = report.results.filter((result) => result.status === status);
+    return [...groupBy(results, ({ reason }) => reason)].map(([reason, group]) => {
+      const nodes = group.map(({ node }) => node);
       const word = dryRun && kindOfResult({ reason, status }) === "would-run" ? "would run" : wordFor(status, report);
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
     });

@@ -2,6 +2,7 @@
 
 import { missedIn } from "../../base/cluster/run-problem.ts";
 import { noProblem, SerfError } from "../../base/errors.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
@@ -42,14 +43,8 @@ export async function list(link: AgentLink, { nodes }: Selected): Promise<RunLis
     );
     if (Status !== "ok") reasons.set(Node, Reason);
   });
-  const byId = new Map<string, Answer[]>();
-  for (const [node, records] of entries) {
-    for (const record of records) {
-      const id = record.Run?.ID ?? "";
-      if (!byId.has(id)) byId.set(id, []);
-      byId.get(id)!.push([node, record]);
-    }
-  }
+  const all = [...entries].flatMap(([node, records]) => records.map((record): Answer => [node, record]));
+  const byId = groupBy(all, ([, record]) => record.Run?.ID ?? "");
   byId.delete("");
   return {
     runs: [...byId].map(([id, answers]) => listed(id, answers)).sort((a, b) => b.startedMs - a.startedMs),

@@ -7,6 +7,7 @@ import {
   maintenanceOf,
   serviceNamesIn,
 } from "../../base/cluster/services.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../../services/instances.ts";
@@ -80,13 +81,7 @@ export interface TagGroup {
 
 /** The members by the values of a tag: groups with members in trouble first, then the largest. */
 export function groupByTag(members: readonly Member[], tag: string): readonly TagGroup[] {
-  const groups = new Map<string | undefined, Member[]>();
-  for (const member of members) {
-    const value = Object.hasOwn(member.tags, tag) ? member.tags[tag] : undefined;
-    const group = groups.get(value);
-    if (group === undefined) groups.set(value, [member]);
-    else group.push(member);
-  }
+  const groups = groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag] : undefined));
   const troubled = ({ counts }: TagGroup): number => counts.failed + counts.unhealthy + counts.suspected;
   return [...groups]
     .map(([value, some]) => ({ value, size: some.length, counts: countStates(some) }))

@@ -1,5 +1,6 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import { isDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
@@ -116,12 +117,7 @@ export function versionsOf(instances: readonly ListedInstance[]): readonly strin
  * whose members have all left is included.
  */
 export function groupServices(members: readonly Member[]): readonly Service[] {
-  const groups = new Map<string, ListedInstance[]>();
-  for (const instance of listServices(members)) {
-    const group = groups.get(instance.service);
-    if (group === undefined) groups.set(instance.service, [instance]);
-    else group.push(instance);
-  }
+  const groups = groupBy(listServices(members), ({ service }) => service);
   const deserted = new Map<string, Member[]>();
   for (const member of members.filter(({ status }) => status === "left")) {
     for (const { service } of servicesOf({ ...member, status: "leaving" })) {

@@ -7,6 +7,7 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { codeOfProblem, type ProblemCode } from "./problem-codes.ts";
 import {
@@ -233,14 +234,4 @@ function useOf({ isChecking, isReachable, state, weight }: PoolRoute, instances:
   if (state === "missing") return "missing";
   if (isReachable === false) return "unreachable";
   return isChecking ? "checking" : "takes";
-}
-
-function groupBy<T>(entries: readonly T[], keyOf: (entry: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const entry of entries) {
-    const group = groups.get(keyOf(entry)) ?? [];
-    group.push(entry);
-    groups.set(keyOf(entry), group);
-  }
-  return groups;
 }

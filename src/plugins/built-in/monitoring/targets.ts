@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../../base/address.ts";
 import type { AnnouncedInstance } from "../../../base/cluster/service-instance.ts";
+import { groupBy } from "../../../base/group-by.ts";
 import type { PluginMember } from "../../plugin.ts";
 
 /** The ports for metrics. */
@@ -37,12 +38,6 @@ export function groupByTag(
   members: readonly PluginMember[],
   tag: string,
 ): readonly (readonly [string, PluginMember[]])[] {
-  const groups = new Map<string, PluginMember[]>();
-  for (const member of members) {
-    const value = Object.hasOwn(member.tags, tag) ? member.tags[tag]! : "";
-    const group = groups.get(value);
-    if (group === undefined) groups.set(value, [member]);
-    else group.push(member);
-  }
+  const groups = groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag]! : ""));
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
 }

@@ -3,6 +3,7 @@
  * for any other value, because the usual cause is a misspelled name.
  */
 
+import { groupBy } from "../../../base/group-by.ts";
 import { instancesOf, isAvailable, type ServiceProvider } from "../../../services/instances.ts";
 import { memberTest } from "../../members/member-choice.ts";
 import { plainWord } from "../../text/plain-text.ts";
@@ -137,13 +138,8 @@ function derive(from: unknown, list: readonly unknown[], entries: readonly unkno
 }
 
 function groupsOf(entries: readonly unknown[], key: string): ReadonlyMap<string, readonly unknown[]> {
-  const groups = new Map<string, unknown[]>();
-  for (const entry of entries) {
-    const value = textOf(valueAt(entry, key));
-    const group = groups.get(value);
-    if (group !== undefined) group.push(entry);
-    else if (value !== "") groups.set(value, [entry]);
-  }
+  const groups = groupBy(entries, (entry) => textOf(valueAt(entry, key)));
+  groups.delete("");
   return groups;
 }
 

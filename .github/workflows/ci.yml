@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
         step: [package, quick, slow, docker, upgrade]
     # The tests install Debian's programs, and create networks, mounts and containers. Their overlay mounts need a /tmp
     # that is not an overlay itself.

@@ -144,7 +144,8 @@ const giveUp = async (agent: Agent, names: readonly string[]): Promise<void> => 
   for (const name of names) expect((await agent.command(["force-leave", name])).code, name).toBe(0);
 };
 
-describe.skipIf(hasNoNetworks).concurrent("a partitioned cluster", () => {
+// These tests take up to 70 seconds if no gossip is lost. Each of their waits can add a minute for a push/pull.
+describe.skipIf(hasNoNetworks).concurrent("a partitioned cluster", { timeout: 5 * minuteMs }, () => {
   const sandbox = useSandbox();
 
   test("a split cluster reunites by itself if only one half has force-left the other", async () => {

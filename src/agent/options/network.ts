@@ -35,7 +35,7 @@ export const networkOptions = {
   allowUnencryptedRuns: {
     type: boolean(),
     default: false,
-    doc: "Accept `serf run` without an encryption key. Anyone who reaches the gossip port can then start the handlers `run:NAME`.",
+    doc: "Accept `serf run` without an encryption key, even if the agent is not bound to loopback. Anyone who reaches the gossip port can then start the handlers `run:NAME`.",
     flag: "allow-unencrypted-runs",
     key: "allow_unencrypted_runs",
     reloads: true,

@@ -39,7 +39,7 @@ export const agentCommand = defineCommand({
     "Run an agent. It keeps the list of members, detects failures, delivers events and runs event handlers.",
     "Configuration: you can also set each option in a JSON file or in the environment, such as SERF_NODE_NAME for node_name. `man serf.json` explains all keys.",
     `These options have no flag: ${listKeys(({ flag }) => flag === undefined)}.`,
-    `Signals: Ctrl-C leaves the cluster and ends the agent, as \`serf leave\` does. A second Ctrl-C ends it immediately. SIGHUP reads the files again and applies changes of ${listKeys(({ reloads }) => reloads === true)}.`,
+    `Signals: Ctrl-C leaves the cluster and ends the agent, as \`serf leave\` does. A second Ctrl-C ends it immediately. By default, SIGTERM ends it without a leave. SIGHUP reads the files again and applies changes of ${listKeys(({ reloads }) => reloads === true)}.`,
     "Event handlers: give -event-handler the full path of an executable script. docs/guides/HANDLERS.md explains filters, limits and the script's input.",
   ],
   example: "agent -node web-1 -tag role=web -join 10.0.0.10",

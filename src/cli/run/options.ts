@@ -10,7 +10,7 @@ export const runOptions = {
   nodes: {
     type: texts(),
     default: [],
-    doc: "Run on members whose name matches. Repeatable.",
+    doc: "Run on members whose whole name matches. Repeatable.",
     flag: "node",
     refusesEmpty: true,
     valueName: "regexp",
@@ -151,7 +151,7 @@ const { service, waitRestart, list, cancel, result, ...sharedOptions } = runOpti
 
 export const deployOptions = {
   ...sharedOptions,
-  nodes: { ...runOptions.nodes, doc: "Deploy to members whose name matches, such as one canary. Repeatable." },
+  nodes: { ...runOptions.nodes, doc: "Deploy to members whose whole name matches, such as one canary. Repeatable." },
   batch: { ...runOptions.batch, default: "1", doc: "The most members that deploy at the same time, such as 2 or 25%." },
   maxFailures: { ...runOptions.maxFailures, doc: "Stop when more than this number of members are not ok." },
   waitHealthy: {

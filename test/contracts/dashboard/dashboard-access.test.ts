@@ -73,7 +73,7 @@ describe("dashboard with a token", () => {
     const logIn = (token: string) => ask(`${url}/login`, { method: "POST", body: `token=${token}` });
     expect(await logIn("wrong")).toMatchObject({ status: 401, text: expect.stringContaining("not the token") });
     const { headers, status } = await logIn("s3cret");
-    expect([status, headers.location]).toEqual([303, "../"]);
+    expect([status, headers.location]).toEqual([303, "./"]);
     const [cookie = ""] = headers["set-cookie"] ?? [];
     expect(cookie).toMatch(/^serf-dashboard-[\w-]{8}=[\w-]{43}; HttpOnly; SameSite=Strict$/);
     await askJson(members, { headers: { Cookie: `other=1; ${cookie.split(";")[0]}` } });

@@ -18,9 +18,12 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const entries = Object.values(exports).flatMap((entry) => entry.default ?? []);
 
+/** Another build may be writing to such a folder. The dot keeps its name apart from those of modules. */
+const temporaryPrefix = "library.tmp.";
+
 /** Replaces the library in the folder `dist`. Returns the paths of all source files in its modules. */
 export async function buildLibrary(dist) {
-  const fresh = mkdtempSync(join(dist, "library-"));
+  const fresh = mkdtempSync(join(dist, temporaryPrefix));
   try {
     const sources = await writeModules(fresh);
     const tsc = join(root, "node_modules/typescript/bin/tsc");
@@ -36,7 +39,7 @@ export async function buildLibrary(dist) {
       entries.map((path) => path.replace("./dist/", "")),
     );
     for (const name of readdirSync(dist)) {
-      if (!name.endsWith(".cjs") && !name.startsWith("library-")) rmSync(join(dist, name), { recursive: true });
+      if (!name.endsWith(".cjs") && !name.startsWith(temporaryPrefix)) rmSync(join(dist, name), { recursive: true });
     }
     for (const name of readdirSync(fresh)) renameSync(join(fresh, name), join(dist, name));
     return sources;

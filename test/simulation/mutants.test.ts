@@ -212,7 +212,7 @@ describe("planted bugs", () => {
   });
 
   test("the checkers detect user events that are not deduplicated", () => {
-    mutate(LamportBuffer.prototype, "judge", (real, _, args) => {
+    mutate(LamportBuffer.prototype, "admissionOf", (real, _, args) => {
       const admission = real(...args);
       // Of queries the buffer keeps numbers.
       return admission === "too-old" || typeof args[2] === "number" ? admission : "new";

@@ -116,7 +116,7 @@ test.each([
   ["RPC", rpc],
   // The page calls these "all other routes".
   ["Dashboard", { ...dashboard, "holders of the token": [] }],
-  ["Plugin `webhook`", webhook],
+  ["The `webhook` plugin", webhook],
 ])("docs/SECURITY.md agrees with the list for %s", (kind, table) => {
   const page = readFileSync(new URL("../../../docs/SECURITY.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(new RegExp(`^\\| ${kind} \\| (.*) \\| (.*?)(?:\\. .*)? \\|$`, "gm"))];

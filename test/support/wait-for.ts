@@ -14,6 +14,8 @@ export interface WaitOptions {
   readonly witnesses?: readonly Witness[];
 }
 
+const backOffMsMax = 300;
+
 /**
  * Resolves with the condition's first value that is not `false`. A condition that throws is not met yet, so it may be written with
  * `expect`. Rejects after the deadline.
@@ -22,6 +24,7 @@ export async function waitFor<T>(condition: () => T | Promise<T>, options: WaitO
   const { what, deadlineMs = 30_000, intervalMs = 50, witnesses = [] } = options;
   const startedAtMs = performance.now();
   for (;;) {
+    const checkedAtMs = performance.now();
     let lastSeen: string;
     try {
       const value = await condition();
@@ -34,7 +37,9 @@ export async function waitFor<T>(condition: () => T | Promise<T>, options: WaitO
       const histories = witnesses.map((witness) => `\n\n${witness.describe()}`).join("");
       throw new Error(`waited ${deadlineMs} ms in vain for ${what}; last seen: ${lastSeen}${histories}`);
     }
-    await sleep(intervalMs);
+    // A slow check means a busy machine, where polling takes the processor from the work that it waits for.
+    const backOffMs = Math.min(2 * (performance.now() - checkedAtMs), backOffMsMax);
+    await sleep(Math.max(intervalMs, backOffMs));
   }
 }
 

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { describe, type ExpectStatic, test } from "vitest";
 import { connectSerf, type DeployOptions } from "../../../src/client/index.ts";
 import { askAgent } from "../../support/agents/ask-agent.ts";
+import { commandHere } from "../../support/agents/command-here.ts";
 import { serfCommand } from "../../support/agents/serf-command.ts";
 import { ask, askHeld, Load, WebServer } from "../../support/network/web.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
@@ -43,7 +44,7 @@ async function startSite({ expect, onTestFinished }: Context) {
   const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
   const start = () => sandbox.startAgent({ kind: "ours", name: "web-1", args, place });
   let agent = await start();
-  const serf = (...words: string[]) => serfCommand("ours", words, { SERF_RPC_ADDR: agent.rpcAddress });
+  const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: agent.rpcAddress });
   expect(await serf("plugin", "install", "haproxy", `bind=127.0.0.1:${front}`, "service=shop")).toMatchObject({
     code: 0,
   });

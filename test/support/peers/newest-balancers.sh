@@ -10,7 +10,7 @@ mkdir -p "$(dirname "$folder")"
 work=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-mkdir apt debs root
+mkdir apt debs root no-certificates
 printf 'Package: haproxy nginx\nPin: release a=experimental\nPin-Priority: 500\n' >apt/preferences
 use_suites sid experimental
 (cd debs && apt-get download -q haproxy nginx libc6 libcrypt1 libgcc-s1 libjemalloc2 liblua5.4-0 \
@@ -25,6 +25,8 @@ for program in haproxy nginx; do
     "$loader" "$libraries" "root/usr/sbin/$program" >"$program"
   chmod 755 "$program"
 done
+# Reading the system's certificates takes two thirds of each start of HAProxy, and no test uses them.
+sed -i 's|^exec |SSL_CERT_DIR=$here/no-certificates &|' haproxy
 rm -rf apt debs
 chmod 755 .
 mv "$work" "$folder"

@@ -6,12 +6,21 @@ import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 const slowSimulations = [
   "test/simulation/{bursts,coordinates,crowd,dissemination,drains,experiments,fast-failure,instances}.test.ts",
   "test/simulation/{machines,member-streams,mutants,overload,scenarios,serf-reach,serf-seed-restart,serf-seeds}.test.ts",
+  "test/simulation/{call-load,campaign-record,channels,congestion,library-services,membership-guards,programs}.test.ts",
+  "test/simulation/{runs,serf-autoscaled,serf-large-messages,serf-snapshot,serf-succession}.test.ts",
+  "test/simulation/{tcp-fallback,watch-streams}.test.ts",
 ];
-const slowContracts = [
-  "test/contracts/*/{daily-operation,deploy,deploy-bystanders,doctor,library-services,programs}.test.ts",
-  "test/contracts/*/{checks-after-scripts,deploy-trial,rollout,run-records,service-fetch,who-may}.test.ts",
+const slowProperties = "test/properties/fuzz.test.ts";
+const quickContracts = [
+  "test/contracts/{agent,host}/*.test.ts",
+  "test/contracts/dashboard/{dashboard-http,dashboard-operation}.test.ts",
+  "test/contracts/deploys/drain-consumers.test.ts",
+  "test/contracts/library/{embed,exports,vocabulary,wrong-options}.test.ts",
+  "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,template-plugin,webhook}.test.ts",
+  "test/contracts/rpc/{hostile-bytes,rpc}.test.ts",
+  "test/contracts/services/services.test.ts",
 ];
-const quickInterop = "test/interop/*/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
+const quickInterop = "test/interop/*/{agent-command,life-of-a-member,run-scripts}.test.ts";
 
 /** CI runs these as an ordinary user, so none of their tests may need root. */
 const unprivileged =
@@ -40,6 +49,9 @@ const virtualTime = {
   sequence: { groupOrder: 0 },
 };
 
+/** Each file has its own process, because fuzzing measures time and coverage. */
+const properties = { ...virtualTime, setupFiles: [fixedSeed, noIo], isolate: true };
+
 /** These tests mostly wait, so two cores serve many files. */
 const realTime = {
   ...sharedModules,
@@ -55,25 +67,25 @@ const realProcesses = { ...realTime, globalSetup: "test/support/runner/global-se
 
 const projects: Record<string, TestUserConfig> = {
   unit: { ...virtualTime, include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"], setupFiles: [fixedSeed, noIo] },
-  // Each file has its own process, because fuzzing measures time and coverage.
-  properties: {
-    ...virtualTime,
-    include: ["test/properties/**/*.test.ts"],
-    setupFiles: [fixedSeed, noIo],
-    isolate: true,
-  },
+  properties: { ...properties, include: ["test/properties/**/*.test.ts"], exclude: [slowProperties] },
+  "properties-slow": { ...properties, include: [slowProperties] },
   simulation: { ...virtualTime, include: ["test/simulation/*.test.ts"], exclude: slowSimulations },
   "simulation-slow": { ...virtualTime, include: slowSimulations, testTimeout: 600_000 },
   "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
-  contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"], exclude: slowContracts },
-  "contracts-slow": { ...realTime, include: slowContracts, sequence: { groupOrder: 3 } },
+  contracts: { ...realTime, include: quickContracts },
+  "contracts-slow": {
+    ...realTime,
+    include: ["test/contracts/**/*.test.ts"],
+    exclude: quickContracts,
+    sequence: { groupOrder: 3 },
+  },
   interop: { ...realProcesses, include: [quickInterop] },
   "interop-slow": {
     ...realProcesses,
     include: ["test/interop/**/*.test.ts"],
     exclude: [quickInterop, unprivileged, alone],
   },
-  "pools-slow": { ...realProcesses, include: [alone], maxWorkers: 1, sequence: { groupOrder: 2 } },
+  "interop-alone-slow": { ...realProcesses, include: [alone], maxWorkers: 1, sequence: { groupOrder: 2 } },
   "interop-slow-unprivileged": { ...realProcesses, include: [unprivileged] },
 };
 

@@ -24,13 +24,13 @@ test("eager dissemination reaches 100 nodes within milliseconds, for about one e
   expect(timer!.transmissions).toBeLessThan(12.2);
   // The origin's own copy comes on top.
   for (const { transmissions } of [none!, some!]) expect(transmissions).toBeLessThan(13.2);
-}, 60_000);
+});
 
 test("an event reaches all nodes within 60 ms while many member updates are still being gossiped", () => {
   const runs = [{ policy: "eager", loss: 0.05, events: 2 }] as const;
   const [result] = measure({ nodes: 128, announcements: 80, runs });
   expect(result!.lastMs.at(-1)).toBeLessThan(60);
-}, 30_000);
+});
 
 test("eager dissemination stays fast with encryption, with timer nodes, and with incomplete member lists", () => {
   const runs = [{ policy: "eager", loss: 0, events: 10 }] as const;

@@ -12,7 +12,7 @@ test("Lifeguard has at least 50 times fewer false positives than plain SWIM", ()
   expect(swim.falsePositives).toBeGreaterThan(500);
   expect(swim.falsePositives).toBeGreaterThanOrEqual(50 * lifeguard.falsePositives);
   expect(swim.falsePositivesAtHealthy).toBeGreaterThanOrEqual(50 * lifeguard.falsePositivesAtHealthy);
-}, 60_000);
+});
 
 test("17 nodes that join under 10 % packet loss form a cluster and mark no member as failed", () => {
   const cluster = Cluster.large(17);

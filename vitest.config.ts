@@ -93,6 +93,14 @@ export default defineConfig({
   test: {
     reporters: ["default", new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
+    coverage: {
+      provider: "v8",
+      include: ["src/**/*.ts"],
+      exclude: ["src/dashboard/page/browser/**"],
+      reporter: ["text", "html", "json-summary"],
+      reportsDirectory: "out/coverage",
+      reportOnFailure: true,
+    },
     projects: Object.entries(projects).map(([name, settings]) => ({ test: { name, ...settings } })),
   },
 });

@@ -24,12 +24,15 @@ const checks = new Map([
   ["system", "test/package/systems/main.ts"],
 ]);
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];
+/** Coverage sees only tests in the runner's processes. Fuzzing is left out, because it measures its own coverage. */
+const coverage = ["--coverage", ...["unit", "simulation*", "contracts*"].map((name) => `--project=${name}`)];
 
 const parameters = process.argv.slice(2);
 const [name = "quick", ...rest] = parameters;
 
 prepareClone();
-if (!["unit", "properties", "simulation", "contracts", "swarm", "campaign", "package"].includes(name)) fetchSerf();
+if (!["unit", "properties", "simulation", "contracts", "swarm", "campaign", "package", "coverage"].includes(name))
+  fetchSerf();
 process.exitCode = await run();
 
 function run() {
@@ -40,6 +43,7 @@ function run() {
     return runContained("--import", "tsx", "test/faults/pools/main.ts", ...rest);
   if (name === "faults" && rest[0] === "deploys")
     return runContained("--import", "tsx", "test/faults/deploys/main.ts", ...rest.slice(1));
+  if (name === "coverage") return runContained(...vitest, ...coverage, ...rest);
   if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);
   return runContained(...vitest, ...(parts.has(name) ? [`--project=${parts.get(name)}`, ...rest] : parameters));
 }

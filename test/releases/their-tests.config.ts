@@ -106,7 +106,7 @@ export default defineConfig({
     root: process.cwd(),
     include: [
       "test/{e2e,interop}/**/*.test.ts",
-      `test/contracts/{${publicContracts}}.test.ts`,
+      `test/contracts/**/{${publicContracts}}.test.ts`,
       "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
       "src/testing/*.test.ts",
       "src/plugins/{bench,runtime/bench}.test.ts",
@@ -114,12 +114,12 @@ export default defineConfig({
       "examples/recipes/*.test.ts",
     ],
     exclude: [
-      `test/{e2e,interop}/{${ofTheRepository}}.test.ts`,
+      `test/{e2e,interop}/**/{${ofTheRepository}}.test.ts`,
       ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
       // Its agents run on a copy of this system, where they cannot note that they are today's build.
-      "test/interop/docker-plugin.test.ts",
+      "test/interop/**/docker-plugin.test.ts",
       // The pages use the default ports.
-      ...(canOpenShellSession() ? [] : ["test/interop/runnable-pages.test.ts"]),
+      ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
     ],
     testNamePattern: new RegExp(`^(?!.*(${leftOut.join("|")}))`),
     setupFiles: join(import.meta.dirname, "name-test-file.ts"),

@@ -65,6 +65,7 @@ const realTime = {
 
 const realProcesses = { ...realTime, globalSetup: "test/support/runner/global-setup.ts" };
 
+/** `.ci/run` names each slow project, so add a new one there too. */
 const projects: Record<string, TestUserConfig> = {
   unit: { ...virtualTime, include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"], setupFiles: [fixedSeed, noIo] },
   properties: { ...properties, include: ["test/properties/**/*.test.ts"], exclude: [slowProperties] },

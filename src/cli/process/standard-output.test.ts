@@ -13,7 +13,7 @@ test("written output has reached the stream when flushed resolves", async () => 
   output.write("one\n");
   output.write("two\n");
   await output.flushed();
-  expect(stream.read().toString()).toBe("one\ntwo\n");
+  expect(stream.read(stream.readableLength).toString()).toBe("one\ntwo\n");
 });
 
 test("output that is not UTF-8 is written as its original bytes", () => {

@@ -8,8 +8,8 @@ import { sleep } from "../support/wait-for.ts";
 import { FaultCluster } from "./cluster.ts";
 import { EventFlow } from "./event-flow.ts";
 import type { Fault } from "./faults.ts";
-import { judge, lostBetweenOurs } from "./judge.ts";
 import type { EventCount } from "./ledger.ts";
+import { findBrokenPromises, lostBetweenOurs } from "./verdict.ts";
 
 export interface TrialOptions {
   readonly agents: number;
@@ -72,7 +72,7 @@ export async function runTrial(sandbox: Sandbox, fault: Fault, options: TrialOpt
   });
   await sleep(settleMs);
   for (let ms = settleMs; ms < repairMs && lostBetweenOurs(cluster) > 0; ms += 1_000) await sleep(1_000);
-  problems.push(...judge(cluster));
+  problems.push(...findBrokenPromises(cluster));
   return {
     fault: fault.name,
     title: fault.title,

@@ -10,7 +10,7 @@ import { adaptations, differences } from "./differences.ts";
 import { findMissingNames } from "./exported-names.ts";
 import { races, secondTries } from "./races.ts";
 import { redirect } from "./redirect.ts";
-import { judge, type TestResult } from "./verdict.ts";
+import { findProblems, type TestResult } from "./verdict.ts";
 
 /** The only file that may run twice, and the failures for which it may. Today's version of it explains why. */
 const rollingUpgrade = "test/interop/rolling-upgrade.test.ts";
@@ -45,7 +45,7 @@ export function runTheirTests(release: Release, words: readonly string[]): reado
     );
     return [
       ...missing,
-      ...judge(run, accepted),
+      ...findProblems(run, accepted),
       ...(redirection.isIntact() ? [] : ["A test has replaced today's build."]),
     ];
   } finally {

@@ -19,7 +19,7 @@ export interface TestRun {
 }
 
 /** Returns the problems of a run. `accepted` has the listed failures of its release. */
-export function judge({ results, witnessed, isComplete }: TestRun, accepted: readonly Failure[]): string[] {
+export function findProblems({ results, witnessed, isComplete }: TestRun, accepted: readonly Failure[]): string[] {
   const ran = results.filter(({ state }) => state !== "skipped");
   const failed = ran.filter(({ state }) => state === "failed");
   const breaks = failed.filter((result) => !accepted.some((entry) => excuses(entry, result)));

@@ -1,8 +1,8 @@
 /** The verdict on real agents under faults, with made-up logs. */
 
 import { expect, test } from "vitest";
-import { judge } from "../faults/judge.ts";
 import { Ledger } from "../faults/ledger.ts";
+import { findBrokenPromises } from "../faults/verdict.ts";
 
 /** `a` and `b` are serf-ts agents, and `h` is a HashiCorp agent. */
 function verdict(sender: string, reporters: readonly string[], hit: readonly string[] = []): string[] {
@@ -11,7 +11,7 @@ function verdict(sender: string, reporters: readonly string[], hit: readonly str
   const event = ledger.newEvent(sender);
   event.accept();
   for (const name of reporters) ledger.read(name, `Received event: user-event: ${event.name}\n`);
-  return judge({ machines: [], ledger, hit: new Set(hit) });
+  return findBrokenPromises({ machines: [], ledger, hit: new Set(hit) });
 }
 
 test("a fault trial fails if an event is lost between healthy serf-ts agents", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { judge, type TestResult } from "../releases/verdict.ts";
+import { findProblems, type TestResult } from "../releases/verdict.ts";
 
 const passed: TestResult = { file: "a", name: "a > one", state: "passed", message: "" };
 const failed: TestResult = { ...passed, state: "failed", message: "expected 'new' to be 'old'" };
@@ -36,7 +36,7 @@ test.each([
   ["a run without tests fails", [{ ...passed, state: "skipped" }], [], true, ["No test has run"]],
   ["a test file that has not loaded the current build fails", [{ ...passed, file: "b" }], [], true, ["Did not use"]],
 ] as const)("in the release check, %s", (_, results, accepted, isComplete, problems) => {
-  expect(judge({ results, witnessed: new Set(["a"]), isComplete }, accepted)).toEqual(
+  expect(findProblems({ results, witnessed: new Set(["a"]), isComplete }, accepted)).toEqual(
     problems.map((beginning) => expect.stringMatching(`^${beginning}`)),
   );
 });

@@ -1,6 +1,6 @@
 /**
- * Compose as the judge. Each case starts three copies of a project. Compose updates one, and deploys update the others,
- * start-first and in place. All must then have the same facts, and again after a further `docker compose up`.
+ * Compose as the reference. Each case starts three copies of a project. Compose updates one, and deploys update the
+ * others, start-first and in place. All must then have the same facts, and again after a further `docker compose up`.
  */
 
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ const all = Object.entries(cases) as [CaseName, Case][];
 const isComposeBefore = (version: string) =>
   (process.env["SERF_TS_COMPOSE"] || version).localeCompare(version, "en", { numeric: true }) < 0;
 /** No name contains another one. */
-const nameOf = (name: CaseName, mode: Mode | "judge") => `the-${name}-${mode}`;
+const nameOf = (name: CaseName, mode: Mode | "reference") => `the-${name}-${mode}`;
 const versionsOf = ({ versions = ["2"] }: Case) => versions;
 const appliesTo = (name: CaseName, mode: Mode) => (entry: (typeof differences | typeof refusals)[number]) =>
   entry.cases.includes(name) && (entry.mode ?? mode) === mode;
@@ -45,16 +45,16 @@ for (const [name, one] of all) {
   test
     .skipIf(one.since && isComposeBefore(one.since))
     .concurrent(`${name}: ${one.title}`, { timeout: 600_000 }, async () => {
-      const judged = withCopy(name, "judge", (copy) => judge(copy, name));
-      const compared = modes.map((mode) => withCopy(name, mode, (copy) => compare(copy, name, mode, judged)));
-      await Promise.allSettled([judged, ...compared]);
-      await judged;
+      const expected = withCopy(name, "reference", (copy) => observeReference(copy, name));
+      const compared = modes.map((mode) => withCopy(name, mode, (copy) => compare(copy, name, mode, expected)));
+      await Promise.allSettled([expected, ...compared]);
+      await expected;
       const report = (await Promise.all(compared)).flat();
       if (report.length > 0) expect.fail(report.join("\n"));
     });
 }
 
-async function withCopy<T>(name: CaseName, mode: Mode | "judge", use: (copy: Copy) => Promise<T>): Promise<T> {
+async function withCopy<T>(name: CaseName, mode: Mode | "reference", use: (copy: Copy) => Promise<T>): Promise<T> {
   const copy = new Copy(nameOf(name, mode), cases[name]);
   try {
     await copy.start();
@@ -65,7 +65,7 @@ async function withCopy<T>(name: CaseName, mode: Mode | "judge", use: (copy: Cop
 }
 
 /** Resolves to the facts after each update, and after a further `up`. */
-async function judge(copy: Copy, name: CaseName): Promise<Facts[]> {
+async function observeReference(copy: Copy, name: CaseName): Promise<Facts[]> {
   const one: Case = cases[name];
   const remedy = refusals.find((refusal) => refusal.cases.includes(name) && !refusal.mode)?.remedy;
   // The files must stay the same in all copies.
@@ -84,7 +84,7 @@ async function judge(copy: Copy, name: CaseName): Promise<Facts[]> {
 }
 
 /** Resolves to the lines of a report, which is empty if the deploys have done right. */
-async function compare(copy: Copy, name: CaseName, mode: Mode, judged: Promise<Facts[]>): Promise<string[]> {
+async function compare(copy: Copy, name: CaseName, mode: Mode, expected: Promise<Facts[]>): Promise<string[]> {
   const versions = versionsOf(cases[name]);
   const refusal = refusals.find(appliesTo(name, mode));
   if (refusal) {
@@ -102,10 +102,10 @@ async function compare(copy: Copy, name: CaseName, mode: Mode, judged: Promise<F
     const output = await copy.deploy(version);
     if (!output.endsWith("1 ok: web-1\nexit 0")) return [`${mode}: the deploy of ${version} has failed`, output];
     outputs.push(output);
-    lines.push(...listDifferences(await copy.observe(), (await judged)[step]!).map((line) => `deploy: ${line}`));
+    lines.push(...listDifferences(await copy.observe(), (await expected)[step]!).map((line) => `deploy: ${line}`));
   }
   await copy.up();
-  lines.push(...listDifferences(await copy.observe(), (await judged).at(-1)!).map((line) => `up: ${line}`));
+  lines.push(...listDifferences(await copy.observe(), (await expected).at(-1)!).map((line) => `up: ${line}`));
   const listed = differences.filter(appliesTo(name, mode)).filter(({ before }) => !before || isComposeBefore(before));
   const unlisted = lines.filter((line) => !listed.some((one) => one.lines.test(line)));
   return unlisted.length > 0 ? [...unlisted.map((line) => `${mode}: ${line}`), ...outputs] : [];

@@ -4,15 +4,14 @@ import type { Kind } from "../support/agents/serf-command.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 
-interface JudgedCluster {
+interface SettledCluster {
   readonly machines: readonly Pick<Machine, "name" | "unexpectedExit" | "describe">[];
   readonly ledger: Ledger;
   /** The members that were cut off, stopped, killed or moved. */
   readonly hit: ReadonlySet<string>;
 }
 
-/** Returns the broken promises. */
-export function judge(cluster: JudgedCluster): string[] {
+export function findBrokenPromises(cluster: SettledCluster): string[] {
   const { machines, ledger } = cluster;
   const problems = machines
     .filter(({ unexpectedExit }) => unexpectedExit !== undefined)
@@ -24,7 +23,7 @@ export function judge(cluster: JudgedCluster): string[] {
 }
 
 /** The number of missing deliveries whose sender and receiver are serf-ts agents that no fault has hit. */
-export function lostBetweenOurs({ ledger, hit }: JudgedCluster): number {
+export function lostBetweenOurs({ ledger, hit }: SettledCluster): number {
   const isSound = (name: string, kind: Kind) => kind === "ours" && !hit.has(name);
   return ledger.countAt(isSound, isSound).lost;
 }

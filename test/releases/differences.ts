@@ -66,13 +66,16 @@ const onlyHintOfEncryption =
 
 export const differences: readonly Difference[] = [
   {
-    versions: ["0.8.0"],
+    versions: between("0.5.0", "0.8.0"),
     reason: "wording",
-    what: 'The dashboard writes "(unsigned)" for "claimed:". Its headline has only the cause of an outage.',
-    failures: [
-      ["test/interop/dashboard-deploy.test.ts > a service's page follows a deploy", "cancelled by claimed:dashboard"],
-      ["test/interop/dashboard-nginx.test.ts > the dashboard shows a failed deploy", "1 of 3 members failed"],
-    ],
+    what: 'The dashboard writes "(unsigned)" for "claimed:".',
+    failures: [["test/interop/dashboard-deploy.test.ts", "getByText('cancelled by claimed:dashboard')"]],
+  },
+  {
+    versions: between("0.4.0", "0.8.0"),
+    reason: "wording",
+    what: "The dashboard's headline has only the cause of an outage.",
+    failures: [["test/interop/dashboard-nginx.test.ts > the dashboard shows a failed deploy", "1 of 3 members failed"]],
   },
   {
     versions: ["0.8.0"],
@@ -249,6 +252,17 @@ export const differences: readonly Difference[] = [
   {
     versions: ["0.1.0"],
     reason: "an addition",
+    what: "After the error about an invalid key, a second line names `serf keygen`.",
+    failures: [
+      [
+        "test/e2e/bad-configuration.test.ts > a configuration file > with a key of a wrong length",
+        'is 5 bytes\n+ Use a key from "serf keygen".',
+      ],
+    ],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "an addition",
     what: "The metric `serf.query_repeats`.",
     failures: [["test/interop/telemetry.test.ts > a statsd, of ours > hears every name", "serf.query_repeats c"]],
   },
@@ -394,11 +408,8 @@ export const differences: readonly Difference[] = [
   {
     versions: between("0.5.0", "0.7.0"),
     reason: "wording",
-    what: "The dashboard deploys from a service's page, and has a table of instances.",
-    failures: [
-      ["test/interop/dashboard-deploy.test.ts > the overview shows a deploy", "getByLabel('As a deploy')"],
-      ["test/interop/dashboard-instances.test.ts > the page follows many instances", "locator('.rows li')"],
-    ],
+    what: "The dashboard has a table of instances.",
+    failures: [["test/interop/dashboard-instances.test.ts > the page follows many instances", "locator('.rows li')"]],
   },
   {
     versions: between("0.4.0", "0.7.0"),

@@ -168,4 +168,11 @@ export const races: readonly Change[] = [
       await (await import("node:fs/promises")).rename(folder + "/reload.new", folder + "/reload");
     };`,
   ],
+  // If only web-1 has passed HAProxy's first check, the first deploy begins with web-2. The test needs web-1.
+  [
+    ["0.8.0"],
+    "interop/balancer-verdicts.test.ts",
+    'await deploy("fails-balancer-check", "-min-available=0"',
+    '$&, "-node=web-1"',
+  ],
 ];

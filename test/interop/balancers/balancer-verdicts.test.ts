@@ -29,14 +29,19 @@ async function startSite({ onTestFinished }: TestContext, name: string) {
 describe.skipIf((await whyNoDeploys()) !== undefined).concurrent("a deploy", { timeout: 600_000 }, () => {
   test("that HAProxy has rejected fails there again, also after a restart, until a version passes", async (context) => {
     const { deploy, site } = await startSite(context, "two,haproxy-checking,apart,in-place,none");
-    const rejected = /^1 .*web-1 .*its checks pass, but haproxy on lb-1 cannot reach/s;
-    context.expect(await deploy("fails-balancer-check", "-min-available=0")).toMatch(rejected);
-    await site.caller.restart();
+    const output = await deploy("fails-balancer-check", "-min-available=0");
+    // If only web-1 has passed HAProxy's first check, the deploy begins with web-2.
+    const [failed, spared] = output.includes("1 failed: web-2") ? ["web-2", "web-1"] : ["web-1", "web-2"];
+    const rejected = new RegExp(`^1 .*${failed} .*its checks pass, but haproxy on lb-1 cannot reach`, "s");
+    context.expect(output).toMatch(rejected);
+    await site.agent(failed).restart();
     await site.untilAllAlive();
     context.expect(await deploy("fails-balancer-check", "-min-available=0")).toMatch(rejected);
-    context.expect(site.applications.get("web-2")!.hasStarted("fails-balancer-check")).toBe(false);
+    context.expect(site.applications.get(spared)!.hasStarted("fails-balancer-check")).toBe(false);
     context.expect(await deploy("new")).toMatch(/^0 /);
-    context.expect(readFileSync(site.caller.server.outside("state/instances"), "utf8")).not.toContain("formerPools");
+    context
+      .expect(readFileSync(site.agent(failed).server.outside("state/instances"), "utf8"))
+      .not.toContain("formerPools");
   });
 
   test("whose caller has ended before HAProxy's verdict does not skip that member at its repeat", async (context) => {

@@ -39,6 +39,26 @@ describe("command line parsing", () => {
     expect(parseCommandLine(["event", "--", "x", "-v"])).toMatchObject({ name: "event", args: ["--", "x", "-v"] });
   });
 
+  test.each([
+    "deploy shop 1.2 -v",
+    "deploy shop --version 1.2",
+    "-v deploy shop 1.2",
+    "run backup -v",
+    "maint -enable -reason -v",
+    "plugin remove dns -v",
+  ])("serf %s is refused, because HashiCorp Serf lacks that command", async (line) => {
+    expect(await run(...line.split(" "))).toMatchObject({ exitCode: 1, errors: expect.stringMatching(/^Nothing was/) });
+  });
+
+  test("each command prints the version if --version is its only argument", async () => {
+    for (const name of Object.keys(commandLoaders)) expect(await run(name, "--version")).toEqual(await run("version"));
+  });
+
+  test("-v does not hide a mistyped command, and is an argument after --", async () => {
+    expect((await run("depoly", "shop", "1.2", "-v")).exitCode).toBe(127);
+    expect(await run("run", "--", "backup", "-v")).toEqual(await run("run", "backup"));
+  });
+
   test("the error for an unknown command suggests the closest command", async () => {
     expect((await run("member")).errors).toBe('Unknown command "member". Did you mean "members"?');
     expect((await run("jion")).errors).toContain('Did you mean "join"?');

@@ -3,7 +3,7 @@
 import { resolveOptions } from "../base/options/options.ts";
 import { nearestWord } from "../base/text/nearest-word.ts";
 import type { Command, Terminal } from "./command.ts";
-import { commandLoaders, commandsByTask } from "./commands/index.ts";
+import { commandLoaders, commandsByTask, hashicorpCommands } from "./commands/index.ts";
 import { type FlagMistake, moveFlagsFirst, parseFlags } from "./flags.ts";
 import { renderHelp, renderOverview, renderUsage } from "./help.ts";
 import { findStrayWord } from "./stray-words.ts";
@@ -18,6 +18,8 @@ export interface CommandLine {
   readonly args: readonly string[];
   readonly wantsHelp: boolean;
   readonly flagsBeforeName: boolean;
+  /** -v or --version among other arguments. Printing the version would look like a success of the command. */
+  readonly strayVersionFlag?: string | undefined;
 }
 
 export function parseCommandLine(words: readonly string[]): CommandLine {
@@ -25,12 +27,20 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   const terminator = words.indexOf("--");
   const flags = words.slice(0, terminator < 0 ? undefined : terminator);
   const wantsHelp = flags.some((word) => helpFlags.includes(word));
-  // As in HashiCorp Serf, -v and --version ask for the version anywhere, even as the value of another flag.
-  const wantsVersion = flags.some((word) => versionFlags.includes(word));
-  if (wantsVersion) return { name: "version", args: [], wantsHelp, flagsBeforeName: false };
   const at = words.findIndex((word) => word !== "" && !word.startsWith("-"));
+  const versionFlag = flags.find((word) => versionFlags.includes(word));
+  // In HashiCorp Serf's commands, -v and --version ask for the version anywhere, even as the value of another flag.
+  const takesVersionFlag = at < 0 || words.length === 2 || hashicorpCommands.includes(words[at]!);
+  if (versionFlag !== undefined && takesVersionFlag)
+    return { name: "version", args: [], wantsHelp, flagsBeforeName: false };
   if (at < 0) return { name: "", args: [], wantsHelp, flagsBeforeName: words.length > 0 };
-  return { name: words[at]!, args: words.slice(at + 1), wantsHelp, flagsBeforeName: at > 0 };
+  return {
+    name: words[at]!,
+    args: words.slice(at + 1),
+    wantsHelp,
+    flagsBeforeName: at > 0,
+    strayVersionFlag: versionFlag,
+  };
 }
 
 /** Command names that users know from other tools, each with advice on what to use in serf-ts. */
@@ -50,7 +60,7 @@ const otherNames = new Map([
 
 /** Resolves to the exit code of the command that `words` name. */
 export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<number> {
-  const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
+  const { name, args, wantsHelp, flagsBeforeName, strayVersionFlag } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
   // With -h, the help goes to stderr, as in HashiCorp Serf. "serf help" exists only in serf-ts, and prints to stdout.
   const printHelp = (text: string) => (words[0] === "help" ? terminal.print(text) : terminal.printError(text));
@@ -68,6 +78,14 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
   if (wantsHelp) {
     printHelp(renderHelp(command));
     return 0;
+  }
+  if (strayVersionFlag !== undefined) {
+    const problem = `Nothing was done: ${strayVersionFlag} prints the version of serf-ts, and takes no other arguments.`;
+    return refuse(
+      command,
+      { problem, advice: "Remove it. If it is not an option, put -- before the arguments." },
+      terminal,
+    );
   }
   if (flagsBeforeName) {
     terminal.printError(

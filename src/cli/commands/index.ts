@@ -12,6 +12,25 @@ export const commandsByTask = {
   "Other commands": ["completion", "cleanup", "version"],
 };
 
+/** The commands that HashiCorp Serf has too. */
+export const hashicorpCommands = [
+  "agent",
+  "event",
+  "force-leave",
+  "info",
+  "join",
+  "keygen",
+  "keys",
+  "leave",
+  "members",
+  "monitor",
+  "query",
+  "reachability",
+  "rtt",
+  "tags",
+  "version",
+];
+
 /** Every command by name, in the order of the manual. Each module is loaded on demand, for a fast start. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = {
   agent: async () => (await import("./agent-bundle.ts")).agentCommand,

@@ -78,9 +78,11 @@ export interface Terminal {
 /** A terminal with a cursor. */
 export interface Screen {
   readonly columns?: number | undefined;
+  /** True in a background job, as after `&` or `timeout`. The terminal would stop such a job for reading keys. */
+  readonly isInBackground?: boolean;
   /** Writes text unchanged, including cursor movements. */
   write(text: string): void;
-  /** Calls the listener for each key, also for Ctrl-C. Returns a function that removes the listener. */
+  /** Calls the listener for each typed key, including Ctrl-C. Returns a function that removes the listener. */
   onKey(listener: (key: string) => void): () => void;
 }
 

@@ -27,8 +27,9 @@ export async function runDemo(isOnce: boolean, terminal: Terminal): Promise<numb
     if (process.platform === "win32") throw new Error("It needs a POSIX shell. Run it in WSL");
     processes = new DemoProcesses(terminal.environment);
     cluster = await startCluster(processes, terminal, ending);
+    const { screen } = terminal;
     if (isOnce) await playSteps(cluster, terminal);
-    else if (terminal.screen && process.stdin.isTTY) await followKeys(cluster, terminal, terminal.screen, quit);
+    else if (screen && process.stdin.isTTY && !screen.isInBackground) await followKeys(cluster, terminal, screen, quit);
     else await followWithoutKeys(cluster, terminal);
   };
   const outcome = await Promise.race([ended, play()]).catch((error: unknown) => error);
@@ -50,7 +51,7 @@ async function startCluster(processes: DemoProcesses, terminal: Terminal, ending
   terminal.print("Starting three web servers and a load balancer, each with its own agent ...");
   const ignored = Object.keys(terminal.environment).filter(isIgnored);
   if (ignored.length > 0) terminal.print(`The demo ignores ${ignored.join(", ")}. Unset these to type its commands.`);
-  const ports = await choosePorts([balancer, ...webMembers], (line) => terminal.print(line));
+  const ports = await choosePorts(balancer, webMembers, (line) => terminal.print(line));
   const cluster = new DemoCluster(ports, processes, ending.signal);
   await cluster.start((error) => ending.abort(error));
   terminal.print(`All three serve the shop after ${seconds(performance.now())}. A visitor keeps sending requests.`);

@@ -45,12 +45,14 @@ export async function followKeys(cluster: DemoCluster, terminal: Terminal, scree
   while (await sleepUnlessAborted(drawMs, signal));
 }
 
-/** Without a terminal, the user types the commands, and each change gets a line. */
+/** Without keys, the user types the commands, and each change gets a line. */
 export async function followWithoutKeys(cluster: DemoCluster, terminal: Terminal): Promise<void> {
   const { members, signal, visitor } = cluster;
   const actions = new DemoActions(cluster, terminal.environment, { command() {}, output() {} });
   for (const line of describeSites(cluster)) terminal.print(line);
-  terminal.print("The keys need a terminal. Add -once to play all steps, or type these commands:");
+  terminal.print(
+    "The keys need a terminal, with the demo in its foreground. Add -once to play all steps, or type these commands:",
+  );
   terminal.print(`  ${actions.spell("members")}`);
   terminal.print(`  ${actions.spell("deploy", "shop", "1.1")}`);
   terminal.print(`  kill -9 ${members[0]!.process?.pid}  # the agent and the shop of ${members[0]!.name}`);

@@ -44,7 +44,7 @@ export function writeMemberFiles(folder: string, ports: Ports): void {
     const options = { banner: save(join(folder, name, "banner.txt"), ""), url: `${shopUrl(ports)}/` };
     const script = save(join(folder, name, "deploy.sh"), deployScript(options));
     saveConfig(name, {
-      rpc_addr: "127.0.0.1:0",
+      rpc_addr: `127.0.0.1:${ports.webRpc[name]}`,
       tags: { role: "web" },
       retry_join: [`127.0.0.1:${ports.gossip[balancer]}`],
       event_handlers: [

@@ -11,14 +11,21 @@ export interface Ports {
   readonly rpc: number;
   /** The gossip port of each member, by its name. */
   readonly gossip: Readonly<Record<string, number>>;
+  /** The RPC port of each web member. A deploy's script outlives a killed agent, and waits for it at that port. */
+  readonly webRpc: Readonly<Record<string, number>>;
 }
 
 export const defaultRpcPort = 7373;
 /** Not the default of agents, so that an agent that restarts during the demo finds its port free. */
 const firstGossipPort = 7961;
+const firstWebRpcPort = 7391;
 const triesMax = 100;
 
-export async function choosePorts(members: readonly string[], report: (line: string) => void): Promise<Ports> {
+export async function choosePorts(
+  balancer: string,
+  webMembers: readonly string[],
+  report: (line: string) => void,
+): Promise<Ports> {
   // Commands prefer the default port to the socket of the packaged agent. The demo must not get that agent's commands.
   const taken = new Set(existsSync(dirname(packagedPath)) ? [defaultRpcPort] : []);
   const choose = async (user: string, wanted: number) => {
@@ -30,16 +37,20 @@ export async function choosePorts(members: readonly string[], report: (line: str
     }
     throw new Error(`No port from ${wanted} to ${wanted + triesMax - 1} is free on 127.0.0.1`);
   };
+  const chooseEach = async (members: readonly string[], first: number) => {
+    const ports: Record<string, number> = {};
+    let next = first;
+    for (const name of members) {
+      ports[name] = await choose(name, next);
+      next = ports[name] + 1;
+    }
+    return ports;
+  };
   const shop = await choose("the shop", 8080);
   const dashboard = await choose("the dashboard", 7380);
   const rpc = await choose("the agent for commands", defaultRpcPort);
-  const gossip: Record<string, number> = {};
-  let next = firstGossipPort;
-  for (const name of members) {
-    gossip[name] = await choose(name, next);
-    next = gossip[name] + 1;
-  }
-  return { shop, dashboard, rpc, gossip };
+  const gossip = await chooseEach([balancer, ...webMembers], firstGossipPort);
+  return { shop, dashboard, rpc, gossip, webRpc: await chooseEach(webMembers, firstWebRpcPort) };
 }
 
 async function isFree(port: number): Promise<boolean> {

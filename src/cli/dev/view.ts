@@ -25,7 +25,8 @@ export interface View {
 
 export function createView(format: "text" | "json", terminal: Terminal): View {
   if (format === "json") return new JsonView(terminal);
-  return terminal.screen === undefined ? new LineView(terminal) : new ScreenView(terminal.screen);
+  const { screen } = terminal;
+  return screen === undefined || screen.isInBackground ? new LineView(terminal) : new ScreenView(screen);
 }
 
 class JsonView implements View {

@@ -1,5 +1,6 @@
 import { fstatSync } from "node:fs";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { isBackgroundJob } from "../../host/processes/background-job.ts";
 import type { Screen } from "../command.ts";
 import type { Output } from "./standard-output.ts";
 
@@ -24,21 +25,32 @@ export class ProcessScreen implements Screen {
     return process.stdout.columns;
   }
 
+  get isInBackground(): boolean {
+    return isBackgroundJob();
+  }
+
   write(text: string): void {
     this.output.write(text);
   }
 
   onKey(listener: (key: string) => void): () => void {
     const { stdin } = process;
-    if (!stdin.isTTY) return () => undefined;
+    if (!stdin.isTTY || this.isInBackground) return () => undefined;
     const receive = (bytes: Uint8Array): void => {
-      for (const key of new TextDecoder().decode(bytes)) listener(key);
+      const key = typedKey(new TextDecoder().decode(bytes));
+      if (key !== undefined) listener(key);
     };
     stdin.setRawMode(true).on("data", receive).resume();
     return () => {
       stdin.setRawMode(false).off("data", receive).pause();
     };
   }
+}
+
+/** A typed key arrives alone, and pasted text in one piece. Ctrl-C always counts. */
+export function typedKey(input: string): string | undefined {
+  const text = input.includes("\u0003") ? "\u0003" : input.trim();
+  return text.length === 1 ? text : undefined;
 }
 
 /** Escapes control characters, with which text from other members could move the cursor or overwrite output. */

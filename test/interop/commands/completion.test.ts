@@ -45,7 +45,7 @@ describe.concurrent("shell completion", () => {
     folder = await sandbox.folder();
     mkdirSync(join(folder, "settings"));
     writeFileSync(join(folder, "settings", "agent.json"), "{}");
-    writeFileSync(join(folder, "serf"), `#!/bin/sh\nexec ${process.execPath} ${command} "$@"\n`, { mode: 0o755 });
+    writeFileSync(join(folder, "serf"), `#!/bin/sh\nexec '${process.execPath}' '${command}' "$@"\n`, { mode: 0o755 });
     for (const shell of ["bash", "zsh", "fish"]) {
       const { stdout } = await run(process.execPath, [command, "completion", shell]);
       writeFileSync(join(folder, `completion.${shell}`), stdout);

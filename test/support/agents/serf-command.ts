@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { shellQuote } from "../../../src/base/text/shell-quote.ts";
 import { requirePeer } from "../peers/peers.ts";
 import { RunningProcess } from "../system/processes.ts";
 
@@ -55,3 +56,6 @@ export async function serfCommand(
   const code = await command.exited.finally(() => clearTimeout(deadline));
   return { code, stdout: command.stdout, stderr: command.stderr };
 }
+
+/** The command of serf-ts for a shell script. Its path can have spaces. */
+export const serfInShell = programOf("ours").map(shellQuote).join(" ");

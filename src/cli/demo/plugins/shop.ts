@@ -25,11 +25,16 @@ export const plugin = definePlugin({
       if (version.includes("broken")) response.writeHead(500).end("cannot reach the database\n");
       else response.end(`shop ${version} on ${members.self().name}\n${readFileSync(banner, "utf8")}`);
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const { port } = server.address() as AddressInfo;
-    const check = { http: "/health", interval: "1s" };
     // `services.set` would do too, but the URL of a plugin's instance may not lead to loopback.
     const client = await connectSerf(await agent.rpcAccess());
+    const listen = (port = 0) => once(server.listen(port, "127.0.0.1"), "listening");
+    // A revived agent still has the registration. The shop keeps that port, unless another program has taken it.
+    const saved = (await client.services("shop")).find(
+      ({ id, node }) => id === instance && node === members.self().name,
+    );
+    await listen(saved?.port).catch(() => listen());
+    const { port } = server.address() as AddressInfo;
+    const check = { http: "/health", interval: "1s" };
     await client.register({ name: "shop", id: instance, port, check, url, tags: { version } });
     return {
       async stop(ending) {

@@ -11,6 +11,7 @@
 // - man: the manual pages.
 // - THIRD-PARTY-LICENSES.txt: the licenses of the bundled packages, which require a copy.
 // With `--command` it only builds the bundles, which are enough for `./serf`.
+// With `--debug` it builds the bundles into out/debug, unminified and with source maps.
 
 import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -22,7 +23,8 @@ import { loadSource } from "./load-source.mjs";
 import { thirdPartyLicenses } from "./third-party-licenses.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const dist = join(root, "dist");
+const isDebug = process.argv.includes("--debug");
+const dist = join(root, isDebug ? "out/debug" : "dist");
 mkdirSync(dist, { recursive: true });
 
 /** Excludes large parts from the bundles that import them on demand. Each is loaded from a bundle of its own. */
@@ -178,10 +180,11 @@ await bundle("src/cli/simulate/simulate.ts", "serf-simulate");
 await bundle("src/dashboard/index.ts", "serf-dashboard");
 await bundle("src/cli/demo/demo.ts", "serf-demo");
 for (const name of ["front-door", "shop"]) await bundle(`src/cli/demo/plugins/${name}.ts`, `serf-demo-${name}`);
-await bundle("src/cli/start.ts", "serf");
+// Node ignores the source maps of the bundles that start.ts loads.
+await bundle(isDebug ? "src/cli/main.ts" : "src/cli/start.ts", "serf");
 await bundle("src/cli/main.ts", "serf-command", { plugins: [...plugins, loadedLate(lateModulesOfCommand)] });
 
-if (!process.argv.includes("--command")) {
+if (!isDebug && !process.argv.includes("--command")) {
   for (const path of await buildLibrary(dist)) bundled.add(path);
   writeFileSync(join(dist, "THIRD-PARTY-LICENSES.txt"), thirdPartyLicenses(bundled));
   await writeManPages();
@@ -200,8 +203,8 @@ async function bundle(entry, name, options = {}) {
     format: "cjs",
     target: "node20.19",
     supported: { "dynamic-import": false }, // becomes require(), which avoids loading the ES module loader
-    minifySyntax: true,
-    minifyWhitespace: true,
+    // At a crash, Node prints the failing line before the error. So lines must be short.
+    ...(isDebug ? { sourcemap: "inline" } : { minifySyntax: true, minifyWhitespace: true, lineLimit: 500 }),
     legalComments: "none",
     external: ["msgpackr-extract"], // native and optional; the bundle must run without it
     plugins,
@@ -212,9 +215,9 @@ async function bundle(entry, name, options = {}) {
   checkLibraries(metafile, name);
   for (const path of Object.keys(metafile.inputs)) bundled.add(path);
   // V8 keeps the text in memory, and the paths only name the functions that initialize modules.
-  const text = outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "_");
+  const text = outputFiles[0].text.replace(/(?<=__esm\(\n?\{\n?)"[^"]+"(?=\(\)\{)/g, "_");
   const isStrict = text.startsWith('"use strict"');
-  writeFileSync(unfinished(name), isStrict ? text.replace(/(?<==__esm\(\{_\(\)\{)"use strict";?/g, "") : text);
+  writeFileSync(unfinished(name), isStrict ? text.replace(/(?<=__esm\(\n?\{\n?_\(\)\{\n?)"use strict";?/g, "") : text);
   chmodSync(unfinished(name), 0o755);
 }
 

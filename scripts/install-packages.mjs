@@ -1,6 +1,5 @@
 // Installs packages of the lockfile into the clone: all of them, or only those that the build of the command needs.
 
-import { execFileSync } from "node:child_process";
 import {
   copyFileSync,
   existsSync,
@@ -14,6 +13,7 @@ import {
 import { join } from "node:path";
 import { importedByBuild } from "./bundled-libraries.mjs";
 import { root } from "./clone.mjs";
+import { runStep } from "./set-up-step.mjs";
 
 const modules = join(root, "node_modules");
 const finishedMark = ".package-lock.json";
@@ -66,10 +66,9 @@ function npm(project, ...parameters) {
   const included = ["--include=dev", "--include=optional", "--no-global"];
   // The packages' scripts are not needed, and npm would also run prepare.mjs again.
   const quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
-  // Send npm's output to stderr, because stdout belongs to the command.
-  execFileSync("npm", [...parameters, ...included, ...quiet], {
+  const advice = 'Check the network with "npm ping", and the free disk space. Then repeat the command.';
+  runStep({ name: "the install", advice }, "npm", [...parameters, ...included, ...quiet], {
     cwd: project,
-    stdio: ["ignore", 2, 2],
     shell: process.platform === "win32",
   });
 }

@@ -7,11 +7,11 @@
 // when a project installs this package from git or from a folder. Tools that it installs for the build are removed
 // again.
 
-import { execFileSync } from "node:child_process";
 import { existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { installAll, installForCommand, packagesOfCommand } from "./install-packages.mjs";
+import { runStep, SetUpError } from "./set-up-step.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const onlyCommand = process.argv.includes("--command");
@@ -25,13 +25,23 @@ if (major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1]))
   process.exit(1);
 }
 
-withLock(() => {
+try {
+  withLock(prepare);
+} catch (error) {
+  if (error instanceof SetUpError) console.error(`serf-ts: ${error.message}`);
+  else if (error.syscall)
+    console.error(`serf-ts: ${error.message}. Check that you can write to ${root}, and that its disk has space.`);
+  else throw error;
+  process.exit(error.exitCode ?? 1);
+}
+
+function prepare() {
   if (onlyPackage) preparePackage();
   else {
     if (!isBorrowed()) updatePackages();
     if (!onlyTools && isBuildStale()) build();
   }
-});
+}
 
 function updatePackages() {
   // Every install writes this file last, so an interrupted one counts as outdated.
@@ -80,10 +90,9 @@ function isBuildStale() {
 
 function build() {
   console.error("serf-ts: building ...");
-  execFileSync(process.execPath, [join(root, "scripts", "build.mjs"), ...(onlyCommand ? ["--command"] : [])], {
-    cwd: root,
-    stdio: ["ignore", 2, 2],
-  });
+  const advice = "If you have not changed the source, remove node_modules, and repeat the command.";
+  const parameters = [join(root, "scripts", "build.mjs"), ...(onlyCommand ? ["--command"] : [])];
+  runStep({ name: "the build", advice }, process.execPath, parameters, { cwd: root });
 }
 
 /**

@@ -28,6 +28,7 @@ function freshClone() {
     "scripts/prepare.mjs",
     "scripts/install-packages.mjs",
     "scripts/clone.mjs",
+    "scripts/set-up-step.mjs",
     "scripts/bundled-libraries.mjs",
   ])
     cpSync(join(root, name), path(name));
@@ -39,18 +40,18 @@ function freshClone() {
   write("package.json", JSON.stringify({ devDependencies: { esbuild: "1", hono: "1", typescript: "1" } }));
   write("package-lock.json", "{}");
   write(".npmrc", "registry=own");
-  /** Returns the installs and builds of a command. */
-  const run = (command: string, variables = {}) => {
+  const start = (command: string, variables = {}) => {
     const env = { ...process.env, PATH: `${path("bin")}:${process.env["PATH"]}`, ...variables };
-    const { stderr } = spawnSync("sh", ["-c", command], { cwd: clone, env, encoding: "utf8" });
-    return stderr.split("\n").filter((line) => /^(npm|built)/.test(line));
+    return spawnSync("sh", ["-c", command], { cwd: clone, env, encoding: "utf8" });
   };
+  /** Returns the installs and builds of a command. */
+  const run = (command: string, variables = {}) => start(command, variables).stderr.match(/^(npm|built).*/gm) ?? [];
   /** Makes one file newer than the install and the build, as `git pull` does. */
   const pull = (name: string) => {
     for (const file of readdirSync(clone, { recursive: true, encoding: "utf8" })) utimesSync(path(file), 1, 1);
     utimesSync(path(name), 2, 2);
   };
-  return { pull, run, write, has: (name: string) => existsSync(path(`node_modules/${name}`)) };
+  return { pull, run, start, write, has: (name: string) => existsSync(path(`node_modules/${name}`)) };
 }
 
 test("./serf installs only the packages of the build, with the clone's npm settings, and an npm script adds the rest", () => {
@@ -88,6 +89,18 @@ test("./serf repeats an install that was interrupted", () => {
   expect(run("./serf")).toEqual([light, "built"]);
   expect(run("node scripts/prepare.mjs --tools", { INTERRUPT: "1" })).toEqual([full]);
   expect(run("node scripts/prepare.mjs --tools")).toEqual([full]);
+});
+
+test.each([
+  ["a failure of npm", "echo 'echo ENOTFOUND; exit 1' >bin/npm; ./serf", 1, /ENOTFOUND\n.*npm ping/],
+  ["Ctrl-C", "echo 'kill -INT $PPID $$' >bin/npm; ./serf", 130, /interrupted by SIGINT. Repeat/],
+  ["a missing npm", 'PATH=/nowhere "$NODE" scripts/prepare.mjs', 1, /cannot start npm .* Install it/],
+  ["a folder that cannot be made", "touch node_modules; ./serf", 1, /node_modules.* can write to/],
+  ["a failed build", "echo 'process.exit(1)' >scripts/build.mjs; ./serf", 1, /build has failed.* remove node_modules/],
+])("after %s, the set-up prints the cause and the next step, and no stack trace", (_, command, exitCode, message) => {
+  const { status, stderr } = freshClone().start(command, { NODE: process.execPath });
+  expect({ status, stderr }).toEqual({ status: exitCode, stderr: expect.stringMatching(message) });
+  expect(stderr).not.toMatch(/^\s+at /m);
 });
 
 test("packing removes the tools that it has installed, unless ./serf has installed some before", () => {

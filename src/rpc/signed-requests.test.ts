@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { concatBytes } from "../base/bytes.ts";
-import { runRequest } from "./runs.ts";
+import { type RunRequest, runRequest } from "./runs.ts";
 import { hasTicket, signatureNamespace, signedText, ticketOf } from "./signed-requests.ts";
 
 // Callers and targets of different versions must build the same text, or the signature does not match.
@@ -31,9 +31,47 @@ test("a ticket is valid only for its member with that member's nonce", () => {
   expect([..."123"].map(holders)).toEqual([["a"], ["b"], []]);
 });
 
-test("a signature covers the service and the version of a deploy, and whether it is forced", () => {
-  const texts = [{}, { Service: "blog" }, { Version: "2" }, { Force: true }].map((change) =>
-    signedText(runRequest("run", "1", { Deploy: { Force: false, Service: "shop", Version: "1", ...change } })),
-  );
-  expect(new Set(texts).size).toBe(4);
+/** Releases do not sign these fields, and their signatures must stay valid. Sign a new field only if it is present. */
+type Unsigned =
+  | "Node" // The tickets cover these two.
+  | "Nonce"
+  | "Signs" // These two are about the signature itself.
+  | "Signature"
+  | "HeldMs" // The caller sets these four after the signing.
+  | "Hold"
+  | "Pools"
+  | "Verdict"
+  | "Cutover" // These two change how a deploy drains and checks, but not what it runs.
+  | "Visits";
+
+const Deploy = { Force: false, Service: "shop", Version: "1" };
+/** The compiler demands a changed value for each new field. */
+const changedDeploy: Required<NonNullable<RunRequest["Deploy"]>> = { Force: true, Service: "blog", Version: "2" };
+const changed: Omit<Required<RunRequest>, Unsigned> = {
+  Action: "cancel",
+  Deploy: changedDeploy,
+  DrainMs: 1,
+  HealthTimeoutMs: 1,
+  ID: "2",
+  Name: "other",
+  PayloadHash: "ab",
+  RestartTimeoutMs: 1,
+  Targets: 1,
+  Tickets: ticketOf("a", "1"),
+  TimeoutMs: 1,
+  User: "ann",
+};
+const textWith = (fields: object) => signedText(runRequest("run", "1", { Deploy, ...fields }));
+
+test.each(Object.entries(changed))("a signature covers the field %s of a request", (field, value) => {
+  expect(textWith({ [field]: value })).not.toBe(textWith({}));
+});
+
+test.each(Object.entries(changedDeploy))("a signature covers the field %s of a deploy", (field, value) => {
+  expect(textWith({ Deploy: { ...Deploy, [field]: value } })).not.toBe(textWith({}));
+});
+
+test("the signed text of a deploy keeps its released form", () => {
+  expect(textWith({})).toMatch(/"Tickets":"\w+","Deploy":\["shop","1",false]}$/);
+  expect(textWith({ Cutover: { Asks: true, MinimumMs: 1, RequestsMs: 1 }, Visits: true })).toBe(textWith({}));
 });

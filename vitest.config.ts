@@ -14,13 +14,16 @@ const slowProperties = "test/properties/fuzz.test.ts";
 const quickContracts = [
   "test/contracts/{agent,host}/*.test.ts",
   "test/contracts/dashboard/{dashboard-http,dashboard-operation}.test.ts",
-  "test/contracts/deploys/drain-consumers.test.ts",
+  "test/contracts/commands/demo-processes.test.ts",
+  "test/contracts/deploys/{deploy-command,drain-consumers}.test.ts",
   "test/contracts/library/{embed,exports,vocabulary,wrong-options}.test.ts",
-  "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,template-plugin,webhook}.test.ts",
+  "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,template-plugin,webhook,webhook-outages}.test.ts",
   "test/contracts/rpc/{hostile-bytes,rpc}.test.ts",
-  "test/contracts/services/services.test.ts",
+  "test/contracts/runs/run-signing.test.ts",
+  "test/contracts/services/{instance-fields,services}.test.ts",
 ];
-const quickInterop = "test/interop/*/{agent-command,life-of-a-member,run-scripts}.test.ts";
+const quickInterop =
+  "test/interop/*/{agent-command,crash-report,demo-once,haproxy-agent,life-of-a-member,plugin-upgrade,run-scripts}.test.ts";
 
 /** CI runs these as an ordinary user, so none of their tests may need root. */
 const unprivileged =
@@ -45,7 +48,9 @@ const virtualTime = {
   ...sharedModules,
   setupFiles: [fixedSeed],
   maxWorkers: "100%",
-  testTimeout: 60_000,
+  // This limit only ends a test that hangs. A busy machine can take ten times as long as an idle one.
+  testTimeout: 600_000,
+  hookTimeout: 600_000,
   sequence: { groupOrder: 0 },
 };
 
@@ -71,8 +76,8 @@ const projects: Record<string, TestUserConfig> = {
   properties: { ...properties, include: ["test/properties/**/*.test.ts"], exclude: [slowProperties] },
   "properties-slow": { ...properties, include: [slowProperties] },
   simulation: { ...virtualTime, include: ["test/simulation/*.test.ts"], exclude: slowSimulations },
-  "simulation-slow": { ...virtualTime, include: slowSimulations, testTimeout: 600_000 },
-  "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
+  "simulation-slow": { ...virtualTime, include: slowSimulations },
+  "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"] },
   contracts: { ...realTime, include: quickContracts },
   "contracts-slow": {
     ...realTime,

@@ -25,6 +25,7 @@ need faketime faketime
 need git git
 need sudo sudo
 need ssh-keygen openssh-client
+need openssl openssl
 need zsh zsh
 need fish fish
 need systemd-analyze systemd

@@ -17,8 +17,12 @@ test("pages leave versions of serf-ts to the changelog and the pages on upgradin
     JSON.parse(read("package.json")),
     ...JSON.parse(read("test/releases/releases.json")),
   ];
+  // The file of a plugin's package has the plugin's own version.
   const namesVersion = (line: string) =>
-    line.match(/\d+(?:\.\d+)+/g)?.some((number) => known.some(({ version }) => version === number));
+    line
+      .replace(/serf-ts-plugin-\S+/g, "")
+      .match(/\d+(?:\.\d+)+/g)
+      ?.some((number) => known.some(({ version }) => version === number));
   const pages = ["docs", "docs/dev", "docs/guides", "docs/plugins", "docs/reference"]
     .flatMap((folder) => readdirSync(folder).map((name) => `${folder}/${name}`))
     .filter((path) => path.endsWith(".md") && !path.startsWith("docs/UPGRADING"));

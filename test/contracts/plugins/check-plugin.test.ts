@@ -15,6 +15,7 @@ import { type Finding, probeCommand } from "../../../src/checks/probes.ts";
 import { plugin } from "../../../src/plugins/built-in/check/index.ts";
 import { checkPluginOptions } from "../../../src/plugins/built-in/check/options.ts";
 import { createPluginBench } from "../../../src/plugins/runtime/bench.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const dayMs = 86_400_000;
@@ -113,7 +114,9 @@ test("a TCP check passes only while a server listens on the port", async () => {
   });
 });
 
-describe("TLS checks", () => {
+const openssl = requirePeer("openssl");
+
+describe.skipIf(openssl === undefined)("TLS checks", () => {
   let port: number;
   let ca: string;
   beforeAll(async () => {
@@ -123,7 +126,7 @@ describe("TLS checks", () => {
     ca = join(folder, "certificate.pem");
     const kind = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "30"];
     const subject = ["-subj", "/CN=shop.example", "-addext", "subjectAltName=DNS:shop.example"];
-    execFileSync("openssl", ["req", ...kind, ...subject, "-keyout", keyFile, "-out", ca], { stdio: "ignore" });
+    execFileSync(openssl!, ["req", ...kind, ...subject, "-keyout", keyFile, "-out", ca], { stdio: "ignore" });
     port = await listen(createSecureServer({ key: readFileSync(keyFile), cert: readFileSync(ca) }, service));
   });
 
@@ -156,7 +159,7 @@ describe("TLS checks", () => {
     closings.push(() => rmSync(folder, { recursive: true }));
     const create = (name: string, more: string) => {
       const line = `req -x509 -newkey ed25519 -nodes -subj /CN=${name} -keyout ${name}.key -out ${name}.pem ${more}`;
-      execFileSync("openssl", line.split(" "), { cwd: folder, stdio: "ignore" });
+      execFileSync(openssl!, line.split(" "), { cwd: folder, stdio: "ignore" });
       return readFileSync(join(folder, `${name}.pem`), "utf8");
     };
     const issuer = create("issuer", "-days 2");

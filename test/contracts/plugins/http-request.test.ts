@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { requestHttp } from "../../../src/host/network/http-request.ts";
 import { listenAtRefusedPort } from "../../support/network/refused-port.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -33,6 +34,7 @@ function closeLater(server: Server): void {
 }
 
 const timeoutMs = 5000;
+const openssl = requirePeer("openssl");
 
 /** Signed by itself, and valid for that name. */
 function makeCertificate(name: string): { readonly key: Buffer; readonly cert: Buffer } {
@@ -41,7 +43,7 @@ function makeCertificate(name: string): { readonly key: Buffer; readonly cert: B
   const [key, cert] = [join(folder, "key"), join(folder, "certificate")];
   const kind = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"];
   const subject = ["-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name}`];
-  execFileSync("openssl", ["req", ...kind, ...subject, "-keyout", key, "-out", cert], { stdio: "ignore" });
+  execFileSync(openssl!, ["req", ...kind, ...subject, "-keyout", key, "-out", cert], { stdio: "ignore" });
   return { key: readFileSync(key), cert: readFileSync(cert) };
 }
 
@@ -130,7 +132,7 @@ describe("HTTP requests through a proxy", () => {
     expect(asked).toEqual([]);
   });
 
-  test("an HTTPS request through a proxy is tunnelled and verified end to end", async () => {
+  test.skipIf(!openssl)("an HTTPS request through a proxy is tunnelled and verified end to end", async () => {
     const { key, cert } = makeCertificate("ci.example");
     const secured = createSecureServer({ key, cert }, (request, response) => response.end(`for ${request.url}`));
     const securePort = await listen(secured);
@@ -148,7 +150,7 @@ describe("HTTP requests through a proxy", () => {
     );
   });
 
-  test.each(["http", "https"])(
+  test.skipIf(!openssl).each(["http", "https"])(
     "an %s request through a TLS proxy sends the proxy's own name as SNI",
     async (scheme) => {
       const names: string[] = [];

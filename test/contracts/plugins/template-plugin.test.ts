@@ -1,6 +1,6 @@
 /** The template plugin with real files and programs, on a made-up cluster. */
 
-import { execFileSync, execFile as runFile } from "node:child_process";
+import { execFileSync, execFile as runFile, spawnSync } from "node:child_process";
 import {
   chmodSync,
   existsSync,
@@ -111,8 +111,8 @@ describe("template files", () => {
 
   test("a template's file is written with the configured owner and mode", async () => {
     const destination = join(folder(), "list");
-    const user = execFileSync("id", ["-un"], { encoding: "utf8" }).trim();
-    const group = execFileSync("id", ["-gn"], { encoding: "utf8" }).trim();
+    // For a user or group without a name, `id` prints the number and fails.
+    const [user, group] = ["-un", "-gn"].map((flag) => String(spawnSync("id", [flag]).stdout).trim());
     const bench = await started({ templates: [{ text: list, destination, owner: `${user}:${group}`, mode: "0640" }] });
     expect([statSync(destination).mode & 0o777, bench.problem]).toEqual([0o640, undefined]);
   });

@@ -111,7 +111,8 @@ describe.each([
 
 describe("concurrent push/pull limit", () => {
   test("an agent answers at most 128 concurrent push/pulls, and accepts more once they close", async () => {
-    const target = await createAgent({ nodeName: "target", ...onLoopback });
+    // With the profile "local", the agent closes a stream after one second, which frees its place.
+    const target = await createAgent({ nodeName: "target", ...onLoopback, profile: "wan" });
     const exchange = sealStreamMessage(encodeStateExchange({ join: false, nodes: [], userState: nothing }), plain);
     const ask = async (): Promise<{ socket: Socket; answerBytes: number }> => {
       const socket = await open(target.bound);

@@ -69,7 +69,7 @@ describe.each<Kind>(["ours", "debian"])("with an agent of kind %s", (kind) => {
   );
 });
 
-test("serf dashboard serves over TLS, and requires its token", async () => {
+test.skipIf(!requirePeer("openssl"))("serf dashboard serves over TLS, and requires its token", async () => {
   const agent = await sandbox.startAgent({ kind: "ours", name: "secret" });
   const folder = await sandbox.folder();
   const [key, cert] = [join(folder, "key.pem"), join(folder, "cert.pem")];

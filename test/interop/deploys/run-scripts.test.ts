@@ -2,13 +2,12 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { serfInShell as serf } from "../../support/agents/serf-command.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
 const sandbox = useSandbox();
-const serf = `${process.execPath} ${fileURLToPath(new URL("../../../dist/serf.cjs", import.meta.url))}`;
 
 async function configFile(config: object): Promise<string> {
   const path = join(await sandbox.folder(), "agent.json");

@@ -18,6 +18,7 @@ export const peerPackages = {
   git: "git",
   sudo: "sudo",
   "ssh-keygen": "openssh-client",
+  openssl: "openssl",
   zsh: "zsh",
   fish: "fish",
   "systemd-analyze": "systemd",

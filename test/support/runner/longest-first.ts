@@ -35,6 +35,8 @@ const longest = [
   "contracts/rollout",
   "contracts/who-may",
   "contracts/deploy-start-first",
+  "interop/demo-once",
+  "interop/haproxy-agent",
   "interop/life-of-a-member",
   "interop/agent-command",
   "interop/run-scripts",

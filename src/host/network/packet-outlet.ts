@@ -14,7 +14,8 @@ const sendersMax = 1_024;
  * Sends each packet immediately, and detects a congested link.
  *
  * The main socket fills up if the link is slow, or if its packets wait for ARP. To tell the two apart, packets for
- * machines that have just sent something then get a spare socket of their own. Only a slow link fills that one too.
+ * machines that have just sent something then get a spare socket of their own. Only a slow link, or a bad path to
+ * such a machine, fills that one too.
  */
 export class PacketOutlet {
   private readonly main: Socket;

@@ -9,6 +9,7 @@ import type { MemberlistOptions } from "../options.ts";
 import { retransmitLimit } from "../scaling.ts";
 import type { Broadcast } from "./broadcast-queue.ts";
 import { getsUserMessages } from "./packet-sender.ts";
+import { SendWindow } from "./send-window.ts";
 
 /** The most members that get a broadcast directly. Full packets to all of them take 30 ms on a link of 100 Mbit/s. */
 const directMax = 256;
@@ -63,7 +64,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * A cluster that is short of processor time produces many updates about members. Only the gossip timer sends these
  * updates then, even with "eager": see `canWait`.
  *
- * While the link is congested, direct packets wait and copies are skipped. The gossip timer keeps its fixed rate.
+ * While the sockets are full, copies are skipped, and direct packets wait for the `SendWindow`. The gossip timer keeps
+ * its fixed rate.
  *
  * Gossip alone can miss a node under heavy packet loss. Such a node must wait for a push/pull.
  */
@@ -72,6 +74,7 @@ export class Dissemination {
   private readonly gossipTimer: Ticker;
   private readonly directRate: TokenBucket;
   private readonly copyRate: TokenBucket;
+  private readonly window: SendWindow;
   private kind: DisseminationKind = "none";
   /** This node's own broadcasts that wait to be sent directly, in order. */
   private begun: Uint8Array[] = [];
@@ -94,6 +97,7 @@ export class Dissemination {
     const { broadcasts, clock, delegates, options, random, timers } = deps;
     const { eagerPacketsPerSecond, eagerPushesPerSecond } = options;
     this.deps = deps;
+    this.window = new SendWindow(deps);
     // A burst is limited to a tenth of the packets per second, so that it fits the socket buffers.
     this.directRate = new TokenBucket(clock, eagerPacketsPerSecond, Math.max(1, eagerPacketsPerSecond / 10));
     this.copyRate = new TokenBucket(clock, eagerPushesPerSecond, eagerPushesPerSecond);
@@ -186,10 +190,10 @@ export class Dissemination {
   }
 
   private sendBegun(): void {
-    const { clock, timers, transport } = this.deps;
+    const { clock, timers } = this.deps;
     this.directTimer = undefined;
     while (this.hasUnsent) {
-      const { isCongested } = transport;
+      const isCongested = this.window.mustWait();
       if (isCongested) this.congestedMs = clock.monotonicMs();
       const waitMs = isCongested ? congestionPollMs : this.sending === undefined ? this.directRate.waitMs() : 0;
       if (waitMs > 0) {
@@ -205,6 +209,7 @@ export class Dissemination {
   private sendToNext(): void {
     this.sending ??= this.sendBegunPacket();
     if (this.sending.next().done) this.sending = undefined;
+    else this.window.countPacket();
   }
 
   private *sendBegunPacket(): Generator<void> {

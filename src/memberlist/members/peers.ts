@@ -81,6 +81,11 @@ export class Peers {
     return this.choose(count, (row) => this.getsGossip(row, nowMs) && suits(this.table.descriptorOf(row).name));
   }
 
+  /** Up to `count` random live members that do not have this address. */
+  atOtherAddresses(address: string, count: number): readonly Member[] {
+    return this.choose(count, (row) => this.isLivingOther(row) && this.table.view(row).address !== address);
+  }
+
   /** A random member for a push/pull, if there is one that `suits`. */
   forSync(suits: (name: string) => boolean = () => true): Member | undefined {
     const { table } = this;

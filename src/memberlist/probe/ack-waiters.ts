@@ -11,8 +11,11 @@ export interface AckWaiter {
   /** The ack has arrived. After this call, the waiter gets no further calls. */
   ack(payload: Uint8Array, atMs: number, from: Endpoint): void;
   nack?(): void;
-  /** No ack came in time. After this call, the waiter gets no further calls. */
-  expired(): void;
+  /**
+   * No ack came in time. After this call, the waiter gets no further calls. Without this method, the ping is only
+   * forgotten, so a late ack does not count as a sign of overload.
+   */
+  expired?(): void;
 }
 
 /** The pings that wait for an answer, by sequence number: this node's own, and those that it relays. */
@@ -39,6 +42,7 @@ export class AckWaiters {
     const sequence = this.lastSequence;
     const timer = this.timers.after(timeoutMs, () => {
       this.waiting.delete(sequence);
+      if (waiter.expired === undefined) return;
       this.overdue.add(sequence);
       dropOldest(this.overdue, overdueMax);
       waiter.expired();

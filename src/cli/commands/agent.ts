@@ -14,6 +14,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import type { Option, OptionSource } from "../../base/options/options.ts";
+import { startWideThreadPool } from "../../host/network/thread-pool.ts";
 import { setOrigin } from "../../host/processes/process-origin.ts";
 import type { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";
@@ -61,6 +62,7 @@ interface Given {
 }
 
 async function runAgent(given: Given, banner: Banner): Promise<number> {
+  startWideThreadPool();
   let config: AgentConfig;
   let agent: Agent;
   let log: AgentLog | undefined;

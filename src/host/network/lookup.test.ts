@@ -13,9 +13,9 @@ async function answer(name: string) {
   throw new Error("no answer");
 }
 
-function setUp({ inProcess = answer, inThread = answer }: Partial<LookupSources> = {}) {
+function setUp({ inProcess = answer, inThread = answer }: Partial<LookupSources> = {}, threads = 1) {
   const sources = { inProcess: vi.fn(inProcess), inThread: vi.fn(inThread) };
-  const find = queueLookups(sources);
+  const find = queueLookups(sources, () => threads);
   return {
     askedOf: (source: keyof LookupSources) => sources[source].mock.calls.map(([name]) => name),
     /** Resolves to the names that are found within that time. */
@@ -35,19 +35,38 @@ test("names that are answered in time start no process", async () => {
 
 test("silent names take only one thread, and other names pass them until that thread is free again", async () => {
   const { askedOf, foundWithin } = setUp();
-  expect(await foundWithin(100, "silent-1", "silent-2", "silent-3", "a")).toEqual(["a"]);
+  expect(await foundWithin(700, "silent-1", "silent-2", "silent-3", "a")).toEqual(["a"]);
   expect(await foundWithin(0, "b")).toEqual(["b"]);
   await vi.advanceTimersByTimeAsync(10_000);
   expect([await foundWithin(0, "c"), askedOf("inThread")]).toEqual([["c"], ["silent-1", "c"]]);
 });
 
 test("a name is found while other code occupies all threads", async () => {
-  expect(await setUp({ inThread: () => answer("silent") }).foundWithin(100, "a")).toEqual(["a"]);
+  expect(await setUp({ inThread: () => answer("silent") }).foundWithin(700, "a")).toEqual(["a"]);
 });
 
 test("without a process, each name goes to a thread once", async () => {
   const { askedOf, foundWithin } = setUp({ inProcess: async () => undefined });
-  expect(await foundWithin(100, "silent", "a")).toEqual(["a"]);
+  expect(await foundWithin(700, "silent", "a")).toEqual(["a"]);
   await vi.advanceTimersByTimeAsync(10_000);
   expect(askedOf("inThread")).toEqual(["silent", "a"]);
+});
+
+const answerAfter = (ms: number) => () => new Promise<typeof found>((resolve) => setTimeout(resolve, ms, found));
+
+test("with an agent's threads, 60 names at once start no process if each takes 30 ms", async () => {
+  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(30) }, 3);
+  const names = Array.from({ length: 60 }, (_, at) => `h${at}`);
+  expect([await foundWithin(1_000, ...names), askedOf("inProcess")]).toEqual([names, []]);
+});
+
+test("beside a silent name, other names use the remaining threads", async () => {
+  const { askedOf, foundWithin } = setUp({}, 3);
+  await foundWithin(1_000, "silent");
+  expect([await foundWithin(0, ..."abcd"), askedOf("inProcess")]).toEqual([[..."abcd"], ["silent"]]);
+});
+
+test("the failure of a process does not overrule a lookup that a thread still runs", async () => {
+  const { foundWithin } = setUp({ inThread: answerAfter(900), inProcess: () => Promise.reject(new Error("unknown")) });
+  expect(await foundWithin(900, "a")).toEqual(["a"]);
 });

@@ -1,8 +1,7 @@
 /**
  * Looks up names with the system's resolver, so that a name without an answer delays no other name.
  *
- * Node has two threads for all lookups of a process, and cannot cancel a lookup. serf-ts uses one of them at a time,
- * which leaves the other to a program that embeds a node. A lookup that has to wait gets a process of its own.
+ * Node has few threads for all lookups of a process, and cannot cancel a lookup. So an overdue one gets its own process.
  * `dns.Resolver` needs no thread, but it ignores /etc/hosts, search domains and the system's other sources.
  */
 
@@ -10,6 +9,7 @@ import dns, { type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
 import { promisify } from "node:util";
 import { setTimeLimit } from "../time-limit.ts";
+import { countLookupThreads } from "./thread-pool.ts";
 
 /** `hints` are the flags of `dns.lookup`. Resolves to at least one address, or rejects as `dns.lookup` does. */
 type FindAddresses = (name: string, hints: number) => Promise<readonly LookupAddress[]>;
@@ -20,35 +20,38 @@ export interface LookupSources {
   inProcess(name: string): Promise<readonly LookupAddress[] | undefined>;
 }
 
-/** How long a lookup waits for the thread and its answer, before a process is started. */
-const threadMsMax = 100;
+/** How long a lookup waits for a thread and its answer, before a process is started. */
+const threadMsMax = 700;
 
-/** Returns a function that asks the thread for one name at a time, and a process for each name that is overdue. */
-export function queueLookups({ inProcess, inThread }: LookupSources): FindAddresses {
-  let queue = Promise.resolve();
-  let isThreadStuck = false;
+/** Returns a function that asks a few threads for one name each, and a process for each name that is overdue. */
+export function queueLookups({ inProcess, inThread }: LookupSources, threadsMax = countLookupThreads): FindAddresses {
+  const waiting = new Set<() => void>();
+  const running = new Set<{ isOverdue: boolean }>();
   return (name, hints) =>
     new Promise((resolve, reject) => {
-      let place: "queue" | "thread" | "process" = "queue";
       const askThread = () => inThread(name, hints).then(resolve, reject);
-      const askProcess = () => {
-        // A name that has the thread needs a process too: it may be waiting behind the lookups of other code.
-        if (place === "thread") isThreadStuck = true;
-        else place = "process";
-        inProcess(name).then((found) => {
-          if (found !== undefined) resolve(found);
-          else if (place !== "thread") void askThread();
-        }, reject);
-      };
-      if (isThreadStuck) return askProcess();
-      const timer = setTimeLimit(askProcess, threadMsMax);
-      queue = queue.then(async () => {
-        if (place !== "queue") return;
-        place = "thread";
+      const bypassQueue = () => void inProcess(name).then((found) => (found ? resolve(found) : askThread()), reject);
+      const isFull = running.size >= threadsMax();
+      if (isFull && [...running].every(({ isOverdue }) => isOverdue)) return bypassQueue();
+      const turn = { isOverdue: false };
+      const timer = setTimeLimit(async () => {
+        if (waiting.delete(takeTurn)) return bypassQueue();
+        turn.isOverdue = true;
+        // This lookup may be waiting behind those of other code. A process can answer it, but only the thread can fail it.
+        const found = await inProcess(name).catch(() => undefined);
+        if (found !== undefined) resolve(found);
+      }, threadMsMax);
+      const takeTurn = async () => {
+        waiting.delete(takeTurn);
+        running.add(turn);
         await askThread();
         clearTimeout(timer);
-        isThreadStuck = false;
-      });
+        running.delete(turn);
+        const [next] = waiting;
+        next?.();
+      };
+      if (isFull) waiting.add(takeTurn);
+      else void takeTurn();
     });
 }
 

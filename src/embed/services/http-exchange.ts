@@ -97,7 +97,7 @@ export class HttpExchange {
         fetch(url, options as RequestInit).then(resolve, reject);
       });
       if (this.state === "unknown") this.deps.ended(this);
-      else tieBodyToResponse(response);
+      else tieBodyToResponse(response, init.signal);
       return response;
     } catch (error) {
       // Keeps this exchange from reading the body later, because the next attempt may need it.

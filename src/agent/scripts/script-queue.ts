@@ -1,4 +1,4 @@
-/** A bounded queue of tasks, in the order of the events. After a reload, waiting events keep the old handlers. */
+/** A bounded queue of events, each with its tasks. After a reload, waiting events keep the old handlers. */
 
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { EventScript } from "./event-handler.ts";
@@ -15,45 +15,51 @@ export interface Task {
  * gets the last event of each member.
  */
 export class ScriptQueue<T extends Task> {
-  private readonly lengthMax: number;
-  private tasks: T[] = [];
-  /** The number of tasks for user events and queries. */
+  private readonly eventsMax: number;
+  /** The remaining tasks of the event whose scripts have begun. They are never dropped. */
+  private begun: T[] = [];
+  /** The tasks of each later event. No list is empty. */
+  private events: (readonly T[])[] = [];
+  /** The number of user events and queries in `events`. */
   private others = 0;
 
-  constructor(lengthMax: number) {
-    this.lengthMax = lengthMax;
+  constructor(eventsMax: number) {
+    this.eventsMax = eventsMax;
   }
 
+  /** The number of events with waiting tasks. */
   get length(): number {
-    return this.tasks.length;
+    return this.events.length + Number(this.begun.length > 0);
   }
 
   get oldest(): T | undefined {
-    return this.tasks[0];
+    return this.begun[0] ?? this.events[0]?.[0];
   }
 
-  /** Returns the tasks that were dropped. */
-  push(task: T): readonly T[] {
-    const repeated = this.tasks.length >= this.lengthMax ? this.removeRepeated(task) : [];
-    this.tasks.push(task);
-    if ("members" in task.event) return repeated;
+  /** Adds the tasks of one event. Returns the tasks that were dropped. */
+  push(...tasks: readonly T[]): readonly T[] {
+    const repeated = this.events.length >= this.eventsMax ? tasks.flatMap((task) => this.removeRepeated(task)) : [];
+    this.events.push(tasks);
+    if (isAboutMembers(tasks)) return repeated;
     this.others += 1;
-    if (this.others <= this.lengthMax) return [];
+    if (this.others <= this.eventsMax) return [];
     this.others -= 1;
-    const oldest = this.tasks.findIndex(({ event }) => !("members" in event));
-    return this.tasks.splice(oldest, 1);
+    const oldest = this.events.findIndex((earlier) => !isAboutMembers(earlier));
+    return this.events.splice(oldest, 1).flat();
   }
 
   shift(): T | undefined {
-    const task = this.tasks.shift();
-    if (task !== undefined && !("members" in task.event)) this.others -= 1;
-    return task;
+    if (this.begun.length === 0 && this.events.length > 0) {
+      this.begun = [...this.events.shift()!];
+      if (!isAboutMembers(this.begun)) this.others -= 1;
+    }
+    return this.begun.shift();
   }
 
   /** Returns the tasks that were waiting. */
   clear(): readonly T[] {
     this.others = 0;
-    return this.tasks.splice(0);
+    return [...this.begun.splice(0), ...this.events.splice(0).flat()];
   }
 
   /** Removes the new event's members from earlier events of the same kind. Drops and returns the emptied tasks. */
@@ -61,14 +67,26 @@ export class ScriptQueue<T extends Task> {
     if (!("members" in event)) return [];
     const names = new Set(event.members.map(({ name }) => name));
     const removed: T[] = [];
-    this.tasks = this.tasks.flatMap((task) => {
-      if (!("members" in task.event) || task.event.kind !== event.kind || task.handler.script !== handler.script)
-        return task;
-      const members = task.event.members.filter(({ name }) => !names.has(name));
+    const repeats = (task: T) =>
+      task.handler.script === handler.script && membersOf(task).some(({ name }) => names.has(name));
+    const reduce = (task: T): T | [] => {
+      if (!repeats(task)) return task;
+      const members = membersOf(task).filter(({ name }) => !names.has(name));
       if (members.length > 0) return { ...task, event: { ...task.event, members } };
       removed.push(task);
       return [];
-    });
+    };
+    this.events = this.events
+      .map((tasks) => (tasks[0]!.event.kind === event.kind && tasks.some(repeats) ? tasks.flatMap(reduce) : tasks))
+      .filter((tasks) => tasks.length > 0);
     return removed;
   }
+}
+
+function membersOf({ event }: Task) {
+  return "members" in event ? event.members : [];
+}
+
+function isAboutMembers(tasks: readonly Task[]): boolean {
+  return "members" in tasks[0]!.event;
 }

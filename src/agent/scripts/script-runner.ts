@@ -69,6 +69,7 @@ interface Lane {
  * refused, and never sent as the answer.
  */
 const answerBytesMax = 64 * 1024;
+const droppedNamesMax = 10;
 const nothing = new Uint8Array(0);
 /** How often `stop` checks whether all waiting scripts have started. */
 const stopCheckMs = 20;
@@ -93,8 +94,8 @@ export class ScriptRunner {
   private readonly slowMs: number;
   /** A lane is removed when it has no more work. */
   private readonly lanes = new Map<string, Lane>();
-  /** The number of dropped tasks of each script since the last warning. */
-  private readonly dropped = new Map<string, number>();
+  /** The dropped events of each script since the last warning: their number, and the first few names. */
+  private readonly dropped = new Map<string, { readonly count: number; readonly names: Set<string> }>();
 
   constructor({ scripts, self, logger, metrics, queueLengthMax = 1024, slowMs = 1000 }: ScriptRunnerOptions) {
     this.scripts = scripts;
@@ -121,13 +122,18 @@ export class ScriptRunner {
     const answer = isQuery ? new FirstAnswer((output) => this.respond(event, output)) : undefined;
     const queuedMs = performance.now();
     const expiresMs = isQuery ? queuedMs + event.timeoutMs : Number.POSITIVE_INFINITY;
+    const tasks = new Map<Lane, TimedTask[]>();
     let place = 0;
     for (const handler of this.scripts) {
       const concerning = matchesEvent(handler.filter, event) ? this.restrict(event, handler) : undefined;
       if (concerning === undefined) continue;
       const at = place++;
-      this.enqueue({ handler, event: concerning, queuedMs, expiresMs, settle: (output) => answer?.take(at, output) });
+      const settle = (output: Uint8Array) => answer?.take(at, output);
+      const task = { handler, event: concerning, queuedMs, expiresMs, settle };
+      const lane = this.laneFor(task);
+      tasks.set(lane, [...(tasks.get(lane) ?? []), task]);
     }
+    for (const [lane, ofLane] of tasks) this.enqueue(lane, ofLane);
   }
 
   /**
@@ -157,9 +163,8 @@ export class ScriptRunner {
     return members.length > 0 ? { ...event, members } : undefined;
   }
 
-  private enqueue(task: TimedTask): void {
-    const lane = this.laneFor(task);
-    for (const dropped of lane.waiting.push(task)) this.drop(dropped);
+  private enqueue(lane: Lane, tasks: readonly TimedTask[]): void {
+    for (const dropped of lane.waiting.push(...tasks)) this.drop(dropped);
     this.proceed(lane);
   }
 
@@ -178,8 +183,11 @@ export class ScriptRunner {
     return lane;
   }
 
-  private drop({ handler: { script }, settle }: TimedTask): void {
-    this.dropped.set(script, (this.dropped.get(script) ?? 0) + 1);
+  private drop({ handler: { script }, event, settle }: TimedTask): void {
+    const { count = 0, names = new Set<string>() } = this.dropped.get(script) ?? {};
+    const name = describeEvent(event);
+    names.add(names.size < droppedNamesMax || names.has(name) ? name : "and others");
+    this.dropped.set(script, { count: count + 1, names });
     this.metrics.increment("agent.handler.dropped");
     settle(nothing);
   }
@@ -201,8 +209,10 @@ export class ScriptRunner {
   }
 
   private logDropped(): void {
-    for (const [script, count] of this.dropped)
-      this.logger.log("WARN", `agent: Script '${script}' is behind, ${count} events were dropped`);
+    for (const [script, { count, names }] of this.dropped) {
+      const which = escapeUnprintable([...names].join(", "));
+      this.logger.log("WARN", `agent: Script '${script}' is behind, ${count} events were dropped (${which})`);
+    }
     this.dropped.clear();
   }
 

@@ -328,13 +328,30 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
     hanging.remove();
   });
 
+  test("the limit counts events, however many scripts listen to them", async () => {
+    const scripts = [..."abc"].map((letter) => `*=read word rest; echo $word ${letter}`);
+    const harness = new Harness(scripts, { queueLengthMax: 4 });
+    for (const word of ["running", "one"]) harness.handler.handle(userEvent("a", word));
+    for (const name of ["m", "m"]) harness.handler.handle({ kind: "member-update", members: [serfMember(name)] });
+    const expected = ["running", "one", "m", "m", "two"].flatMap((word) => [..."abc"].map((one) => `${word} ${one}\n`));
+    expect(await harness.outputs(userEvent("a", "two"), expected.length)).toEqual(expected);
+  });
+
+  test("a dropped event is dropped for all its scripts, and each warning names at most ten events", async () => {
+    const harness = new Harness(["true", ":"], { queueLengthMax: 1 });
+    for (let number = 0; number < 14; number++) harness.handler.handle(userEvent(`e${number}`));
+    await harness.handler.stop(0);
+    const warning = expect.stringMatching(/12 events were dropped \(user-event: e1, .* e10, and others\)$/);
+    expect(harness.matching(/is behind/)).toEqual([warning, warning]);
+  });
+
   test("a handler script that falls too far behind loses its oldest events, with a warning", async () => {
     const harness = new Harness(["*=read word; echo $word"], { queueLengthMax: 2 });
     for (const word of ["one", "two", "three", "four", "five"]) harness.handler.handle(userEvent("a", word));
     await harness.logged(/five/);
     expect(harness.lines.map((line) => line.replace(/.*output: /, ""))).toEqual([
       "one\n",
-      "[WARN] agent: Script 'read word; echo $word' is behind, 2 events were dropped",
+      "[WARN] agent: Script 'read word; echo $word' is behind, 2 events were dropped (user-event: a)",
       "four\n",
       "five\n",
     ]);
@@ -379,7 +396,7 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
     await harness.handler.stop(0);
     const dropped = "[WARN] agent: Script 'true' did not run before the agent stopped. Dropped";
     expect(harness.matching(/WARN/)).toEqual([
-      "[WARN] agent: Script 'true' is behind, 1 events were dropped",
+      "[WARN] agent: Script 'true' is behind, 1 events were dropped (user-event: displaced)",
       `${dropped} user-event: new\\nline (LTime 7)`,
       `${dropped} member-failed (a, b)`,
       `${dropped} query: load (LTime 7)`,
@@ -515,7 +532,7 @@ describe("query handlers", () => {
     harness.handler.handle({ ...query("load", "late"), timeoutMs: 50 } as SerfEvent);
     expect(await harness.outputs(query("load", "three"), 2)).toEqual(["one\n", "three\n"]);
     expect(harness.matching(/WARN/)).toEqual([
-      "[WARN] agent: Script 'read word; sleep 0.1; echo $word' is behind, 1 events were dropped",
+      "[WARN] agent: Script 'read word; sleep 0.1; echo $word' is behind, 1 events were dropped (query: load)",
     ]);
   });
 });

@@ -42,13 +42,13 @@ export function checkTagsSource({ tags, tagsFile }: Pick<AgentConfig, "tags" | "
 /** Throws STATE_FILE_FAILED. The file then keeps its previous content. */
 export function writeTagsFile(path: string, tags: Tags): void {
   const sorted = Object.fromEntries(byName(Object.entries(tags)));
-  const problem = writeFileWhole(path, indentedJson(sorted), fileMode);
+  const problem = writeFileWhole(path, indentedJson(sorted), fileMode, { mayOverwrite: true });
   if (problem !== undefined) throw new SerfError("STATE_FILE_FAILED", `Failed to write tags file: ${problem}`);
 }
 
 /** Writes the primary key first. Returns an error message if it failed. The file then keeps its previous content. */
 export function writeKeyringFile(path: string, keys: readonly Uint8Array[]): string | undefined {
-  const problem = writeFileWhole(path, indentedJson(keys.map(base64Encode)), fileMode);
+  const problem = writeFileWhole(path, indentedJson(keys.map(base64Encode)), fileMode, { mayOverwrite: true });
   return problem && `Failed to write keyring file: ${problem}`;
 }
 

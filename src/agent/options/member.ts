@@ -33,7 +33,7 @@ export const memberOptions = {
   tagsFile: {
     type: text(),
     default: "",
-    doc: "File that keeps the tags set with `serf tags` across restarts. You cannot combine it with configured tags.",
+    doc: "File that keeps the tags set with `serf tags` across restarts. You cannot combine it with configured tags. If only the file is mounted, it is written in place, which is not safe against a power failure.",
     flag: "tags-file",
     suggests: "files",
     key: "tags_file",

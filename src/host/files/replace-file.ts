@@ -3,11 +3,25 @@
  * is synced and renamed, and then its directory is synced. A symbolic link stays, and its target is replaced.
  */
 
-import { closeSync, cpSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  cpSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { describeFileFailure } from "./file-failure.ts";
 import { followLinks, isDevice } from "./follow-links.ts";
+import { overwriteJson } from "./overwrite-json.ts";
+
+/** The file is a mount point, or its directory cannot be written, as in a container. A full disk is not among these. */
+const irreplaceableCodes = ["EBUSY", "EXDEV", "EROFS", "EACCES", "EPERM"];
 
 export interface Replacement {
   readonly content: Uint8Array;
@@ -49,9 +63,14 @@ export async function replaceFile(path: string, replacement: Replacement): Promi
 /**
  * Replaces a file atomically like `replaceFile`, but blocks. Use it for files that change rarely. A device, such as
  * /dev/null, is written and not replaced. Returns an error message that contains the path, or undefined. After an
- * error, the file has its old content.
+ * error, the file has its old content. With `mayOverwrite`, a JSON file that cannot be replaced is written in place.
  */
-export function writeFileWhole(path: string, text: string, mode: number): string | undefined {
+export function writeFileWhole(
+  path: string,
+  text: string,
+  mode: number,
+  { mayOverwrite = false } = {},
+): string | undefined {
   const target = followLinks(path);
   const temporary = `${target}.tmp`;
   try {
@@ -73,7 +92,8 @@ export function writeFileWhole(path: string, text: string, mode: number): string
     syncDirectory(dirname(target));
     return undefined;
   } catch (error) {
-    return describeFileFailure(error);
+    const isFixed = irreplaceableCodes.includes((error as NodeJS.ErrnoException).code ?? "") && existsSync(target);
+    return mayOverwrite && isFixed ? overwriteJson(target, text) : describeFileFailure(error);
   }
 }
 

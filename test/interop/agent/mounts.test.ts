@@ -1,6 +1,6 @@
-/** What only the machine around an agent can show: a disk that is full, and a host name with several addresses. */
+/** What only the machine around an agent can show: a disk that is full, mounted files, and a host name with several addresses. */
 
-import { rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../../src/client/connect.ts";
@@ -78,5 +78,27 @@ describe.skipIf(skip).concurrent.each(directions)("a host name with several addr
     });
     await waitForView([founder, newcomer], { founder: "alive", newcomer: "alive" });
     for (const gone of ["127.0.0.7", "127.0.0.8"]) expect(newcomer.log).toContain(`Failed to join ${gone}: `);
+  });
+});
+
+describe.skipIf(skip)("a keyring and a tags file that are mounted singly", () => {
+  const sandbox = useSandbox();
+  const [first, second] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString("base64"));
+
+  test.each(["rw", "ro"])("both can be changed, in a directory that is mounted %s", async (access) => {
+    const [outside, inside] = [await sandbox.folder(), await sandbox.folder()];
+    const files = { keyring: `["${first}"]`, tags: '{ "role": "a rather long name" }' };
+    const mounts = [`mount --bind -o ${access} ${inside} ${inside}`];
+    for (const [name, text] of Object.entries(files)) {
+      for (const folder of [outside, inside]) await writeFile(join(folder, name), text);
+      mounts.push(`mount --bind ${outside}/${name} ${inside}/${name}`);
+    }
+    const args = [`-keyring-file=${inside}/keyring`, `-tags-file=${inside}/tags`];
+    const place = await placeWith(sandbox, mounts.join(" && "));
+    const agent = await sandbox.startAgent({ kind: "ours", name: access, args, ...place });
+    expect(await agent.command(["tags", "-set=role=web"])).toMatchObject({ code: 0 });
+    expect(await agent.command(["keys", `-install=${second}`])).toMatchObject({ code: 0 });
+    const read = async (name: string) => JSON.parse(await readFile(join(outside, name), "utf8"));
+    expect([await read("keyring"), await read("tags")]).toEqual([[first, second], { role: "web" }]);
   });
 });

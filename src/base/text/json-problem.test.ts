@@ -58,3 +58,10 @@ test("the JSON checker finds the exact line of a control character anywhere in a
 test("the JSON checker reports deep nesting instead of overflowing the call stack", () => {
   expect(findJsonProblem("[".repeat(100_000))).toMatchObject({ column: 101, found: "more than 100 open brackets" });
 });
+
+test("valid JSON can have 100 levels, and no more", () => {
+  const nest = (levels: number) => `${"[".repeat(levels - 1)}{}${"]".repeat(levels - 1)}`;
+  expect(findJsonProblem(nest(100))).toBeUndefined();
+  for (const levels of [101, 100_000])
+    expect(findJsonProblem(nest(levels))).toMatchObject({ column: 101, found: "more than 100 open brackets" });
+});

@@ -23,9 +23,9 @@ export function parseJson(text: string): { readonly value: unknown } | { readonl
   return { problem: `not JSON at line ${line}, column ${column}: ${found}${hint}` };
 }
 
-/** Returns the first position that is not valid JSON, or undefined if the whole text is valid. */
+/** Returns the first position that is not valid JSON or is nested too deeply, or undefined if there is none. */
 export function findJsonProblem(text: string): JsonProblem | undefined {
-  if (isJson(text)) return undefined;
+  if (isShallowJson(text)) return undefined;
   let offset = text.length;
   const tooDeepAt = walk(text, {
     onError: (_code, start) => {
@@ -91,7 +91,7 @@ const hints: readonly (readonly [characters: string, hint: string])[] = [
  * character is the one after this match.
  */
 const validStringStart = /^"(?:[ !#-[\]-\uffff]+|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*/;
-/** The parser is recursive, so deep nesting would overflow the call stack. */
+/** The parser and many readers of its result are recursive, so deep nesting would overflow the call stack. */
 const depthMax = 100;
 /** A visitor throws this to end the walk. */
 const stop = Symbol("stop");
@@ -112,10 +112,15 @@ function walk(text: string, visitor: JSONVisitor): number | undefined {
   return tooDeepAt;
 }
 
-function isJson(text: string): boolean {
+/** Returns whether a parsed value has more levels of lists and objects than readers accept. */
+export function isTooDeep(value: unknown, levelsLeft = depthMax): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return levelsLeft === 0 || Object.values(value).some((inner) => isTooDeep(inner, levelsLeft - 1));
+}
+
+function isShallowJson(text: string): boolean {
   try {
-    JSON.parse(text);
-    return true;
+    return !isTooDeep(JSON.parse(text));
   } catch {
     return false;
   }

@@ -8,6 +8,7 @@ import { readUrl } from "../../base/cluster/site-url.ts";
 import { SerfError } from "../../base/errors.ts";
 import { readByKeys } from "../../base/options/keyed-options.ts";
 import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
+import { isTooDeep } from "../../base/text/json-problem.ts";
 import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
 import { findInstanceProblem, instancesMax } from "../instance-list.ts";
 import { instanceKey, weightMax } from "../instances.ts";
@@ -143,7 +144,8 @@ export function serviceToJson(text: string): Checked<object> {
   if (name !== undefined) return { value: { name, port: Number(port), ...(http && { check: { http } }) } };
   if (!given.startsWith("{")) return { problem: "use NAME:PORT, NAME:PORT/PATH for an HTTP check, or a JSON object" };
   try {
-    return { value: JSON.parse(given) };
+    const value: object = JSON.parse(given);
+    return isTooDeep(value) ? { problem: "it is nested too deeply" } : { value };
   } catch {
     return { problem: "it is not valid JSON" };
   }

@@ -56,6 +56,11 @@ test("the maintenance of a service covers its later instances, and spares other 
   expect((await client.services()).map(({ serving }) => serving)).toEqual([false, true, true]);
 });
 
+test("a service that is nested too deeply is refused", async () => {
+  const service = `{ "name": "shop", "port": ${"[".repeat(30_000)}${"]".repeat(30_000)} }`;
+  await expect(start({ services: [service] })).rejects.toThrow("nested too deeply");
+});
+
 test("a refused change names its cause and changes nothing", async () => {
   const dataDir = await sandbox.folder();
   const { serf, client } = await start({ dataDir, services: ["api:80"] });

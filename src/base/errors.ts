@@ -102,7 +102,12 @@ export class SerfError extends Error {
 export function messageOf(thrown: unknown): string {
   // `instanceof` is not enough: under jest, the errors of Node's own modules come from another JavaScript realm.
   const isError = thrown instanceof Error || Object.prototype.toString.call(thrown) === "[object Error]";
-  return isError ? (thrown as Error).message : String(thrown);
+  try {
+    return isError ? (thrown as Error).message : String(thrown);
+  } catch {
+    // `String` throws for JSON such as `{ "toString": 1 }`.
+    return "a value that has no text";
+  }
 }
 
 /** Throws if a condition that serf-ts guarantees does not hold. A failure is a bug in serf-ts. */

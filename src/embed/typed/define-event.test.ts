@@ -221,7 +221,25 @@ describe("order", () => {
     expect(seen).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test("a pending schema holds up neither another node nor more than 4,096 events", async () => {
+  test("each of 400 listeners with a Zod schema gets each event of a burst, in order", async () => {
+    const node = fakeNode();
+    const changed = defineEvent("changed", z.number());
+    const seen = Array.from({ length: 400 }, (): number[] => []);
+    for (const own of seen) changed.on(node, (data) => own.push(data));
+    const sent = [...Array(50).keys()];
+    for (const number of sent) node.receiveUserEvent("changed", `${number}`);
+    await settle();
+    expect(seen).toEqual(seen.map(() => sent));
+  });
+
+  test("issues and paths in subclasses of Array, as from ArkType, become plain arrays", async () => {
+    class Own extends Array {}
+    const validate = () => ({ issues: Own.of({ message: "wrong", path: Own.of("id") }) });
+    const { errors } = await receive({ "~standard": { version: 1, validate } }, "1");
+    expect(errors[0]!.issues).toStrictEqual([{ message: "wrong", path: ["id"] }]);
+  });
+
+  test("a pending schema holds up neither another node nor more than 16,384 events", async () => {
     const warnings = recordWarnings();
     const [node, other] = [fakeNode(), fakeNode()];
     const { schema, open } = gatedSchema();
@@ -229,10 +247,10 @@ describe("order", () => {
     defineEvent("slow", schema).on(node, () => undefined);
     for (const one of [node, other]) defineEvent<number>("quick").on(one, (data) => seen.push(data));
     node.receiveUserEvent("slow", "0");
-    for (let number = 1; number <= 4_100; number++) node.receiveUserEvent("quick", `${number}`);
+    for (let number = 1; number <= 16_388; number++) node.receiveUserEvent("quick", `${number}`);
     other.receiveUserEvent("quick", "-1");
     await open(0);
-    expect([seen.length, seen[0], seen[1], seen.at(-1)]).toEqual([4_097, -1, 5, 4_100]);
+    expect([seen.length, seen[0], seen[1], seen.at(-1)]).toEqual([16_385, -1, 5, 16_388]);
     expect(warnings).toEqual(['serf: the event "quick" was dropped, because too many events wait for a schema']);
   });
 

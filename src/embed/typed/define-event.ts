@@ -67,9 +67,9 @@ export function defineEvent<Data = void, Received = Data>(
         if (!("then" in checked)) return handle(checked);
         return untilAborted(removal.signal, () => checked).then(handle, () => undefined);
       };
+      const receiver = { deliver, drop: warnings.dropped };
       const stopListening = node.on("user", (event) => {
-        if (event.kind === "user" && event.name === name)
-          deliverInOrder(node, { run: () => deliver(event.payload), drop: warnings.dropped });
+        if (event.kind === "user" && event.name === name) deliverInOrder(node, event, receiver);
       });
       const remove = (): void => {
         removal.abort();

@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { recordWarnings } from "../../../test/support/runner/process-warnings.ts";
-import { defineQuery, type TypedAnswer } from "../../index.ts";
+import { createLogger, defineQuery, type TypedAnswer } from "../../index.ts";
 import { createFakeNode, createTestCluster } from "../../testing/index.ts";
 
 const stock = defineQuery("stock", {
@@ -96,4 +96,26 @@ test("a query is sent before its loop begins, and leaving the loop stops it", as
   await cluster.until(() => asked === 1);
   for await (const _reply of replies) break;
   expect(await ask.mock.results[0]?.value.ended).toBe("stopped");
+});
+
+test("the failure of a handler reaches the node's logger, and is still a process warning", async () => {
+  const warnings = recordWarnings();
+  const lines: string[] = [];
+  await using cluster = await createTestCluster({ nodes: 0 });
+  const node = await cluster.createSerf({ logger: createLogger("ERR", (_, line) => lines.push(line)) });
+  const flush = defineQuery("flush");
+  flush.answer(node, () => Promise.reject(new Error("no database")));
+  flush.ask(node, undefined);
+  await cluster.advance(100);
+  const reported = [expect.stringContaining("no database")];
+  expect([lines, warnings]).toEqual([reported, reported]);
+});
+
+test("a handler that throws a value without text causes only a warning", async () => {
+  const warnings = recordWarnings();
+  await using cluster = await createTestCluster({ nodes: 1 });
+  const echo = defineQuery<object>("echo");
+  echo.answer(cluster.nodes[0], (data) => Promise.reject(data));
+  expect(await collect(echo.ask(cluster.nodes[0], { toString: 1 }))).toEqual([]);
+  expect(warnings).toHaveLength(1);
 });

@@ -10,7 +10,7 @@ import { createWarnings, type InvalidOptions } from "./warnings.ts";
 /** A node, an agent of `createAgent`, or a client of `connectSerf`, which lacks `answer`. */
 interface NodeOrClient {
   ask(name: string, payload: string, options?: QueryOptions): AsyncIterable<QueryAnswer>;
-  answer?(name: string, answerer: (query: Query) => undefined): () => void;
+  answer?(name: string, answerer: (query: Query) => undefined | Promise<undefined>): () => void;
   on(kind: "query", listener: (event: Query | MemberEvent | UserEvent) => void): () => void;
 }
 
@@ -26,6 +26,9 @@ export type TypedAnswer<Data> =
   | { readonly kind: "response"; readonly from: string; readonly data: Data }
   | { readonly kind: "invalid"; readonly from: string; readonly error: InvalidDataError }
   | { readonly kind: "ack"; readonly from: string };
+
+/** Undefined sends no answer. So a query without a response type answers with `null`. */
+type HandlerResult<Response> = Response | undefined | (Promise<Response> extends Promise<void> ? null : never);
 
 /** A query with types. The received types differ from the sent ones if a schema transforms the data. */
 export interface QueryDefinition<
@@ -46,7 +49,7 @@ export interface QueryDefinition<
    */
   answer(
     node: NodeOrClient,
-    handler: (data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>,
+    handler: (data: ReceivedRequest) => HandlerResult<Response> | Promise<HandlerResult<Response>>,
     options?: InvalidOptions,
   ): () => void;
 }
@@ -79,11 +82,15 @@ export function defineQuery<Request = void, Response = void, ReceivedRequest = R
         const error = answer && (await query.respond(answer)).error;
         if (error) throw error;
       };
-      // A node would report a failure only to its logger, and most nodes have none.
-      const answerer = (query: Query): undefined => void respond(query).catch(warnings.failed);
+      const answerer = (query: Query): Promise<undefined> => {
+        const responded = respond(query).then(() => undefined);
+        // A node reports the rejection only to its logger, and most nodes have none.
+        responded.catch(warnings.failed);
+        return responded;
+      };
       if (node.answer !== undefined) return node.answer(name, answerer);
       return node.on("query", (event) => {
-        if (event.kind === "query" && event.name === name) answerer(event);
+        if (event.kind === "query" && event.name === name) void answerer(event);
       });
     },
   };

@@ -1,33 +1,49 @@
 /** Keeps the typed events of a node in order while a schema is asynchronous. */
 
-/** The delivery of one event to one listener. */
-export interface Delivery {
-  /** Returns a promise if later events must wait. Never throws or rejects. */
-  run(): Promise<void> | undefined;
-  /** Called in place of `run` if too many deliveries wait. */
+import type { UserEvent } from "../../serf/events/events.ts";
+import { serfOptions } from "../../serf/options.ts";
+
+/** One listener. */
+export interface Receiver {
+  /** Returns a promise if later listeners and events must wait. Never throws or rejects. */
+  deliver(payload: Uint8Array): Promise<void> | undefined;
+  /** Called in place of `deliver` if too many events wait. */
   drop(): void;
 }
 
-const waitingMax = 4_096;
-
-/** The deliveries of each node or client that has not caught up. All event names share one order. */
-const queues = new WeakMap<object, Delivery[]>();
-
-/** Runs the delivery immediately, unless an earlier one is pending. If too many wait, the oldest is dropped. */
-export function deliverInOrder(node: object, delivery: Delivery): void {
-  const waiting = queues.get(node);
-  if (waiting !== undefined) {
-    if (waiting.push(delivery) > waitingMax) waiting.shift()?.drop();
-    return;
-  }
-  const pending = delivery.run();
-  if (pending !== undefined) void catchUp(node, pending);
+interface QueuedEvent {
+  readonly event: UserEvent;
+  readonly receivers: Receiver[];
 }
 
-async function catchUp(node: object, pending: Promise<void>): Promise<void> {
-  const waiting: Delivery[] = [];
-  queues.set(node, waiting);
+/** One push/pull can bring as many events as the cluster remembers. */
+const waitingMax = serfOptions.eventBufferLength.default;
+
+/** The events of each node or client that has not caught up. The first is being delivered. All names share one order. */
+const queues = new WeakMap<object, QueuedEvent[]>();
+
+/** Delivers the event immediately, unless a delivery is pending. If too many events wait, the oldest is dropped. */
+export function deliverInOrder(node: object, event: UserEvent, receiver: Receiver): void {
+  const queue = queues.get(node);
+  if (queue === undefined) {
+    const pending = receiver.deliver(event.payload);
+    if (pending !== undefined) void catchUp(node, event, pending);
+    return;
+  }
+  // A node passes the same object to all its listeners, before it emits the next event.
+  if (queue.at(-1)!.event !== event) queue.push({ event, receivers: [] });
+  queue.at(-1)!.receivers.push(receiver);
+  if (queue.length - 1 > waitingMax) for (const one of queue.splice(1, 1)[0]!.receivers) one.drop();
+}
+
+async function catchUp(node: object, first: UserEvent, pending: Promise<void>): Promise<void> {
+  const queue: QueuedEvent[] = [{ event: first, receivers: [] }];
+  queues.set(node, queue);
   await pending;
-  while (waiting.length > 0) await waiting.shift()?.run();
+  while (queue.length > 0) {
+    const { event, receivers } = queue[0]!;
+    for (const receiver of receivers) await receiver.deliver(event.payload);
+    queue.shift();
+  }
   queues.delete(node);
 }

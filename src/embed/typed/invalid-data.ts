@@ -28,7 +28,7 @@ export class InvalidDataError extends SerfError {
 
   /** `issues` come from a schema or from another member, and can have any form. */
   constructor({ code, subject }: Part, issues: readonly unknown[], options?: ErrorOptions) {
-    const kept = issues.slice(0, issuesMax).map(toIssue);
+    const kept = takeFirst(issues, issuesMax).map(toIssue);
     const reasons = listAbridged(kept.map(describe), issuesShownMax, "; ", "; and ");
     const part = code === "INVALID_PAYLOAD" ? "payload" : "answer";
     super(code, escapeUnprintable(`${subject} has an invalid ${part}: ${reasons}`), options);
@@ -37,9 +37,14 @@ export class InvalidDataError extends SerfError {
   }
 }
 
+/** Returns a plain array. `slice` would keep a subclass, such as ArkType's, which has its own constructor and JSON. */
+function takeFirst(list: readonly unknown[], count: number): unknown[] {
+  return Array.from({ length: Math.min(list.length, count) }, (_, index) => list[index]);
+}
+
 function toIssue(issue: unknown): DataIssue {
   const { path, message } = Object(issue);
-  return { path: Array.isArray(path) ? path.slice(0, pathLengthMax).map(toKey) : [], message: toText(message) };
+  return { path: Array.isArray(path) ? takeFirst(path, pathLengthMax).map(toKey) : [], message: toText(message) };
 }
 
 function toKey(segment: unknown): string | number {

@@ -98,3 +98,8 @@ for (const one of [node, agent, fake, client]) {
   stock.ask(one, "a1", { filterTags: { role: "web" } });
 }
 for (const one of [node, agent, fake]) count.serve(one, () => count.callMember(one, "b"));
+
+for (const handler of [() => null, async () => null, () => {}, async () => {}])
+  defineQuery("flush").answer(node, handler);
+// @ts-expect-error The answer must be a number.
+defineQuery<void, number>("load").answer(node, () => null);

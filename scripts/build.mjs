@@ -181,7 +181,8 @@ await bundle("src/dashboard/index.ts", "serf-dashboard");
 await bundle("src/cli/demo/demo.ts", "serf-demo");
 for (const name of ["front-door", "shop"]) await bundle(`src/cli/demo/plugins/${name}.ts`, `serf-demo-${name}`);
 // Node ignores the source maps of the bundles that start.ts loads.
-await bundle(isDebug ? "src/cli/main.ts" : "src/cli/start.ts", "serf");
+if (isDebug) writeFileSync(unfinished("serf"), 'require("./serf-command.cjs");\n');
+else await bundle("src/cli/start.ts", "serf");
 await bundle("src/cli/main.ts", "serf-command", { plugins: [...plugins, loadedLate(lateModulesOfCommand)] });
 
 if (!isDebug && !process.argv.includes("--command")) {

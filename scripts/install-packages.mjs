@@ -66,7 +66,7 @@ function npm(project, ...parameters) {
   const included = ["--include=dev", "--include=optional", "--no-global"];
   // The packages' scripts are not needed, and npm would also run prepare.mjs again.
   const quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
-  const advice = 'Check the network with "npm ping", and the free disk space. Then repeat the command.';
+  const advice = 'Repeat the command. If it fails again, check the network with "npm ping", and the free disk space.';
   runStep({ name: "the install", advice }, "npm", [...parameters, ...included, ...quiet], {
     cwd: project,
     shell: process.platform === "win32",

@@ -10,7 +10,12 @@ export class SetUpError extends Error {
 
 /** Runs a program of the set-up. Its output goes to stderr, because stdout belongs to the command. */
 export function runStep({ name, advice }, program, parameters, options) {
-  const { error, signal, status } = spawnSync(program, parameters, { stdio: ["ignore", 2, 2], ...options });
+  const { error, signal, status, stderr } = spawnSync(program, parameters, {
+    stdio: ["ignore", 2, "pipe"],
+    ...options,
+  });
+  // npm prints its own stack for an error of the network.
+  process.stderr.write(String(stderr ?? "").replace(/^npm \S+ +at .*\n(npm \S+( {2,}.*| \})\n)*/gm, ""));
   if (status === 0) return;
   if (error)
     throw new SetUpError(`${name} cannot start ${program} (${error.code}). Install it, or add it to your PATH.`);

@@ -92,7 +92,12 @@ test("./serf repeats an install that was interrupted", () => {
 });
 
 test.each([
-  ["a failure of npm", "echo 'echo ENOTFOUND; exit 1' >bin/npm; ./serf", 1, /ENOTFOUND\n.*npm ping/],
+  [
+    "a failure of npm",
+    "echo 'echo ENOTFOUND; echo npm error at f >&2; exit 1' >bin/npm; ./serf",
+    1,
+    /ENOTFOUND\n.*npm ping/,
+  ],
   ["Ctrl-C", "echo 'kill -INT $PPID $$' >bin/npm; ./serf", 130, /interrupted by SIGINT. Repeat/],
   ["a missing npm", 'PATH=/nowhere "$NODE" scripts/prepare.mjs', 1, /cannot start npm .* Install it/],
   ["a folder that cannot be made", "touch node_modules; ./serf", 1, /node_modules.* can write to/],

@@ -17,7 +17,7 @@ const quickContracts = [
   "test/contracts/commands/demo-processes.test.ts",
   "test/contracts/deploys/{deploy-command,drain-consumers}.test.ts",
   "test/contracts/library/{embed,exports,service-fetch-body,vocabulary,wrong-options}.test.ts",
-  "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,template-plugin,webhook,webhook-outages}.test.ts",
+  "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,plugin-state,template-plugin,webhook,webhook-outages}.test.ts",
   "test/contracts/rpc/{hostile-bytes,rpc}.test.ts",
   "test/contracts/runs/run-signing.test.ts",
   "test/contracts/services/{instance-fields,services}.test.ts",

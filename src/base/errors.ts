@@ -122,3 +122,6 @@ export function unreachable(value: never): never {
 
 /** The value of a `problem` field that means "no problem". Reports, RPC bodies and saved records need a string. */
 export const noProblem = "";
+
+/** An agent can run plugins without a directory. They then save nothing, which is not a fault. */
+export const noPluginDirectory = "This agent has no directory for plugins. Start it with -plugin-dir";

@@ -1,6 +1,6 @@
 /** Manages the plugin instances of one agent: starts them in order of their dependencies and sends them events. */
 
-import { SerfError } from "../base/errors.ts";
+import { noPluginDirectory, SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import { Programs } from "../host/processes/programs.ts";
 import type { BuiltInPlugin } from "../plugins/built-in/index.ts";
@@ -193,7 +193,7 @@ export class PluginHost {
   private async makeDataDirectory(name: string): Promise<string> {
     const { files } = this.options;
     if (files !== undefined) return files.dataFolder(name);
-    throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
+    throw new SerfError("PLUGIN_FILE_FAILED", noPluginDirectory);
   }
 
   /**

@@ -64,8 +64,8 @@ export async function findBlocked(folder: StateFolder, { wanted, open, worker }:
   return reasons.includes(undefined) ? undefined : reasons[0];
 }
 
-export function forgetRefusal(folder: StateFolder): Promise<void> {
-  return savePluginState(folder, stateFileName, undefined);
+export async function forgetRefusal(folder: StateFolder): Promise<void> {
+  await savePluginState(folder, stateFileName, undefined);
 }
 
 /** Whether the address refuses connections, which shows that no program listens there. */

@@ -9,7 +9,7 @@
 
 import * as v from "valibot";
 import type { OptionDeclarations } from "../../base/options/options.ts";
-import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
+import { ifMatching, readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import { digestOf } from "../members/members-file.ts";
 import type { Inputs } from "./next-step.ts";
@@ -46,9 +46,11 @@ export async function importState<O>(
     v.transform((pools) => ({ ...today?.options, ...pools })),
     options,
   );
-  const unconfirmed = await readPluginState(folder, "unconfirmed.json", v.object({ config, text: v.string(), worker }));
-  const retired = await readPluginState(folder, "retired.json", v.object({ text: v.string(), options: parsed }));
-  const pools = await readPluginState(folder, stateFileName, v.object({ config, options: completed }));
+  const read = <T>(name: string, schema: v.GenericSchema<unknown, T>) =>
+    readPluginState(folder, name, ifMatching(schema));
+  const unconfirmed = await read("unconfirmed.json", v.object({ config, text: v.string(), worker }));
+  const retired = await read("retired.json", v.object({ text: v.string(), options: parsed }));
+  const pools = await read(stateFileName, v.object({ config, options: completed }));
   const hasOldState = Boolean(unconfirmed ?? retired ?? pools);
   if (!hasOldState) return {};
   const loaded = unconfirmed?.text ?? text;

@@ -5,7 +5,7 @@
 
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
-import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
+import { ifMatching, readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf } from "../members/members-file.ts";
 import type { State } from "./reconciler.ts";
 
@@ -46,10 +46,14 @@ export async function readBalancerState<O>(
     pending: v.optional(pending),
     retired: v.optional(options),
   });
-  const savedState = (await readPluginState(folder, stateFileName, schema)) as SavedState<O> | undefined;
+  const savedState = (await readPluginState(folder, stateFileName, ifMatching(schema))) as SavedState<O> | undefined;
   return savedState && !savedState.pending && text && savedState.digest !== digestOf(text) ? {} : savedState;
 }
 
-export function saveBalancerState<O>(folder: StateFolder, config: string, savedState: SavedState<O>): Promise<void> {
-  return savePluginState(folder, stateFileName, { format: 2, config, ...savedState });
+export async function saveBalancerState<O>(
+  folder: StateFolder,
+  config: string,
+  savedState: SavedState<O>,
+): Promise<void> {
+  await savePluginState(folder, stateFileName, { format: 2, config, ...savedState });
 }

@@ -59,7 +59,7 @@ export class Updater<O extends CommonOptions> {
     const { config, declarations } = kind;
     const text = await readConfigFile(kind);
     const directory = context.dataDirectory();
-    const folder = { dataDirectory: () => directory };
+    const folder = { dataDirectory: () => directory, logger: context.logger };
     const parts: Parts<O> = {
       kind,
       context,

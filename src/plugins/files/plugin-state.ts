@@ -1,36 +1,68 @@
-/** Small JSON files that keep a plugin's state across restarts. The files are optional, so no function here rejects. */
+/** Small JSON files that keep a plugin's state across restarts. No function here rejects: they log their failures. */
 
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
+import { messageOf, noPluginDirectory } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
 import { writeFileChecked } from "./checked-file.ts";
 
-export type StateFolder = Pick<PluginContext, "dataDirectory">;
+export type StateFolder = Pick<PluginContext, "dataDirectory" | "logger">;
+
+const retryMs = 5_000;
+
+interface Saving {
+  /** Saves take turns, so that a repeated one cannot overwrite a newer one. */
+  last: Promise<boolean>;
+  retry?: NodeJS.Timeout;
+}
+
+/** By the name of the file. Each plugin instance has its own logger. */
+const savings = new WeakMap<StateFolder["logger"], Map<string, Saving>>();
 
 /** Resolves to undefined if the state file is missing or damaged. */
-export function readPluginState<T>(
+export async function readPluginState<T>(
   context: StateFolder,
   name: string,
   schema: v.GenericSchema<unknown, T>,
 ): Promise<T | undefined> {
-  return context
-    .dataDirectory()
-    .then(async (folder) => v.parse(schema, JSON.parse(await readFile(join(folder, name), "utf8"))))
-    .catch(() => undefined);
+  const folder = await context.dataDirectory().catch(() => undefined);
+  if (folder === undefined) return undefined;
+  const path = join(folder, name);
+  try {
+    return v.parse(schema, JSON.parse(await readFile(path, "utf8")));
+  } catch (error) {
+    // The parsers' messages can quote the content, which can have secrets.
+    const { code = "it is damaged" } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT") context.logger.warn(`Cannot read ${path}: ${code}. The plugin continues without that state`);
+    return undefined;
+  }
 }
 
-/** Removes the state file if `savedState` is undefined. */
-export async function savePluginState(
-  context: StateFolder,
-  name: string,
-  savedState: object | undefined,
-): Promise<void> {
-  try {
-    const path = join(await context.dataDirectory(), name);
-    if (savedState === undefined) await rm(path, { force: true });
-    else await writeFileChecked({ path, content: JSON.stringify(savedState), mode: 0o600 });
-  } catch {
-    // There is no folder, or the disk is full.
-  }
+/** Removes the state file if `savedState` is undefined. After a failure, it resolves to false, and keeps trying. */
+export function savePluginState(context: StateFolder, name: string, savedState: object | undefined): Promise<boolean> {
+  const { logger } = context;
+  const files = savings.get(logger) ?? new Map<string, Saving>();
+  const saving = files.get(name) ?? { last: Promise.resolve(true) };
+  savings.set(logger, files.set(name, saving));
+  saving.last = saving.last.then(async (wasSaved) => {
+    clearTimeout(saving.retry);
+    const problem = await write(context, name, savedState).catch(messageOf);
+    if (problem === undefined || problem === noPluginDirectory) return true;
+    if (wasSaved) logger.warn(`Cannot save ${name}: ${problem}. The plugin keeps trying`);
+    saving.retry = setTimeout(() => savePluginState(context, name, savedState), retryMs).unref();
+    return false;
+  });
+  return saving.last;
+}
+
+async function write(context: StateFolder, name: string, savedState: object | undefined): Promise<undefined> {
+  const path = join(await context.dataDirectory(), name);
+  if (savedState === undefined) await rm(path, { force: true });
+  else await writeFileChecked({ path, content: JSON.stringify(savedState), mode: 0o600 });
+}
+
+/** For a file that may hold valid state of another format or configuration. Such state is ignored without a warning. */
+export function ifMatching<T>(schema: v.GenericSchema<unknown, T>): v.GenericSchema<unknown, T | undefined> {
+  return v.fallback(v.optional(schema), undefined);
 }

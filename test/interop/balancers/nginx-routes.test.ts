@@ -192,7 +192,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
   test("a look at the workers waits for no turn of the event loop, so a busy agent still sees a reload", async () => {
     const folder = await sandbox.folder();
     const { pid } = await startService(folder);
-    const records = new WorkerRecords(async () => [pid], { dataDirectory: async () => folder });
+    const records = new WorkerRecords(async () => [pid], { logger: console, dataDirectory: async () => folder });
     const look = async () => (await records.findServers(new Set(), "")).kind;
     await expect.poll(look).toBe("known");
     expect(await Promise.race([nextTurn("a turn has passed"), look()])).toBe("known");

@@ -44,7 +44,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     };
     super({ title: "HAProxy", stopSignal: "SIGUSR1", explain, log, ended }, processes);
     this.place = place;
-    this.stateFolder = { dataDirectory };
+    this.stateFolder = { dataDirectory, logger };
     this.socket = place.socket;
     this.masterSocket = place.masterSocket;
   }

@@ -19,6 +19,6 @@ export async function takeRosterState(context: StateFolder): Promise<RosterState
   return savedState;
 }
 
-export function saveRosterState(context: StateFolder, savedState: RosterState): Promise<void> {
-  return savePluginState(context, fileName, savedState);
+export async function saveRosterState(context: StateFolder, savedState: RosterState): Promise<void> {
+  await savePluginState(context, fileName, savedState);
 }

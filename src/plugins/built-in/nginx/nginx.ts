@@ -51,12 +51,17 @@ export class Nginx implements BalancerProgram {
 
   constructor(
     process: NginxProcess,
-    { dataDirectory, options, processes }: Pick<PluginContext<NginxOptions>, "dataDirectory" | "options" | "processes">,
+    {
+      dataDirectory,
+      logger,
+      options,
+      processes,
+    }: Pick<PluginContext<NginxOptions>, "dataDirectory" | "logger" | "options" | "processes">,
   ) {
     this.process = process;
     this.options = options;
     this.processes = processes;
-    this.stateFolder = { dataDirectory };
+    this.stateFolder = { dataDirectory, logger };
     this.records = new WorkerRecords(() => process.findMasters(), this.stateFolder);
   }
 

@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import type { ObservedService } from "../../services/status/observed-service.ts";
-import { isWithdrawn, type OutageChange, OutageTracker, type Review } from "../../services/status/outage-tracker.ts";
+import { type OutageChange, OutageTracker, type Review } from "../../services/status/outage-tracker.ts";
+import { isWithdrawn } from "../../services/status/service-memory.ts";
 import { noInstance } from "../../services/status/status.ts";
 import { toJson } from "../http/json.ts";
 import { outage, span } from "../shared/schemas.ts";

@@ -126,7 +126,7 @@ function mayRun(note: UnknownConsumer): boolean {
 /** Whether the agent answers but its balancer does not. A plugin that starts, stops or is disabled does not count. */
 function isUnresponsive({ kind, consumer, code }: UnknownConsumer): boolean {
   if (kind === "blind") return code === "plugin-failed";
-  return consumer !== "" && code !== "plugin-off";
+  return consumer !== "" && code !== "plugin-off" && code !== "plugin-disabled";
 }
 
 /** Whether the plugin cannot use HAProxy's socket, as when HAProxy is stopped because the floating IP is elsewhere. */

@@ -13,12 +13,13 @@ export const problemTexts = {
   noSocket: "the plugin cannot use",
 } as const;
 
-/** "plugin-off": the plugin starts, stops or is disabled. */
-export type ProblemCode = "plugin-off" | "plugin-failed" | "no-socket";
+/** "plugin-off": the plugin starts or stops. */
+export type ProblemCode = "plugin-off" | "plugin-disabled" | "plugin-failed" | "no-socket";
 
 export function codeOfProblem(problem: string): ProblemCode | undefined {
   const { disabled, failed, noSocket, notRunning, stopping } = problemTexts;
   if (problem.startsWith(failed)) return "plugin-failed";
   if (problem.startsWith(noSocket)) return "no-socket";
-  return [disabled, stopping, ` ${notRunning}: `].some((text) => problem.includes(text)) ? "plugin-off" : undefined;
+  if (problem.includes(disabled)) return "plugin-disabled";
+  return [stopping, ` ${notRunning}: `].some((text) => problem.includes(text)) ? "plugin-off" : undefined;
 }

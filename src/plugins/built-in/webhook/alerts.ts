@@ -2,7 +2,8 @@
 
 import * as v from "valibot";
 import type { ObservedService } from "../../../services/status/observed-service.ts";
-import { isWithdrawn, OutageTracker, type Review } from "../../../services/status/outage-tracker.ts";
+import { OutageTracker, type Review } from "../../../services/status/outage-tracker.ts";
+import { isWithdrawn } from "../../../services/status/service-memory.ts";
 import { hasNoInstance } from "../../../services/status/status.ts";
 import { type Site, sitesOf } from "../../../services/view/sites.ts";
 
@@ -41,6 +42,9 @@ export interface Alert {
   /** Absent while the trouble is not seen, as during maintenance. The alert stays open, but is not sent. */
   readonly notice?: OutageNotice | undefined;
   readonly repeats?: boolean;
+  /** The outage has just begun. A receiver may still have an earlier one, of a retired service with this name. */
+  readonly isNew?: boolean;
+  readonly isRetired?: boolean;
   /** The certificate has been renewed, so a receiver that lacks the warning does not need it. */
   readonly isObsolete?: boolean;
 }
@@ -87,17 +91,19 @@ export class Alerts {
   }
 
   review(services: readonly ObservedService[], review: Review): AlertState {
-    const recovered = this.tracker.review(services, review).flatMap((change): OutageNotice[] => {
+    const changes = this.tracker.review(services, review);
+    const begun = new Set(changes.flatMap(({ kind, service }) => (kind === "began" ? service : [])));
+    const recovered = changes.flatMap((change): OutageNotice[] => {
       if (change.kind !== "ended" || !change.hasRecovered) return [];
       const { outage, service, untilMs } = change;
       return [{ kind: "service-up", service, downMs: Math.max(0, untilMs - outage.sinceMs) }];
     });
     const outages = this.withOutage.map((service): Alert => {
       const status = this.tracker.statuses.get(service);
-      if (status?.status !== "down") return { subject: service };
+      if (status?.status !== "down") return { subject: service, isRetired: status === undefined };
       const notice = { kind: "service-down", service, cause: status.cause } as const;
       const mayRecover = status.code === "starting" || review.isOnHold;
-      return { subject: service, notice, repeats: !hasNoInstance(status) && !mayRecover };
+      return { subject: service, notice, isNew: begun.has(service), repeats: !hasNoInstance(status) && !mayRecover };
     });
     const sites = services.flatMap(({ instances }) => sitesOf(instances, review.nowMs));
     return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };

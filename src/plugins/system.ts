@@ -2,7 +2,7 @@
 
 export { replaceFile } from "../host/files/replace-file.ts";
 export { forEachLimited } from "../host/for-each-limited.ts";
-export { requestHttp } from "../host/network/http-request.ts";
+export { readBodyStart, readHttp, requestHttp } from "../host/network/http-request.ts";
 export { delegateLookups, lookUpName } from "../host/network/lookup.ts";
 export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";

@@ -58,7 +58,7 @@ export function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
   return readHttp(wanted, async (response) => {
     const { statusCode: status = 0, headers } = response;
     if (status >= 300 && wanted.refusalBytesMax !== undefined)
-      return { status, headers, body: await readRefusal(response, wanted.refusalBytesMax) };
+      return { status, headers, body: await readBodyStart(response, wanted.refusalBytesMax) };
     return { status, headers, body: await readBody(response, wanted.bodyBytesMax ?? 0) };
   });
 }
@@ -164,7 +164,8 @@ function proxyAuthorization({ username, password }: URL): Readonly<Record<string
   return { "Proxy-Authorization": `Basic ${Buffer.from(credentials).toString("base64")}` };
 }
 
-function readRefusal(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
+/** Resolves to an empty body if the real one is late or incomplete. */
+export function readBodyStart(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
   const cut = setTimeout(() => response.destroy(), leftoverMsMax);
   return readBody(response, bytesMax)
     .catch(() => Buffer.alloc(0))

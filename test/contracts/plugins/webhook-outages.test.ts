@@ -1,7 +1,8 @@
 /** The outages of the webhook plugin, in virtual time and with real HTTP on loopback. */
 
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { copyFile, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -11,20 +12,20 @@ import { plugin } from "../../../src/plugins/built-in/webhook/index.ts";
 import type { Plugin } from "../../../src/plugins/plugin.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../../src/plugins/runtime/bench.ts";
 
-/** Each entry of `urls` gets the path of its name. The path /refuses answers 404. */
+/** Each entry of `urls` gets the path of its name. The path /refuses answers 400. */
 async function setUp(...urls: { readonly name: string; readonly [key: string]: unknown }[]) {
   const received: { path: string | undefined; type: string | undefined; text: string }[] = [];
   const ids: unknown[] = [];
   /** The answer at /chat. */
-  const chat = { status: 200, headers: {} };
+  const chat = { status: 200, headers: {}, body: "" };
   const server = createServer(async (message, response) => {
     let text = "";
     for await (const chunk of message) text += chunk;
     received.push({ path: message.url, type: message.headers["content-type"], text });
     if (message.url === "/chat") {
       ids.push(message.headers["serf-delivery"]);
-      response.writeHead(chat.status, chat.headers).end();
-    } else response.writeHead(message.url === "/refuses" ? 404 : 200).end();
+      response.writeHead(chat.status, chat.headers).end(chat.body);
+    } else response.writeHead(message.url === "/refuses" ? 400 : 200).end();
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const folder = await mkdtemp(join(tmpdir(), "serf-ts-outages-"));
@@ -114,13 +115,109 @@ test("a final answer holds, and a corrected URL gets the open outage", async () 
   expect(take()).toEqual(["/refuses service-down", "/chat service-down"]);
 });
 
+test.each([401, 403, 404])("after %d, an alert is tried ever less often, and holds up no event", async (status) => {
+  const { chat, start, take } = await setUp({ name: "chat", events: ["outage", "member-join"] });
+  chat.status = status;
+  const bench = await start(web("down"));
+  await pass(bench, 130);
+  expect(take()).toHaveLength(7);
+  bench.setMember({ name: "new" });
+  await pass(bench, 60);
+  expect(take()).toEqual(["/chat member-join", "/chat service-down"]);
+  expect(bench.problem).toBe(`chat: HTTP ${status}; chat has 1 waiting alert`);
+  chat.status = 200;
+  await pass(bench, 130);
+  expect([take(), bench.problem]).toEqual([["/chat service-down"], undefined]);
+  await bench.stop();
+});
+
+test("a refused alert is tried at once with new options, and dropped when its outage ends", async () => {
+  const { chat, start, take } = await setUp({ ...outages, retry_min: "1h", retry_max: "1h" });
+  chat.status = 401;
+  const first = await start(web("down"));
+  await pass(first, 70);
+  await first.stop();
+  const second = await start(web("down"));
+  await pass(second, 4);
+  expect(take()).toEqual(["/chat service-down", "/chat service-down"]);
+  second.setMember(web("up"));
+  await pass(second, 30);
+  expect([take(), second.status]).toEqual([["/chat service-up"], "1 URL: 0 sent, 0 waiting, 2 dropped"]);
+  await second.stop();
+});
+
+test.each([
+  [404, [], 0],
+  [503, [], 0],
+  [404, [{ name: "events" }], 0],
+  [404, [{ ...outages, name: "other" }], 2],
+  [400, [], 2],
+])("if a receiver answers %d beside %j, two minutes have %d heartbeats", async (status, others, count) => {
+  const { base, chat, received, start } = await setUp(outages, ...others);
+  chat.status = status;
+  const bench = await start(web("down"), { heartbeat: `${base}/beat` });
+  const beatsIn = async (seconds: number) => {
+    await pass(bench, seconds);
+    return received.splice(0).filter(({ path }) => path === "/beat").length;
+  };
+  await beatsIn(70);
+  expect(await beatsIn(120)).toBe(count);
+  chat.status = 200;
+  expect(await beatsIn(70)).toBeGreaterThan(0);
+  await bench.stop();
+});
+
+test("Discord's Retry-After holds at most for retry_max", async () => {
+  const { chat, received, start } = await setUp({ ...outages, format: "discord", retry_max: "10s" });
+  Object.assign(chat, { status: 429, headers: { "Retry-After": "4000" } });
+  const bench = await start(web("down"));
+  await pass(bench, 66);
+  chat.status = 204;
+  await pass(bench, 10);
+  expect([received.length, bench.problem]).toEqual([2, undefined]);
+  await bench.stop();
+});
+
+test("Teams gets a few events without delay, and at most 25 posts in five minutes", async () => {
+  const { received, start } = await setUp({ name: "chat", format: "teams" });
+  vi.spyOn(performance, "now").mockImplementation(() => Date.now());
+  const bench = await start(web("up"));
+  for (let count = 1; count <= 150; count++) {
+    bench.setMember({ name: `m${count}` });
+    await pass(bench, 2);
+    if (count <= 8) expect(received).toHaveLength(count);
+  }
+  expect(received.length).toBeLessThanOrEqual(25);
+  await pass(bench, 120);
+  expect(received.at(-1)!.text).toContain("m150");
+  await bench.stop();
+});
+
+test("a damaged state file and a failed save are logged once each, and the save is repeated", async () => {
+  const { folder, start } = await setUp(outages);
+  const path = join(folder, "outages.json");
+  await writeFile(path, '{ "services": 1 }');
+  const bench = await start(web("down"));
+  await rm(folder, { recursive: true });
+  await pass(bench, 70);
+  await mkdir(folder);
+  await bench.stop();
+  expect(JSON.stringify(bench.log).match(/Cannot \w+/g)).toEqual(["Cannot read", "Cannot save"]);
+  expect(await readFile(path, "utf8")).toContain('"isPosted":true');
+});
+
 test("Retry-After holds after the last attempt, and across a restart", async () => {
-  const { chat, start, take } = await setUp({ ...outages, attempts_max: 1 });
+  const { chat, received, start, take } = await setUp({ ...outages, attempts_max: 1 });
   Object.assign(chat, { status: 429, headers: { "Retry-After": "400" } });
   const first = await start(web("down"));
   await pass(first, 200);
   await first.stop();
   const second = await start(web("down"));
+  const waiting = /chat has 1 waiting alert, and has asked for a pause until 2/;
+  expect(second.problem).toMatch(waiting);
+  chat.status = 200;
+  expect(await second.action("test")).toMatch(waiting);
+  received.pop();
   await pass(second, 250);
   expect(take()).toHaveLength(1);
   await pass(second, 20);
@@ -161,6 +258,25 @@ test("what 0.8.0 has posted is not posted again, and its outage gets an end", as
   expect(take()).toEqual(["/chat service-up"]);
 });
 
+test("with the state of 0.9.0, only the receiver that lacks an alert gets it, and both get its end", async () => {
+  const { base, folder, ids, start, take } = await setUp(outages, { ...outages, name: "other" });
+  const saved = await readFile(new URL("../../fixtures/outages-0.9.0/outages.json", import.meta.url), "utf8");
+  // A receiver's key is the hash of its URL, whose port differs in each run.
+  const keys = ["chat", "other"].map((name) => createHash("sha256").update(`0 ${base}/${name}`).digest("hex"));
+  await writeFile(
+    join(folder, "outages.json"),
+    saved.replace(/\w{64}/g, () => keys.shift()!),
+  );
+  const bench = await start(web("down"));
+  await pass(bench, 100);
+  expect(take()).toEqual(["/chat service-down"]);
+  expect(saved).toContain(ids[0]);
+  bench.setMember(web("up"));
+  await pass(bench, 30);
+  await bench.stop();
+  expect(take().sort()).toEqual(["/chat service-up", "/other service-up"]);
+});
+
 test("a member whose agent restarts keeps its instances for a minute", async () => {
   const { start, take } = await setUp(outages);
   const bench = await start(web("up"));
@@ -193,6 +309,8 @@ test("the heartbeat is requested once a minute, and its failure is shown without
   await pass(bench, 60);
   expect(bench.problem).toBe("heartbeat: HTTP 404");
   await expect(bench.action("test")).rejects.toThrow("heartbeat: HTTP 404");
+  Object.assign(chat, { status: 200, body: "OK (not found)" });
+  await expect(bench.action("test")).rejects.toThrow("does not know this check");
   await bench.stop();
 });
 
@@ -219,6 +337,6 @@ test("the action test posts at once, as plain text for ntfy", async () => {
 test("the action test fails if a URL refuses the post", async () => {
   const { start } = await setUp({ name: "ci" }, { name: "refuses" });
   const bench = await start(web("up"));
-  await expect(bench.action("test")).rejects.toThrow("ci: accepted; refuses: HTTP 404");
+  await expect(bench.action("test")).rejects.toThrow("ci: accepted; refuses: HTTP 400");
   await bench.stop();
 });

@@ -37,7 +37,7 @@ class Observer {
     kept.settled(!this.isReceiverAway, 1);
   };
   private readonly outbox = new Outbox({
-    delivery: {},
+    delivery: { pauseMsMax: 0 },
     options: { retryMaxMs: 0 },
     wants: () => true,
     send: this.send,
@@ -130,6 +130,36 @@ describe("outages", () => {
     expect(observer.watch(60, { ...web({ maintenance: "" }), status: "failed" })).toEqual([]);
     observer.restart();
     expect(observer.watch(600, empty)).toEqual([]);
+  });
+
+  test("a first start has no time limit, and a start after maintenance has ten minutes", () => {
+    const starting = web({ verdict: "starting" });
+    const observer = havingSeen(empty);
+    expect([...observer.watch(3_600, starting), ...observer.watch(60, web())]).toEqual([]);
+    expect(observer.watch(3_600, web({ verdict: "starting", maintenance: "" }))).toEqual([]);
+    expect(observer.watch(600, starting)).toEqual([]);
+    expect(observer.watch(40, starting)).toEqual(["shop is down: no instance works (starting on web-1)"]);
+  });
+
+  test.each([
+    [10, []],
+    [60, ["shop is down: no instance works (check fails on web-1)"]],
+  ])("a service that was retired in an outage returns, fails for %d seconds, and recovers", (seconds, posts) => {
+    const observer = havingSeen(sees(fails));
+    for (const state of [web({ maintenance: "" }), empty]) observer.watch(60, state);
+    expect(observer.watch(seconds, web({ verdict: "down" }))).toEqual(posts);
+    expect(observer.watch(60, web())).toEqual([expect.stringContaining("up again")]);
+  });
+
+  test("a clock that is set back delays no alert, and does not change the length of the outage", () => {
+    const observer = havingSeen(web());
+    observer.skip(day);
+    observer.isReceiverAway = true;
+    observer.watch(60, empty);
+    observer.skip(-3_600);
+    observer.isReceiverAway = false;
+    expect(observer.watch(60, empty)).toEqual(["shop is down: it has no instance"]);
+    expect(observer.watch(30, web())).toEqual(["shop is up again after 2 minutes"]);
   });
 
   test("a service that a deploy has drained and lost is down", () => {

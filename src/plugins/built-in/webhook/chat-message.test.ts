@@ -57,3 +57,7 @@ test("a message for ntfy is plain text of at most 4,096 bytes", () => {
   expect(renderMessage(hostile, "ntfy")).toBe(hostile);
   expect(Buffer.byteLength(renderMessage("😀".repeat(2000), "ntfy"))).toBeLessThanOrEqual(4096);
 });
+
+test("an entity cannot spell a mention for Mattermost, and a URL keeps its ampersands", () => {
+  expect(render("&#64;all &commat;all /?a&b", "mattermost")).toEqual({ text: "\\&#64;all \\&commat;all /?a&b" });
+});

@@ -12,11 +12,13 @@ interface Chat {
   readonly lengthMax: number;
   /** The time between two posts that keeps within the rate limit of the chat. */
   readonly pauseMs: number;
+  /** A further limit, for longer times. */
+  readonly quota?: { readonly burst: number; readonly perSecond: number };
   /** Returns the body of the request: JSON, or plain text. */
   message(text: string): object | string;
 }
 
-/** Slack permits a post a second, Mattermost 10 a second, Discord 30 a minute, and Teams 60 in 30 seconds. */
+/** Slack permits a post a second, Mattermost 10 a second, Discord 30 a minute, and Teams 25 in five minutes. */
 export const chats: Readonly<Record<ChatFormat, Chat>> = {
   chat: { lengthMax: 2000, pauseMs: 0, message: (text) => ({ text: escapeForSlack(text) }) },
   slack: { lengthMax: 2000, pauseMs: 1000, message: (text) => ({ text: escapeForSlack(text), mrkdwn: false }) },
@@ -27,7 +29,7 @@ export const chats: Readonly<Record<ChatFormat, Chat>> = {
     pauseMs: 2000,
     message: (text) => ({ content: escapeMarkdown(text), allowed_mentions: { parse: [] } }),
   },
-  teams: { lengthMax: 2000, pauseMs: 500, message: adaptiveCard },
+  teams: { lengthMax: 2000, pauseMs: 500, quota: { burst: 9, perSecond: 15 / 300 }, message: adaptiveCard },
   // ntfy turns more than 4,096 bytes into an attachment, and permits bursts. The text needs no escaping, because ntfy
   // interprets markup only if a header asks for it.
   ntfy: { lengthMax: 1000, pauseMs: 1000, message: (text) => text },
@@ -59,8 +61,9 @@ function escapeForSlack(text: string): string {
   return withoutMentions(entities).replace(/\](?=[([:])/g, `]${gap}`);
 }
 
+/** Also escapes entities, because Markdown turns `&#64;all` into `@all`. */
 function escapeMarkdown(text: string): string {
-  return withoutMentions(text).replace(/[\\`*_~|[\]<>]|^#/gm, "\\$&");
+  return withoutMentions(text).replace(/[\\`*_~|[\]<>]|^#|&(?=#?\w+;)/gm, "\\$&");
 }
 
 /** Returns a card for Microsoft Teams. It uses TextRun, which has no markup, unlike TextBlock. */

@@ -3,11 +3,12 @@
 import { createHash, randomUUID } from "node:crypto";
 import { messageOf } from "../../../base/errors.ts";
 import { backoffMs } from "../../../base/limits/backoff.ts";
+import { TokenBucket } from "../../../base/limits/token-bucket.ts";
 import type { PluginScheduler } from "../../plugin.ts";
 import { sleepUnlessAborted } from "../../system.ts";
 import { chats, renderMessage } from "./chat-message.ts";
 import type { TargetOptions } from "./options.ts";
-import type { Post, PostAnswer } from "./post.ts";
+import { type Post, type PostAnswer, retryAfterMsMax } from "./post.ts";
 import { sign } from "./signature.ts";
 
 export interface DeliveryDeps {
@@ -27,6 +28,10 @@ export interface KeptPost {
   readonly id: string;
   /** The number of earlier attempts. */
   readonly attempts: number;
+  /** Whether the sender also keeps it after a denial. */
+  readonly outlastsDenial?: boolean;
+  /** Called after each failed attempt. */
+  failed?(isDenied: boolean): void;
   /** Called when the post leaves the queue. `isFinal`: the server has accepted it, or refused it for good. */
   settled(isFinal: boolean, attempts: number): void;
 }
@@ -44,10 +49,12 @@ interface Waiting {
 type AttemptResult =
   | { readonly kind: "taken" }
   | { readonly kind: "again"; readonly why: string; readonly afterMs: number }
-  | { readonly kind: "refused" | "exhausted"; readonly why: string };
+  | { readonly kind: "refused" | "denied" | "exhausted"; readonly why: string };
 
-/** The HTTP statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
+/** The HTTP statuses of temporary problems. */
 const passingStatuses: readonly number[] = [408, 425, 429];
+/** A proxy gives these while its server restarts, or until a token is renewed. Other 4xx statuses are final. */
+const denyingStatuses: readonly number[] = [401, 403, 404];
 /** If more posts than this wait for a chat, they are merged. Otherwise its rate limit could delay them for minutes. */
 const unmergedMax = 3;
 
@@ -67,6 +74,7 @@ export class Delivery {
   private cancelWait: (() => void) | undefined;
   /** The pause that the server wants after the last attempt, and when that attempt ended. */
   private pause = { ms: 0, sinceMs: 0 };
+  private readonly quota: TokenBucket | undefined;
   private closing = false;
   private readonly ended = new AbortController();
 
@@ -74,11 +82,18 @@ export class Delivery {
     this.name = target.name === "" ? new URL(target.url).host : target.name;
     this.target = target;
     this.deps = deps;
+    const quota = target.format === "json" ? undefined : chats[target.format].quota;
+    this.quota = quota && new TokenBucket({ monotonicMs: () => performance.now() }, quota.perSecond, quota.burst);
   }
 
   /** The number of posts that are not delivered yet. */
   get waiting(): number {
     return this.queue.length + (this.current === undefined ? 0 : 1);
+  }
+
+  /** The longest pause that the server can demand. Discord has sent Retry-After in milliseconds. */
+  get pauseMsMax(): number {
+    return this.target.format === "discord" ? this.target.retryMaxMs : retryAfterMsMax;
   }
 
   /** Adds a post. `render` gets the post's id, and returns the request body, or the sentence for a chat. */
@@ -188,21 +203,26 @@ export class Delivery {
       .catch(
         (error: unknown): AttemptResult => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }),
       );
+    if (result.kind !== "taken") for (const kept of post.parts) kept?.failed?.(result.kind === "denied");
     if (result.kind === "again" && post.attempts >= attemptsMax)
       return { kind: "exhausted", why: `${result.why}, after ${post.attempts} attempts` };
     return result;
   }
 
-  private handleAnswer({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): AttemptResult {
+  private handleAnswer({ status, retryAfterMs: wantedMs = 0, reason }: PostAnswer, post: Waiting): AttemptResult {
     const { format } = this.target;
     const isTaken = status >= 200 && status < 300;
-    const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
+    const retryAfterMs = Math.min(wantedMs, this.pauseMsMax);
+    this.quota?.take(1);
+    const ownPauseMs = format === "json" ? 0 : Math.max(chats[format].pauseMs, this.quota?.waitMs() ?? 0);
+    const ms = Math.max(isTaken ? 0 : retryAfterMs, ownPauseMs);
     this.pause = { ms, sinceMs: this.deps.wallClockMs() };
     if (isTaken) return { kind: "taken" };
     if (retryAfterMs > 0) this.retryAtMs = this.pause.sinceMs + retryAfterMs;
     const why = reason === undefined ? `HTTP ${status}` : `HTTP ${status}: ${reason}`;
     if (status >= 300 && status < 400)
       return { kind: "refused", why: `HTTP ${status}, a redirect, which is not followed` };
+    if (denyingStatuses.includes(status)) return { kind: "denied", why };
     if (status < 500 && !passingStatuses.includes(status)) return { kind: "refused", why };
     return { kind: "again", why, afterMs: this.backOffMs(post) };
   }
@@ -213,13 +233,15 @@ export class Delivery {
   }
 
   private release({ attempts, parts }: Waiting, result: AttemptResult): void {
-    const isFinal = result.kind === "taken" || result.kind === "refused";
+    const isFinalFor = ({ outlastsDenial }: KeptPost) =>
+      result.kind === "taken" || result.kind === "refused" || (result.kind === "denied" && !outlastsDenial);
     if (result.kind === "taken") this.counts.sent += 1;
-    else if (isFinal || parts.includes(undefined)) this.drop(result.why);
-    for (const kept of parts) kept?.settled(isFinal, attempts);
+    else if (parts.some((kept) => kept === undefined || isFinalFor(kept))) this.drop(result.why);
+    for (const kept of parts) kept?.settled(isFinalFor(kept), attempts);
   }
 
-  private drop(why: string): void {
+  /** Counts and logs a lost post. */
+  drop(why: string): void {
     this.counts.dropped += 1;
     this.deps.warn(`${this.name}: a post is dropped: ${why}`);
   }

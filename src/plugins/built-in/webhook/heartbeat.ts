@@ -1,6 +1,6 @@
 import { messageOf } from "../../../base/errors.ts";
 import type { PluginContext } from "../../plugin.ts";
-import { requestHttp } from "../../system.ts";
+import { readBodyStart, readHttp } from "../../system.ts";
 import type { WebhookOptions } from "./options.ts";
 
 /** Just under a minute, because the request waits for the next review of the services. */
@@ -37,10 +37,13 @@ export class Heartbeat {
   async send(): Promise<this> {
     const { options, signal } = this.context;
     const request = { url: options.heartbeat, headers: { "User-Agent": "serf-ts" }, timeoutMs, signal };
-    this.problem = await requestHttp(request).then(
-      ({ status }) => (status < 300 ? undefined : `HTTP ${status}`),
-      messageOf,
-    );
+    this.problem = await readHttp(request, async (response) => {
+      const { statusCode: status = 0 } = response;
+      const body = String(await readBodyStart(response, 64)).trim();
+      // Healthchecks.io answers so, with status 200, for a check that does not exist.
+      if (body === "OK (not found)") return "the monitor does not know this check. Correct the URL";
+      return status < 300 ? undefined : `HTTP ${status}`;
+    }).catch(messageOf);
     if (this.problem === undefined) this.sent += 1;
     this.changed();
     return this;

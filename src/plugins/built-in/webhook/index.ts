@@ -29,8 +29,12 @@ export const plugin = definePlugin({
     const alerted = targets.filter((target) => target.wantsOutages);
     const outages = alerted.length > 0 || heartbeat ? await OutageWatch.open(context, alerted) : undefined;
     const listener = await startReceiving(context, publish);
-    const report = (): void => reportState(context, { targets, listener, outages, heartbeat });
-    outages?.start({ changed: report, reviewed: () => heartbeat?.sendIfDue() });
+    const parts = { targets, listener, outages, heartbeat };
+    const report = (): void => reportState(context, parts);
+    outages?.start(() => {
+      report();
+      if (!outages.isCutOff) heartbeat?.sendIfDue();
+    });
     context.events.onMembers("*", (members, kind) => publish({ kind, members }));
     context.events.onUser("*", (event) => publish({ kind: "user", name: event.name, event }));
     for (const { query, payload, everyMs } of context.options.ask) {
@@ -41,7 +45,7 @@ export const plugin = definePlugin({
     }
     report();
     return {
-      actions: { test: () => testUrls(targets, heartbeat) },
+      actions: { test: () => testUrls(parts) },
       stop: async (ending) => {
         const closing = targets.map((target) => target.delivery.close(closeMsMax));
         await Promise.all([listener?.close(), ...closing]);
@@ -51,13 +55,14 @@ export const plugin = definePlugin({
   },
 });
 
-async function testUrls(targets: readonly WebhookTarget[], heartbeat: Heartbeat | undefined): Promise<string> {
+async function testUrls(parts: Parts): Promise<string> {
+  const { heartbeat, targets } = parts;
   const results = await Promise.all([
     ...targets.map((target) => target.test()),
     ...(heartbeat ? [heartbeat.send()] : []),
   ]);
   if (results.length === 0) throw new Error("there is no URL to test. Set the option urls");
-  const lines = results.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`);
+  const lines = results.map(({ name, problem }) => `${name}: ${problem ?? "accepted"}`).concat(describeWaiting(parts));
   if (results.some(({ problem }) => problem !== undefined)) throw new Error(lines.join("; "));
   return lines.join("\n");
 }
@@ -87,6 +92,11 @@ interface Parts {
   readonly heartbeat: Heartbeat | undefined;
 }
 
+function describeWaiting({ heartbeat, outages }: Pick<Parts, "heartbeat" | "outages">): string[] {
+  const pause = heartbeat && outages?.isCutOff ? ["the heartbeat pauses, because alerts reach no receiver"] : [];
+  return [...(outages?.backlogs ?? []), ...pause];
+}
+
 function reportState({ setStatus, setProblem }: PluginContext, { targets, listener, outages, heartbeat }: Parts): void {
   const { down = [], postponed = 0 } = outages ?? {};
   const deliveries = targets.map(({ delivery }) => delivery);
@@ -107,5 +117,6 @@ function reportState({ setStatus, setProblem }: PluginContext, { targets, listen
   const problems = [...deliveries, ...(heartbeat ? [heartbeat] : [])].flatMap(({ name, problem }) =>
     problem === undefined ? [] : [`${name}: ${problem}`],
   );
+  problems.push(...describeWaiting({ heartbeat, outages }));
   setProblem(problems.length === 0 ? undefined : problems.join("; "));
 }

@@ -60,7 +60,7 @@ export const targetOptions = {
   retryMaxMs: {
     type: durationMs(10, 3_600_000),
     default: 60_000,
-    doc: "Maximum delay between two attempts, unless Retry-After asks for more.",
+    doc: "Maximum delay between two attempts, unless Retry-After asks for more. With the format `discord`, it limits Retry-After too.",
   },
   queueMax: {
     type: integer(1, 100_000),
@@ -95,7 +95,7 @@ export const webhookOptions = {
   heartbeat: {
     type: secret(text(2048)),
     default: "",
-    doc: "URL to request with GET once a minute while the plugin watches the services, so that a monitor notices the death of this machine. It is never shown. Empty: off.",
+    doc: "URL to request with GET once a minute while the plugin watches the services, so that a monitor notices the death of this machine. It pauses while alerts reach no receiver. It is never shown. Empty: off.",
   },
   listen: {
     type: text(64),

@@ -54,8 +54,18 @@ export class OutageWatch {
     return [...this.outboxes.values()].reduce((sum, { postponed }) => sum + postponed, 0);
   }
 
-  /** `changed` is called if `down` or `postponed` may have changed. */
-  start({ changed, reviewed }: Readonly<Record<"changed" | "reviewed", () => void>>): void {
+  /** One line for each receiver whose alerts are held up. */
+  get backlogs(): string[] {
+    return [...this.outboxes.values()].flatMap(({ backlog }) => backlog ?? []);
+  }
+
+  /** Whether there are receivers, and alerts reach none of them. */
+  get isCutOff(): boolean {
+    return this.outboxes.size > 0 && [...this.outboxes.values()].every(({ isFailing }) => isFailing);
+  }
+
+  /** Calls `reviewed` after each review. */
+  start(reviewed: () => void): void {
     const { scheduler } = this.context;
     scheduler.after(startMs, () => {
       this.isStarting = false;
@@ -63,9 +73,7 @@ export class OutageWatch {
     scheduler.after(0, () => this.survey());
     scheduler.every(surveyEveryMs, () => this.survey());
     scheduler.every(intervalMs, async () => {
-      const before = this.savedText;
       await this.review();
-      if (this.savedText !== before) changed();
       reviewed();
     });
   }
@@ -107,14 +115,13 @@ export class OutageWatch {
     return members.list().map((member) => described.get(member.name) ?? member.inPools ?? member);
   }
 
-  /** Saves the state if it has changed. Changes during a write share the next write. */
+  /** Saves the state if it has changed, or the last save has failed. Changes during a write share the next write. */
   private save(): Promise<void> {
     this.saving = this.saving.then(async () => {
       const receivers = Object.fromEntries([...this.outboxes].map(([key, { saved }]) => [key, saved]));
       const text = JSON.stringify({ ...this.alerts.memory, receivers });
       if (text === this.savedText) return;
-      this.savedText = text;
-      await savePluginState(this.context, stateFile, JSON.parse(text));
+      this.savedText = (await savePluginState(this.context, stateFile, JSON.parse(text))) ? text : "";
     });
     return this.saving;
   }

@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { escapeUnprintable } from "../../../base/text/unprintable.ts";
 import { requestHttp } from "../../system.ts";
 
-const retryAfterMsMax = 86_400_000;
+export const retryAfterMsMax = 86_400_000;
 const reasonLengthMax = 200;
 
 export interface PostRequest {

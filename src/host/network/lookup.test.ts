@@ -54,10 +54,15 @@ test("without a process, each name goes to a thread once", async () => {
 
 const answerAfter = (ms: number) => () => new Promise<typeof found>((resolve) => setTimeout(resolve, ms, found));
 
-test("with an agent's threads, 60 names at once start no process if each takes 30 ms", async () => {
-  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(30) }, 3);
+test("with an agent's threads, 60 names at once start no process if each takes 150 ms", async () => {
+  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(150) }, 7);
   const names = Array.from({ length: 60 }, (_, at) => `h${at}`);
-  expect([await foundWithin(1_000, ...names), askedOf("inProcess")]).toEqual([names, []]);
+  expect([await foundWithin(2_000, ...names), askedOf("inProcess")]).toEqual([names, []]);
+});
+
+test("a name leaves a long queue for a process after 1.5 seconds", async () => {
+  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(600) });
+  expect([await foundWithin(1_500, ..."abcde"), askedOf("inProcess")]).toEqual([[..."abde"], [..."de"]]);
 });
 
 test("beside a silent name, other names use the remaining threads", async () => {

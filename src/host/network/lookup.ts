@@ -20,38 +20,49 @@ export interface LookupSources {
   inProcess(name: string): Promise<readonly LookupAddress[] | undefined>;
 }
 
-/** How long a lookup waits for a thread and its answer, before a process is started. */
+/** A lookup that a thread has run for this long is overdue. */
 const threadMsMax = 700;
+/** The longest wait in a queue that moves. It leaves a process half of a health check's default time. */
+const queueMsMax = 1_500;
 
 /** Returns a function that asks a few threads for one name each, and a process for each name that is overdue. */
 export function queueLookups({ inProcess, inThread }: LookupSources, threadsMax = countLookupThreads): FindAddresses {
-  const waiting = new Set<() => void>();
+  const waiting = new Set<(hasThread: boolean) => void>();
   const running = new Set<{ isOverdue: boolean }>();
+  const proceed = (): void => {
+    for (const leaveQueue of waiting) {
+      const hasThread = running.size < threadsMax();
+      if (!hasThread && [...running].some(({ isOverdue }) => !isOverdue)) return;
+      leaveQueue(hasThread);
+    }
+  };
   return (name, hints) =>
     new Promise((resolve, reject) => {
       const askThread = () => inThread(name, hints).then(resolve, reject);
-      const bypassQueue = () => void inProcess(name).then((found) => (found ? resolve(found) : askThread()), reject);
-      const isFull = running.size >= threadsMax();
-      if (isFull && [...running].every(({ isOverdue }) => isOverdue)) return bypassQueue();
-      const turn = { isOverdue: false };
-      const timer = setTimeLimit(async () => {
-        if (waiting.delete(takeTurn)) return bypassQueue();
-        turn.isOverdue = true;
-        // This lookup may be waiting behind those of other code. A process can answer it, but only the thread can fail it.
-        const found = await inProcess(name).catch(() => undefined);
-        if (found !== undefined) resolve(found);
-      }, threadMsMax);
       const takeTurn = async () => {
-        waiting.delete(takeTurn);
+        const turn = { isOverdue: false };
+        const limit = setTimeLimit(async () => {
+          turn.isOverdue = true;
+          proceed();
+          // This lookup may wait behind those of other code. A process can answer it, but only the thread can fail it.
+          const found = await inProcess(name).catch(() => undefined);
+          if (found !== undefined) resolve(found);
+        }, threadMsMax);
         running.add(turn);
         await askThread();
-        clearTimeout(timer);
+        clearTimeout(limit);
         running.delete(turn);
-        const [next] = waiting;
-        next?.();
+        proceed();
       };
-      if (isFull) waiting.add(takeTurn);
-      else void takeTurn();
+      const leaveQueue = (hasThread: boolean): void => {
+        clearTimeout(queueLimit);
+        waiting.delete(leaveQueue);
+        if (hasThread) void takeTurn();
+        else inProcess(name).then((found) => (found ? resolve(found) : askThread()), reject);
+      };
+      const queueLimit = setTimeLimit(() => leaveQueue(false), queueMsMax);
+      waiting.add(leaveQueue);
+      proceed();
     });
 }
 

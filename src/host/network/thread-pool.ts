@@ -1,8 +1,9 @@
 /** Node's pool of threads, of which half can look up names. Node reads its size once, at the pool's first use. */
 
-import { access } from "node:fs";
+import { access, existsSync, readdirSync } from "node:fs";
 
 const variable = "UV_THREADPOOL_SIZE";
+const wideSize = 16;
 let poolSize = Number(process.env[variable]) || 4;
 
 /** Returns how many lookups serf-ts may run at a time. One thread is left to a program that embeds a node. */
@@ -10,11 +11,17 @@ export function countLookupThreads(): number {
   return Math.max(1, Math.ceil(poolSize / 2) - 1);
 }
 
-/** Starts the pool with eight threads, unless the user has set its size. Child processes do not inherit this. */
+/** Starts the pool with more threads, unless the user has set its size. Child processes do not inherit this. */
 export function startWideThreadPool(): void {
   if (process.env[variable] !== undefined) return;
-  poolSize = 8;
-  process.env[variable] = String(poolSize);
+  const before = countThreads();
+  process.env[variable] = String(wideSize);
   access("/", () => undefined);
   delete process.env[variable];
+  // With `node --import`, the pool has started before, and keeps its size.
+  if (before === undefined || countThreads()! > before) poolSize = wideSize;
+}
+
+function countThreads(): number | undefined {
+  return existsSync("/proc/self/task") ? readdirSync("/proc/self/task").length : undefined;
 }

@@ -13,9 +13,9 @@ async function inspect(env: Record<string, string>) {
 }
 
 test.skipIf(process.platform !== "linux" || process.env["SERF_TS_COMMAND"])(
-  "an agent's pool has eight threads, unless the user sets its size, and handlers inherit only the user's",
+  "an agent's pool has 16 threads, unless the user sets its size, and handlers inherit only the user's",
   async () => {
     const [usual, chosen] = [await inspect({}), await inspect({ UV_THREADPOOL_SIZE: "3" })];
-    expect([usual.inherited, chosen.inherited, usual.threads - chosen.threads]).toEqual(["", "3", 5]);
+    expect([usual.inherited, chosen.inherited, usual.threads - chosen.threads]).toEqual(["", "3", 13]);
   },
 );

@@ -37,7 +37,7 @@ function forwardError(source: Body, signal: WeakRef<AbortSignal> | undefined): L
   const link: Link = {};
   const forward = (error: unknown): void => {
     // After `clone`, Node 20 ends an unread stream without an error if the request is aborted.
-    const reason: unknown = error ?? (link.strong ? undefined : signal?.deref()?.reason);
+    const reason: unknown = error ?? (source.locked ? undefined : signal?.deref()?.reason);
     if (reason !== undefined) link.weak?.deref()?.error(reason);
   };
   try {

@@ -28,7 +28,7 @@ export type TypedAnswer<Data> =
   | { readonly kind: "ack"; readonly from: string };
 
 /** Undefined sends no answer. So a query without a response type answers with `null`. */
-type HandlerResult<Response> = Response | undefined | (Promise<Response> extends Promise<void> ? null : never);
+type NullIfVoid<Response> = Promise<Response> extends Promise<void> ? null : never;
 
 /** A query with types. The received types differ from the sent ones if a schema transforms the data. */
 export interface QueryDefinition<
@@ -49,7 +49,7 @@ export interface QueryDefinition<
    */
   answer(
     node: NodeOrClient,
-    handler: (data: ReceivedRequest) => HandlerResult<Response> | Promise<HandlerResult<Response>>,
+    handler: (data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>,
     options?: InvalidOptions,
   ): () => void;
 }
@@ -61,7 +61,7 @@ export interface QueryDefinition<
 export function defineQuery<Request = void, Response = void, ReceivedRequest = Request, ReceivedResponse = Response>(
   name: string,
   schemas: Schemas<Request, Response, ReceivedRequest, ReceivedResponse> = {},
-): QueryDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
+): QueryDefinition<Request, Response | NullIfVoid<Response>, ReceivedRequest, ReceivedResponse> {
   expectText("the name of a query", name);
   expectSchemas(schemas);
   const subject = `the query "${name}"`;

@@ -128,3 +128,17 @@ describe("after a garbage collection", () => {
     await expect.poll(() => collectGarbage().then(() => served.destroyed)).toBe(true);
   });
 });
+
+test("an abort after a clone has been read has the same effect on the body as with fetch", async () => {
+  const results = [];
+  for (const send of Object.values(senders)) {
+    const stop = new AbortController();
+    const response = await send({ signal: stop.signal });
+    void response.body;
+    served.end();
+    await response.clone().text();
+    stop.abort();
+    results.push(await text(response.body!).catch(String));
+  }
+  expect(results[1]).toBe(results[0]);
+});

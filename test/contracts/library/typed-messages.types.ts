@@ -5,7 +5,7 @@ import { expectTypeOf } from "vitest";
 import { z } from "zod";
 import type { Agent } from "../../../src/agent/index.ts";
 import type { SerfClient } from "../../../src/client/index.ts";
-import { defineCall, defineEvent, defineQuery, type SerfNode } from "../../../src/index.ts";
+import { defineCall, defineEvent, defineQuery, type QueryDefinition, type SerfNode } from "../../../src/index.ts";
 import type { FakeNode } from "../../../src/testing/index.ts";
 
 declare const node: SerfNode;
@@ -103,3 +103,14 @@ for (const handler of [() => null, async () => null, () => {}, async () => {}])
   defineQuery("flush").answer(node, handler);
 // @ts-expect-error The answer must be a number.
 defineQuery<void, number>("load").answer(node, () => null);
+
+// The answer `null` must not change what generic code and annotated definitions accept.
+export const defineGeneric = <A, B>(): QueryDefinition<A, B> => defineQuery<A, B>("generic");
+export const callHandler = <A, B>(
+  handler: Parameters<QueryDefinition<A, B>["answer"]>[1],
+  data: A,
+): B | undefined | Promise<B | undefined> => handler(data);
+export const inferred: QueryDefinition<string, number> = defineQuery("inferred");
+const untyped = [defineQuery("flush")];
+const annotated: QueryDefinition[] = untyped;
+untyped.push(...annotated);

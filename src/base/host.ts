@@ -59,6 +59,8 @@ export interface Transport {
   readonly acceptedStreamsMax?: number;
   /** True while packets queue up at this machine's network link. The node then holds back bursts, but not probes. */
   readonly isCongested?: boolean;
+  /** @internal Whether the address is that of a container on this machine, so that its packets avoid the link. */
+  isOwnContainer?(address: string): boolean;
   /** Starts delivery. Call it once. Nothing is delivered before this call. */
   listen(receiver: TransportReceiver): void;
   /**

@@ -57,6 +57,14 @@ test("a burst waits for a slow link that leads to most members, although one mem
   expect(link.most).toBeLessThan(45_000);
 });
 
+test("the answers of the machine's own containers do not open a slow link", () => {
+  const { cluster, link, nodes } = startBurst(5, 300, { behind: 2 });
+  const containers = nodes.slice(1, 3).map(({ serf }) => serf.localMember.address);
+  Object.assign(nodes[0]!.host.transport, { isOwnContainer: (address: string) => containers.includes(address) });
+  cluster.network.run(5_000);
+  expect(link.most).toBeLessThan(45_000);
+});
+
 test("a shutdown sends the accepted events that wait for the link", () => {
   const { cluster, nodes, link, send, countEvents } = startBurst(4, 60);
   const { host, serf } = nodes[0]!;

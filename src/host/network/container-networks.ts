@@ -17,6 +17,10 @@ export class ContainerNetworks {
     return this.networks.size > size;
   }
 
+  contains(address: string): boolean {
+    return [...this.networks.values()].some((network) => network.contains(address));
+  }
+
   /**
    * Whether `address` would reach a local container instead of the member that announces it. True if `address` is in a
    * container network of this machine, and `owner`, the member's own address, is outside that network.

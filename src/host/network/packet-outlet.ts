@@ -1,5 +1,6 @@
 import type { Socket } from "node:dgram";
 import type { Clock } from "../../base/host.ts";
+import { ContainerNetworks } from "./container-networks.ts";
 import { isBlocked, SpareSocket, shrinkSendBuffer } from "./spare-socket.ts";
 
 /** Together, these send buffers hold about 35 full packets. A ping waits 400 ms behind them at 1 Mbit/s. */
@@ -9,6 +10,7 @@ const liveBufferBytes = 8 * 1024;
 const liveMs = 3_000;
 /** The list of senders is cleared at this length. A few of them are enough to detect congestion. */
 const sendersMax = 1_024;
+const containersEveryMs = 10_000;
 
 /**
  * Sends each packet immediately, and detects a congested link.
@@ -24,6 +26,8 @@ export class PacketOutlet {
   private readonly forAny: SpareSocket;
   /** The time of the last packet from each address. */
   private readonly senders = new Map<string, number>();
+  private readonly containers = new ContainerNetworks();
+  private containersReadMs = Number.NEGATIVE_INFINITY;
 
   constructor(main: Socket, clock: Clock) {
     const { address } = main.address();
@@ -36,6 +40,14 @@ export class PacketOutlet {
 
   get isCongested(): boolean {
     return this.forLive.isBlocked && isBlocked(this.main);
+  }
+
+  isOwnContainer(address: string): boolean {
+    if (this.clock.monotonicMs() - this.containersReadMs >= containersEveryMs) {
+      this.containers.refresh();
+      this.containersReadMs = this.clock.monotonicMs();
+    }
+    return this.containers.contains(address);
   }
 
   recordSender(address: string, atMs: number): void {

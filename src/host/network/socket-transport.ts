@@ -151,6 +151,10 @@ export class SocketTransport implements Transport {
     return this.outlet.isCongested;
   }
 
+  isOwnContainer(address: string): boolean {
+    return this.outlet.isOwnContainer(address);
+  }
+
   openStream(to: Endpoint, timeoutMs: number, handler: StreamHandler): Stream {
     const { address: host, port } = to;
     const socket = this.closed

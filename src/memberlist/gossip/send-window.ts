@@ -34,9 +34,10 @@ export class SendWindow {
   }
 
   private sendPings(): void {
-    const { acks, advertised, clock, options, packets, peers } = this.deps;
+    const { acks, advertised, clock, options, packets, peers, transport } = this.deps;
     for (const sequence of this.pings) acks.forget(sequence);
-    const members = peers.atOtherAddresses(advertised().address, pingsMax);
+    const isRemote = (address: string) => address !== advertised().address && !transport.isOwnContainer?.(address);
+    const members = peers.byAddress(pingsMax, isRemote);
     const allowed = this.sent + windowPackets;
     let missing = Math.ceil(members.length / 2);
     const ack = (): void => {

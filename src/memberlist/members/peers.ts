@@ -81,9 +81,9 @@ export class Peers {
     return this.choose(count, (row) => this.getsGossip(row, nowMs) && suits(this.table.descriptorOf(row).name));
   }
 
-  /** Up to `count` random live members that do not have this address. */
-  atOtherAddresses(address: string, count: number): readonly Member[] {
-    return this.choose(count, (row) => this.isLivingOther(row) && this.table.view(row).address !== address);
+  /** Up to `count` random live members whose address `suits`. */
+  byAddress(count: number, suits: (address: string) => boolean): readonly Member[] {
+    return this.choose(count, (row) => this.isLivingOther(row) && suits(this.table.view(row).address));
   }
 
   /** A random member for a push/pull, if there is one that `suits`. */

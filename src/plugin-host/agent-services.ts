@@ -1,6 +1,7 @@
 /** The requests that plugins make to the agent itself. */
 
 import { unreachable } from "../base/errors.ts";
+import { listensHere } from "../host/network/own-ports.ts";
 import { probePort } from "../host/network/probe-port.ts";
 import type { PluginMember, PluginQueryResult } from "../plugins/plugin.ts";
 import type { RequestInput } from "../plugins/runtime/link.ts";
@@ -13,7 +14,17 @@ const answersMax = 16_384;
 
 type AgentRequest = Extract<
   ThreadRequest,
-  { name: "send-event" | "ask-query" | "update-tags" | "leave" | "connect" | "describe-members" | "routes" }
+  {
+    name:
+      | "send-event"
+      | "ask-query"
+      | "update-tags"
+      | "leave"
+      | "connect"
+      | "listens-here"
+      | "describe-members"
+      | "routes";
+  }
 >;
 
 /** Serves the requests of one plugin, and ends the plugin's open queries when the plugin stops. */
@@ -39,6 +50,8 @@ export class AgentServices {
         return agent.leave();
       case "connect":
         return probePort(request.input, request.input.timeoutMs);
+      case "listens-here":
+        return listensHere(request.input);
       case "describe-members":
         return Promise.resolve(this.describeMembers());
       case "routes":

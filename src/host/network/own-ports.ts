@@ -1,7 +1,8 @@
 /** Lists the addresses of this machine, and tests whether a program listens on given ports of these addresses. */
 
 import { networkInterfaces } from "node:os";
-import { canonicalIp } from "../../base/address.ts";
+import { canonicalIp, parseEndpoint } from "../../base/address.ts";
+import { isLoopback } from "./advertised-address.ts";
 import { probePort } from "./probe-port.ts";
 
 const connectMsMax = 1_000;
@@ -18,4 +19,13 @@ export function ownAddresses(): string[] {
 export async function areOwnPortsClosed(ports: readonly number[]): Promise<boolean> {
   const probes = ownAddresses().flatMap((address) => ports.map((port) => probePort({ address, port }, connectMsMax)));
   return (await Promise.all(probes)).every((state) => state === "refused");
+}
+
+/** Whether ":PORT" or "IP:PORT" accepts connections on this machine. A floating address may be another machine's now. */
+export async function listensHere(listen: string): Promise<boolean> {
+  const own = ownAddresses();
+  const given = parseEndpoint(listen);
+  const endpoints = given ? [given] : own.map((address) => ({ address, port: Number(listen.slice(1)) }));
+  const held = endpoints.filter(({ address }) => isLoopback(address) || own.includes(address));
+  return (await Promise.all(held.map((endpoint) => probePort(endpoint, connectMsMax)))).includes("accepted");
 }

@@ -65,6 +65,8 @@ export interface PluginContext<O = unknown> {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
+    /** Whether a balancer's `listen` accepts connections at an address of this machine. Always false on a bench. */
+    listensHere?(listen: string): Promise<boolean>;
     /**
      * Makes the agent fetch the other members' lists of service instances, as long as the plugin runs. Resolves when
      * `members` includes these lists.

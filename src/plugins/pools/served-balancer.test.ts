@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { PluginRoutes } from "../../services/consumers/routes.ts";
 import { type BenchMember, createPluginBench, definePlugin, type PluginBalancer, serveBalancer } from "../index.ts";
 
@@ -13,8 +13,13 @@ const server = (number: number, more = {}) => ({
 });
 
 /** A balancer that has the servers of its last update, unless `overrides` says otherwise. */
-function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { balancer: true }, closedPort = 0) {
-  const proxy = { updates: [] as string[], servers: [] as unknown, isSilent: false };
+function setUp(
+  overrides: Partial<PluginBalancer> = {},
+  declared: object = { balancer: true },
+  closedPort = 0,
+  time: "real" | "virtual" = "virtual",
+) {
+  const proxy = { updates: [] as string[], servers: [] as unknown, isSilent: false, listens: false };
   const balancer: PluginBalancer = {
     services: ["Shop"],
     listen: ":8080",
@@ -27,12 +32,14 @@ function setUp(overrides: Partial<PluginBalancer> = {}, declared: object = { bal
   const plugin = definePlugin({
     ...{ name: "proxy", description: "", options: {}, ...declared },
     start(context) {
+      context.pools!.listensHere = async () => proxy.listens;
       context.setStatus("own");
       serveBalancer(context, Object.assign(balancer, overrides));
       return {};
     },
   });
   const bench = createPluginBench(plugin, {
+    time,
     members: [web(1), web(2)],
     connect: (_, port) => (proxy.isSilent ? "silent" : port === closedPort ? "refused" : "accepted"),
   });
@@ -172,4 +179,30 @@ test("a mistake in the use of serveBalancer fails the start", async () => {
   await expect(setUp({ update }).bench.start()).rejects.toThrow("has failed: fetch failed: refused");
   const idle = definePlugin({ name: "idle", description: "", balancer: true, options: {}, start: () => ({}) });
   await expect(createPluginBench(idle).start()).rejects.toThrow("call serveBalancer");
+});
+
+test("a balancer is not stopped while its port accepts connections, and its updates go on", async () => {
+  const { ask, bench, proxy } = setUp({ servers: () => "stopped" });
+  proxy.listens = true;
+  await bench.start();
+  await bench.advance(4_000);
+  expect([bench.problem, proxy.updates.length]).toEqual([expect.stringContaining("serf plugin remove proxy"), 3]);
+  for (const action of ["routes", "reach"]) await expect(ask(action, "web-1")).rejects.toThrow("accepts connections");
+  proxy.listens = false;
+  await bench.advance(2_000);
+  expect([bench.problem, await ask("routes", "web-1")]).toMatchObject([undefined, { isStopped: true }]);
+});
+
+test.each(["update", "servers"] as const)("a call of %s that hangs fails the plugin after a minute", async (call) => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const { balancer, bench } = setUp({}, undefined, 0, "real");
+  onTestFinished(() => void vi.useRealTimers());
+  await bench.start();
+  await vi.advanceTimersByTimeAsync(70_000);
+  balancer[call] = () => new Promise<never>((_, reject) => onTestFinished(() => reject(new Error("over"))));
+  bench.setMember(web(3));
+  await vi.advanceTimersByTimeAsync(59_000);
+  expect(bench.failure).toBeUndefined();
+  await vi.advanceTimersByTimeAsync(4_000);
+  expect(String(bench.failure)).toContain("within 60 s");
 });

@@ -19,6 +19,8 @@ const watchMs = 2_000;
 const comparisonsPerUpdate = 15;
 /** Shorter than the agent's wait for an answer, so that the agent gets the cause. */
 const answerMsMax = 3_000;
+/** A call that hangs blocks all later ones. After this time, the plugin fails, so that the agent starts it again. */
+const callMsMax = 60_000;
 const stopMsMax = 2_000;
 const connectMsMax = 500;
 const stopped = "the load balancer does not run";
@@ -81,7 +83,7 @@ export class ServedBalancer {
     if (isAwaited && this.failure !== undefined) throw this.failure;
     const report = isAwaited ? await this.report() : undefined;
     context.pools!.announce({ frontend: this.frontend, services: this.services });
-    if (report !== undefined) this.finding = report === "stopped" ? stopped : await this.checkFrontend();
+    if (report !== undefined) this.finding = report === "stopped" ? await this.checkStop() : await this.checkFrontend();
     this.show();
     scheduler.every(watchMs, () => this.compare());
   }
@@ -128,13 +130,22 @@ export class ServedBalancer {
     const report = await this.report().catch((error: unknown) => ({ problem: describeError(error) }));
     const difference = Array.isArray(report) ? this.findDifference(toRunningServers(report)) : undefined;
     this.differences = difference === undefined ? 0 : this.differences + 1;
-    if (report === "stopped") this.finding = stopped;
+    if (report === "stopped") this.finding = await this.checkStop();
     else if ("problem" in report) this.finding = report.problem;
     else this.finding = this.differences > 1 ? difference : await this.checkFrontend();
     if (this.differences === 1) this.deps.context.logger.info(`${difference}, and is updated again`);
     this.show();
     if (this.failure !== undefined || report === "stopped" || this.differences % comparisonsPerUpdate === 1)
       void this.deps.scheduler.perform(() => this.update());
+  }
+
+  /** Resolves to `stopped`, or to the reason for doubt. Plugins also take a closed admin port for a stopped balancer. */
+  private checkStop(): Promise<string> {
+    const { instance, pools } = this.deps.context;
+    const doubt =
+      `the plugin reports a stopped load balancer, but ${this.frontend} accepts connections. ` +
+      `Let the plugin reach it. If another program has that port, run "serf plugin remove ${instance}"`;
+    return pools!.listensHere!(this.frontend).then((isOpen) => (isOpen ? doubt : stopped), describeError);
   }
 
   /** Deploys take a closed port for a stopped balancer, once its plugin is away. So a wrong port is a problem. */
@@ -162,7 +173,11 @@ export class ServedBalancer {
   private async findRoutes(words: readonly string[], isDrain: boolean): Promise<PluginRoutes> {
     const { deps, services } = this;
     const report = await this.report();
-    if (report === "stopped") return { state: "known", problem: stopped, routes: [], isStopped: true };
+    if (report === "stopped") {
+      const problem = await this.checkStop();
+      if (problem !== stopped) throw new Error(problem);
+      return { state: "known", problem, routes: [], isStopped: true };
+    }
     if (report.length > 0) this.isCounting = report.every(({ inFlight }) => inFlight !== undefined);
     const endpoints = endpointsIn(words, deps.pools.known.list(), (members) => deps.pools.modelOf(members, services));
     // A plugin that counts no requests has no reason to report a removed server, which may still have some.
@@ -204,7 +219,10 @@ export class ServedBalancer {
   private inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.turn.then(() => {
       this.deps.context.signal.throwIfAborted();
-      return work();
+      const cancel = this.deps.scheduler.after(callMsMax, () => {
+        throw new Error(`update() or servers() has not ended within ${callMsMax / 1000} s`);
+      });
+      return work().finally(cancel);
     });
     this.turn = done.catch(() => undefined);
     return done;

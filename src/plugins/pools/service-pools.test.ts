@@ -97,3 +97,28 @@ test("while the agent joins, the list has the saved members, which lie apart fro
 test("the context of an older agent gets an error that names the needed version", async () => {
   await expect(watchService({ instance: "old" }, "shop")).rejects.toThrow("serf-ts 0.9.0");
 });
+
+test.each([
+  ["self", ["self"]],
+  ["web-1", []],
+])("after a crash, a service that had run on %s begins with the list %j", async (name, nodes) => {
+  const first = await start({ members: [{ ...web(1), name }, { name: "other" }] });
+  await first.bench.advance(10_000);
+  let listed: string[] = [];
+  const plugin = definePlugin({
+    ...{ name: "reader", description: "", options: {} },
+    async start(context) {
+      await cp(first.folder, await context.dataDirectory(), { recursive: true });
+      Object.assign(context.pools!, { cause: "restart" });
+      // The docker plugin reports this node's containers a moment after the start.
+      const report = setTimeout(() => bench.setMember({ ...web(1), name: "self" }), name === "self" ? 300 : 9_000);
+      listed = (await watchService(context, "shop")).instances().map(({ node }) => node);
+      clearTimeout(report);
+      return {};
+    },
+  });
+  const bench = createPluginBench(plugin, { members: [{ name: "other" }] });
+  onTestFinished(() => bench.stop());
+  await bench.start();
+  expect(listed).toEqual(nodes);
+});

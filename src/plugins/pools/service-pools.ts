@@ -3,6 +3,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import * as v from "valibot";
 import { isServiceName } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import { resolveOptions } from "../../base/options/options.ts";
@@ -10,11 +11,14 @@ import { instancesOf } from "../../services/instances.ts";
 import { SilentMembers } from "../../services/view/silent-members.ts";
 import { LastServers } from "../balancer/last-servers.ts";
 import { type FurtherServers, modelOf, type PoolChoice, type PoolsModel, poolOptions } from "../balancer/pools.ts";
+import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { KnownMembers, saveTimes } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, PluginMember, PoolInstance, WatchedService } from "../plugin.ts";
 
 /** The folder for the saved members. The rest of the data directory belongs to the plugin. */
 const folderName = "serf-members";
+/** Lists the services that had a server on this node. After a crash, its containers are reported a moment after the start. */
+const ownFileName = "own-services.json";
 
 type Listener = Parameters<WatchedService["onChange"]>[0];
 
@@ -32,6 +36,7 @@ export class ServicePools {
   private readonly last: LastServers;
   private readonly followed = new Map<string, Followed>();
   private readonly saveLater: () => void;
+  private readonly formerlyOwn: readonly string[];
 
   static async load(context: PluginContext): Promise<ServicePools> {
     const dataDirectory = async () => {
@@ -41,17 +46,24 @@ export class ServicePools {
     };
     const known = await KnownMembers.load({ ...context, dataDirectory }, undefined);
     await known.readInstances();
-    return new ServicePools(context, known);
+    const folder = { dataDirectory, logger: context.logger };
+    return new ServicePools(context, known, folder, await readPluginState(folder, ownFileName, v.array(v.string())));
   }
 
-  private constructor(context: PluginContext, known: KnownMembers) {
+  private constructor(
+    context: PluginContext,
+    known: KnownMembers,
+    folder: StateFolder,
+    formerlyOwn: readonly string[] = [],
+  ) {
+    this.formerlyOwn = formerlyOwn;
     this.context = context;
     this.known = known;
     this.last = new LastServers(known, () => false);
     this.silent = new SilentMembers({ ...context, options: { keepSilent: true } }, known, (member) =>
       this.modelOf([member]).pools.flatMap(({ name, servers }) => servers.map((server) => [name, server] as const)),
     );
-    this.saveLater = context.scheduler.debounce(() => known.save(), saveTimes);
+    this.saveLater = context.scheduler.debounce(() => this.save(folder), saveTimes);
     known.followsTag = (key) => key === poolOptions.weightTag.default;
     known.onChange(() => this.notify());
     this.silent.onChange(() => this.notify());
@@ -71,7 +83,8 @@ export class ServicePools {
       followed.set(service, { pool, listeners: new Set(), told: [] });
     }
     await this.silent.settle();
-    const isOwn = (service: string) => instancesOf(known.self().inPools ?? known.self(), service).length > 0;
+    const isOwn = (service: string) =>
+      this.formerlyOwn.includes(service) || instancesOf(known.self().inPools ?? known.self(), service).length > 0;
     const ownPools = () => this.model(services).pools.filter(({ service }) => isOwn(service));
     if (context.pools!.cause === "restart") await this.last.awaitFirstChecks(known.path, ownPools, context.signal);
     for (const service of added) followed.get(service)!.told = this.instances(service);
@@ -96,6 +109,14 @@ export class ServicePools {
 
   stop(ending: PluginEnding): Promise<void> {
     return this.known.stop(ending);
+  }
+
+  private async save(folder: StateFolder): Promise<void> {
+    const { name } = this.known.self();
+    const own = [...this.followed].flatMap(([service, { told }]) =>
+      told.some(({ node }) => node === name) ? service : [],
+    );
+    await Promise.all([this.known.save(), savePluginState(folder, ownFileName, own.length > 0 ? own : undefined)]);
   }
 
   private viewOf(service: string): WatchedService {

@@ -124,6 +124,8 @@ export class BenchAgent implements PluginLink {
         return lookUpName(request.input.name, request.input.hints);
       case "connect":
         return this.connect(request.input);
+      case "listens-here":
+        return false;
       case "set-instances": {
         const { problems } = withPlugin(noSources, "", request.input);
         this.bench.services = request.input.filter((_, index) => problems[index] === "");

@@ -58,6 +58,7 @@ export interface PluginRequests {
     readonly input: { readonly address: string; readonly port: number; readonly timeoutMs: number };
     readonly output: "accepted" | "refused" | "silent";
   };
+  readonly "listens-here": { readonly input: string; readonly output: boolean };
   readonly "look-up": {
     readonly input: { readonly name: string; readonly hints: number };
     readonly output: readonly { readonly address: string; readonly family: number }[];

@@ -189,6 +189,7 @@ export class PluginRuntime {
         cause: this.options.cause ?? "addition",
         connect: (address, port, timeoutMs) =>
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
+        listensHere: (listen) => link.request("listens-here", listen),
         readInstances: async () =>
           this.deliver({ changed: await link.request("read-instances", undefined), removed: [], events: [] }),
         describeMembers: () => link.request("describe-members", undefined),

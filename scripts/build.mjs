@@ -83,6 +83,7 @@ const lateFunctions = {
     "readlink",
     "rename",
     "rm",
+    "rmdir",
     "stat",
     "writeFile",
   ],

@@ -8,12 +8,17 @@ import { Programs } from "../host/processes/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
-import { findByTarball, provideSerf } from "./package-records.ts";
+import { findByTarball, provideSerf, withdrawSerf } from "./package-records.ts";
 
 const installTimeoutMs = 5 * 60_000;
 const searchTimeoutMs = 30_000;
 /** The npm keyword that marks a package as a plugin. */
 const keyword = "serf-ts-plugin";
+/** These versions crash on an override that is a folder. Debian 12 and 13 have 9.2.0. */
+const withoutOverrides = /^9\.[0-2]\./;
+const peerAdvice = "With npm 9.0 to 9.2, serf-ts must be an optional peer of a package. Ask its author, or upgrade npm";
+/** npm only warns if it cannot write a file. -122 is EDQUOT, which Node 20 does not name. */
+const unwrittenFile = /TAR_ENTRY_ERROR ((ENOSPC|EDQUOT|EFBIG|EIO|Unknown system error -122).*)/;
 
 /**
  * Returns the package that npm has to install, or undefined if the text does not name one. Accepted are:
@@ -41,10 +46,17 @@ export async function installPackage(spec: string, folder: string): Promise<stri
   if (isTarball(spec)) checkReadable(spec);
   const install = ["install", "--prefix", folder, "--omit=dev", "--ignore-scripts"];
   const isLinked = lstatSync(join(folder, "node_modules/serf-ts"), { throwIfNoEntry: false })?.isSymbolicLink();
-  provideSerf(folder);
+  const canOverride = !withoutOverrides.test((await npm(["--version"], searchTimeoutMs)).stdout);
+  if (canOverride) provideSerf(folder);
+  else withdrawSerf(folder);
   // npm crashes if one run both adds that link and replaces a package that has serf-ts as its peer.
-  if (!isLinked && existsSync(join(folder, "node_modules"))) await npm(install, installTimeoutMs);
-  await npm([...install, "--", spec], installTimeoutMs);
+  if (canOverride && !isLinked && existsSync(join(folder, "node_modules"))) await npm(install, installTimeoutMs);
+  // npm's cache would hide a new release for five minutes.
+  const online = isTarball(spec) ? [] : ["--prefer-online"];
+  await npm([...install, ...online, "--", spec], installTimeoutMs).catch((error: Error) => {
+    if (!canOverride && /[/ ']serf-ts[@ ]/.test(error.message)) error.message += `. ${peerAdvice}`;
+    throw error;
+  });
   const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
   if (name === undefined)
     throw new SerfError("PLUGIN_FAILED", `npm installed ${spec}, but its package name is unknown`);
@@ -78,17 +90,19 @@ async function npm(args: readonly string[], timeoutMs: number): Promise<ProcessR
   const programs = new Programs();
   let result: ProcessResult;
   try {
-    const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
+    const quiet = ["--no-audit", "--no-fund", "--loglevel=warn", "--no-color"];
     result = await programs.run([...system.npm, ...quiet, ...args], { timeoutMs });
   } catch (error) {
     const problem = "Cannot find the command npm. Install npm, or install the plugin from a folder";
     throw new SerfError("PLUGIN_FAILED", problem, { cause: error });
   }
+  const [, unwritten] = unwrittenFile.exec(result.stderr) ?? [];
+  if (unwritten !== undefined) throw new SerfError("PLUGIN_FAILED", `npm could not unpack all files: ${unwritten}`);
   if (result.exitCode === 0) return result;
   const words = `${result.stderr}\n${result.stdout}`
     .split("\n")
     .map((line) => line.replace(/^npm (error|ERR!)( code)? ?/, "").trim())
-    .filter((line) => line !== "" && !line.startsWith("A complete log"));
+    .filter((line) => line !== "" && !/^(A complete log|npm warn)/i.test(line));
   const why = result.timedOut ? `it took longer than ${timeoutMs / 60_000} minutes` : words.slice(0, 4).join("; ");
   throw new SerfError("PLUGIN_FAILED", `npm ${args[0]} failed: ${why}`);
 }

@@ -1,10 +1,13 @@
 /**
  * Changes the folder of npm packages so that the change can be taken back, even after a crash. npm works on a copy,
  * `packages.next`. That copy then takes the folder's place, and `packages.previous` stays until the new code runs.
+ * If other plugins still run from it, it then moves into `packages.retired`.
  */
 
+import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import { describeFileFailure } from "../host/files/file-failure.ts";
 import { followLinks } from "../host/files/follow-links.ts";
@@ -18,11 +21,13 @@ export class PackageChange {
   /** The changed copy, until `apply`. It lies beside the folder, because npm saves relative paths of tarballs. */
   readonly next: string;
   private readonly previous: string;
+  private readonly retired: string;
 
   constructor(folder: string) {
     this.folder = followLinks(folder);
     this.next = `${this.folder}.next`;
     this.previous = `${this.folder}.previous`;
+    this.retired = `${this.folder}.retired`;
   }
 
   /** Installs a package into the copy, and resolves to its name. Rejects with PLUGIN_FAILED or PLUGIN_FILE_FAILED. */
@@ -47,6 +52,18 @@ export class PackageChange {
   /** Makes the change final. */
   confirm(): void {
     moveFolder(this.previous, this.next);
+  }
+
+  /** Makes the change final, but keeps the previous folder, because a process may work in it. Returns its new path. */
+  confirmAndKeep(): string {
+    const kept = join(this.retired, randomUUID());
+    mkdirSync(this.retired, { recursive: true, mode: 0o700 });
+    moveFolder(this.previous, kept);
+    return kept;
+  }
+
+  removeRetired(): void {
+    rmSync(this.retired, wholly);
   }
 
   /** Takes back a change that was applied and not confirmed. Returns whether there was one. */

@@ -25,15 +25,29 @@ interface Manifest {
  * thread supplies the agent's own modules.
  */
 export function provideSerf(folder: string): void {
-  const write = (path: string, json: object) => writeFileSync(join(folder, path), `${JSON.stringify(json, null, 2)}\n`);
   const manifest = readManifest(folder);
   mkdirSync(join(folder, "serf-ts"), { recursive: true });
-  write("serf-ts/package.json", { name: "serf-ts", version, exports: {} });
-  write("package.json", {
+  writeJson(folder, "serf-ts/package.json", { name: "serf-ts", version, exports: {} });
+  writeJson(folder, "package.json", {
     ...manifest,
     dependencies: { ...manifest.dependencies, "serf-ts": "file:serf-ts" },
     overrides: { ...manifest.overrides, "serf-ts": "$serf-ts" },
   });
+}
+
+/** Undoes `provideSerf`, for a folder that another npm has filled. */
+export function withdrawSerf(folder: string): void {
+  const manifest = readManifest(folder);
+  if (manifest.dependencies?.["serf-ts"] !== "file:serf-ts") return;
+  writeJson(folder, "package.json", {
+    ...manifest,
+    dependencies: { ...manifest.dependencies, "serf-ts": undefined },
+    overrides: { ...manifest.overrides, "serf-ts": undefined },
+  });
+}
+
+function writeJson(folder: string, path: string, json: object): void {
+  writeFileSync(join(folder, path), `${JSON.stringify(json, null, 2)}\n`);
 }
 
 /** Finds the package that npm has installed from a tarball. package.json lists such a package as "file:…". */

@@ -68,7 +68,12 @@ export class PluginCommands {
         return { plugin, ...rest, options, instance: host.view(instance) };
       },
       install: async ({ what, as, options }) => this.changed(await admin.install(what, as, options)),
-      upgrade: async (input) => this.changed(await admin.upgrade(input.name, input.source)),
+      upgrade: async (input) => {
+        const { version } = this.host.view(admin.find(input.name));
+        const change = this.changed(await admin.upgrade(input.name, input.source));
+        const isSame = version !== undefined && change.instance?.version === version;
+        return isSame ? { ...change, notice: change.notice || "The version has not changed" } : change;
+      },
       configure: async (input) => this.changed(await admin.configure(input.name, input.options)),
       enable: async (input) => this.changed(await admin.enable(input.name)),
       disable: async (input) => this.changed(await admin.disable(input.name)),

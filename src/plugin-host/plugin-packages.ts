@@ -1,16 +1,19 @@
 /** Installs, upgrades and removes the npm packages of plugins. A change that fails leaves the previous code running. */
 
-import { isAbsolute } from "node:path";
+import { rm, rmdir } from "node:fs/promises";
+import { dirname, isAbsolute } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf, SerfError } from "../base/errors.ts";
 import { type Inspection, inspectConfig } from "./inspect-plugin.ts";
 import { describeOrigin, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
 import { readPackage, removePackage } from "./npm.ts";
 import { PackageChange } from "./package-change.ts";
-import { isFromRegistry, readLocked } from "./package-records.ts";
+import { isFromRegistry, readLocked, readVersion } from "./package-records.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
+import type { PluginSession } from "./plugin-session.ts";
 import { restartInstances } from "./restart-instances.ts";
+import { placeOf } from "./sources.ts";
 
 /** A package that npm has installed beside the packages in use. */
 export interface PreparedPackage {
@@ -29,6 +32,8 @@ type CheckBases = (config: InstanceConfig, description: Inspection["description"
 export class PluginPackages {
   private readonly host: PluginHost;
   private readonly checkBases: CheckBases;
+  /** The previous folders that are kept, each with the threads that have started from it. */
+  private readonly kept = new Map<string, readonly PluginSession[]>();
 
   constructor(host: PluginHost, checkBases: CheckBases) {
     this.host = host;
@@ -40,8 +45,9 @@ export class PluginPackages {
     const { files, logger } = this.host.options;
     for (const folder of files?.allPackagesFolders ?? []) {
       try {
-        if (new PackageChange(folder).undo())
-          logger.log("WARN", `plugins: took back an unfinished change of ${folder}`);
+        const change = new PackageChange(folder);
+        if (change.undo()) logger.log("WARN", `plugins: took back an unfinished change of ${folder}`);
+        change.removeRetired();
       } catch (error) {
         logger.log("ERR", `plugins: cannot take back an unfinished change of ${folder}: ${messageOf(error)}`);
       }
@@ -51,6 +57,10 @@ export class PluginPackages {
   /** Installs a package for `use`, which can activate it. `owner` is the plugin instance that gets it, if that exists. */
   async prepare<T>(spec: string, owner: string | undefined, use: (prepared: PreparedPackage) => Promise<T>) {
     const folder = this.folderOf(owner);
+    // For a name without a version, npm could move the package's other instances to another version.
+    const installed = { kind: "package", package: spec } as const;
+    if (this.usersOf(spec, folder).length > 0 && readVersion(placeOf(installed, folder)) !== undefined)
+      return use({ origin: installed, folder, activate: async (confirm) => confirm() });
     const change = new PackageChange(folder);
     this.host.options.logger.log("INFO", `plugins: installing the package ${spec}`);
     try {
@@ -59,11 +69,17 @@ export class PluginPackages {
         const [before, now] = [folder, change.next].map((one) => readLocked(one, origin.package).integrity);
         const isSame = before !== undefined && before === now;
         const users = isSame ? [] : this.usersOf(origin.package, folder);
-        return this.activate(change, new Map([...users.map((one) => [one, one.config] as const), ...configs]), confirm);
+        return this.activate(
+          folder,
+          change,
+          new Map([...users.map((one) => [one, one.config] as const), ...configs]),
+          confirm,
+        );
       };
       return await use({ origin, folder: change.next, activate });
     } finally {
       await change.cleanUp();
+      await this.removeAbandoned();
     }
   }
 
@@ -118,6 +134,7 @@ export class PluginPackages {
   }
 
   private async activate(
+    folder: string,
     change: PackageChange,
     configs: ReadonlyMap<PluginInstance, InstanceConfig>,
     confirm: () => void | Promise<void>,
@@ -128,15 +145,39 @@ export class PluginPackages {
         throw new SerfError("PLUGIN_INVALID", `the package has the plugin ${description.name}, not ${config.plugin}`);
       await this.checkBases(config, description);
     }
+    let bystanders: readonly PluginSession[] = [];
     await restartInstances(this.host, {
       configs,
-      apply: () => change.apply(),
+      apply: () => {
+        const older = [...this.kept.values()].flat();
+        bystanders = this.runningFrom(folder).filter((session) => !older.includes(session));
+        change.apply();
+      },
       confirm: async () => {
         await confirm();
-        change.confirm();
+        if (bystanders.length === 0) change.confirm();
+        else this.kept.set(change.confirmAndKeep(), bystanders);
       },
       undo: () => void change.undo(),
     });
+  }
+
+  /** Removes the kept folders from which no plugin runs any more. The agent's next start removes all that remain. */
+  private async removeAbandoned(): Promise<void> {
+    const running = [...this.host.instances.values()].map(({ session }) => session);
+    for (const [path, sessions] of this.kept) {
+      if (sessions.some((session) => running.includes(session))) continue;
+      this.kept.delete(path);
+      await rm(path, { recursive: true, force: true }).catch(() => undefined);
+      await rmdir(dirname(path)).catch(() => "other folders are still kept there");
+    }
+  }
+
+  private runningFrom(folder: string): PluginSession[] {
+    const packaged = [...this.host.instances.values()].filter(
+      ({ config, name }) => config.origin.kind === "package" && this.folderOf(name) === folder,
+    );
+    return packaged.flatMap(({ session }) => session ?? []);
   }
 
   private usersOf(name: string, folder: string): PluginInstance[] {

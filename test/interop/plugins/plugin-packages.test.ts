@@ -5,15 +5,76 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { pack, packPool } from "../../support/agents/plugin-package.ts";
+import { askAgent } from "../../support/agents/ask-agent.ts";
+import { pack, packPool, startRegistry } from "../../support/agents/plugin-package.ts";
+import { loopback } from "../../support/network/loopback.ts";
 import { useSandbox } from "../../support/sandbox.ts";
-import { startPackageAgent } from "./package-agent.ts";
+import { whyNoMounts, withMounts } from "../../support/system/mounts.ts";
+import { npms, startPackageAgent } from "./package-agent.ts";
 
 const sandbox = useSandbox();
 
-describe("serf plugin upgrade", () => {
-  test("all instances of a package change to a newer or older one, with their options and data", async () => {
-    const { folder, list, plugin, statuses } = await startPackageAgent(sandbox);
+const isNpm9 = (version: string) => /^9\.[0-2]\./.test(version);
+const optionalPeer = { peerDependencies: { "serf-ts": "*" }, peerDependenciesMeta: { "serf-ts": { optional: true } } };
+
+describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) => {
+  const withNpm = test.skipIf(!exists);
+
+  withNpm("serf-ts can be an optional peer, and the error for a required one says so", async () => {
+    const { plugin } = await startPackageAgent(sandbox, PATH);
+    expect(await plugin("install", await packPool(sandbox, "1.0.0", "", optionalPeer))).toMatch(/^0 /);
+    const required = await packPool(sandbox, "2.0.0", "", { peerDependencies: { "serf-ts": "*" } });
+    expect(await plugin("upgrade", "pool", required)).toMatch(isNpm9(version) ? /^1 .*optional peer/ : /^0 /);
+  });
+
+  test.skipIf(!npms[1].exists)("a package is upgraded after a change to the other npm", async () => {
+    const { crash, plugin, registry } = await startPackageAgent(sandbox, PATH);
+    await plugin("install", await packPool(sandbox, "1.0.0", "", optionalPeer));
+    await crash({ ...registry.env, PATH: npms.find((other) => other.PATH !== PATH)!.PATH });
+    expect(await plugin("upgrade", "pool", await packPool(sandbox, "2.0.0", "", optionalPeer))).toMatch(/^0 /);
+  });
+
+  withNpm("an install leaves another plugin its version and the folder of its process", async () => {
+    const { crash, folder, plugin, registry, statuses } = await startPackageAgent(sandbox, PATH);
+    const script = `while [ -d ${folder} ] && sleep 0.1; do ls >${folder}/seen; done`;
+    const code = `await context.processes.start(["sh", "-c", "${script}"], { cwd: import.meta.dirname });`;
+    registry.publish(await packPool(sandbox, "1.0.0", code));
+    await plugin("install", "serf-ts-plugin-pool");
+    registry.publish(await packPool(sandbox, "1.1.0"));
+    expect(await plugin("install", "serf-ts-plugin-pool", "-as=twin")).toMatch(/^0 /);
+    const packOther = (next: string) => packPool(sandbox, next, "", { name: "serf-ts-plugin-other" });
+    await plugin("install", await packOther("5.0.0"), "-as=z");
+    await plugin("upgrade", "z", await packOther("6.0.0"));
+    expect((await statuses()).map((line) => line.split(" ")[1])).toEqual(["1.0.0", "1.0.0", "6.0.0"]);
+    rmSync(`${folder}/seen`);
+    await expect.poll(() => readFileSync(`${folder}/seen`, "utf8")).toContain("index.js");
+    const kept = readdirSync(`${folder}/packages.retired`);
+    expect(kept).toHaveLength(1);
+    await plugin("upgrade", "pool");
+    expect(readdirSync(`${folder}/packages.retired`)).not.toContain(kept[0]);
+    await crash();
+    await expect.poll(() => existsSync(`${folder}/packages.retired`)).toBe(false);
+  });
+
+  test.skipIf(!exists || whyNoMounts())(
+    "an upgrade that fills the disk fails, and keeps the previous code",
+    async () => {
+      const [disk, { env }] = [await sandbox.folder(), await startRegistry(sandbox)];
+      const host = { exec: withMounts(`mount -t tmpfs -o size=1m,mode=700 none ${disk}`), address: loopback };
+      const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
+      const args = [`-plugin-dir=${disk}`];
+      const agent = await sandbox.startAgent({ kind: "ours", name: "a", args, env: { ...env, PATH }, host, place });
+      const packWith = (next: string) =>
+        pack(sandbox, { name: "form", version: next }, { "index.js": cjs, "table.txt": "x".repeat(400_000) });
+      await askAgent(agent, "plugin", "install", await packWith("1.0.0"));
+      const upgrade = await askAgent(agent, "plugin", "upgrade", "form", await packWith("2.0.0"));
+      expect(upgrade).toMatchObject({ code: 1, stdout: expect.stringContaining("ENOSPC") });
+      expect((await askAgent(agent, "plugin", "info", "form")).stdout).toContain("Version: 1.0.0");
+    },
+  );
+
+  withNpm("all instances of a package change to a newer or older one, with their options and data", async () => {
+    const { folder, list, plugin, statuses } = await startPackageAgent(sandbox, PATH);
     const [first, second] = [await packPool(sandbox, "1.0.0"), await packPool(sandbox, "2.0.0")];
     await plugin("install", first, "word=a");
     await plugin("install", first, "-as=twin", "word=b");
@@ -28,8 +89,8 @@ describe("serf plugin upgrade", () => {
     expect(readdirSync(folder)).toEqual(["data", "packages", "pool.json", "twin.json"]);
   });
 
-  test("if one instance does not start, or the agent dies meanwhile, all run the previous code", async () => {
-    const { crash, folder, plugin, statuses } = await startPackageAgent(sandbox);
+  withNpm("if one instance does not start, or the agent dies meanwhile, all run the previous code", async () => {
+    const { crash, folder, plugin, statuses } = await startPackageAgent(sandbox, PATH);
     const first = await packPool(sandbox, "1.0.0");
     await plugin("install", first, "word=a");
     await plugin("install", first, "-as=twin", "word=b");
@@ -49,8 +110,8 @@ describe("serf plugin upgrade", () => {
     await expect.poll(statuses).toEqual(previous);
   });
 
-  test("a package for which npm has installed a real serf-ts is upgraded", async () => {
-    const { crash, folder, plugin, registry } = await startPackageAgent(sandbox);
+  withNpm("a package for which npm has installed a real serf-ts is upgraded", async () => {
+    const { crash, folder, plugin, registry } = await startPackageAgent(sandbox, PATH);
     registry.publish(await pack(sandbox, { name: "serf-ts", version: "0.8.0", exports: {} }, {}));
     registry.publish(await pack(sandbox, { name: "plain", version: "1.0.0" }, {}));
     const needs = { dependencies: { plain: "1" }, peerDependencies: { "serf-ts": ">=0.8.0" } };
@@ -61,15 +122,16 @@ describe("serf plugin upgrade", () => {
     expect(await plugin("upgrade", "pool", await packPool(sandbox, "2.0.0", "", needs))).toMatch(/^0 Now at version 2/);
   });
 
-  test("without a source, only a package from a registry is upgraded", async () => {
-    const { plugin, registry } = await startPackageAgent(sandbox);
+  withNpm("without a source, only a package from a registry is upgraded", async () => {
+    const { plugin, registry } = await startPackageAgent(sandbox, PATH);
     await plugin("install", await packPool(sandbox, "1.0.0"));
     registry.publish(await packPool(sandbox, "2.0.0"));
     expect(await plugin("upgrade", "pool")).toMatch(/^1 .*not known to come from a registry/);
     expect(registry.asked).toEqual([]);
     expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool")).toMatch(/^0 Now at version 2\.0\.0/);
     registry.publish(await packPool(sandbox, "3.0.0"));
-    expect(await plugin("upgrade", "pool")).toMatch(/^0 Now at version 3\.0\.0/);
+    expect(await plugin("upgrade", "pool")).toMatch(/^0 Now at version 3\.0\.0.*$/);
+    expect(await plugin("upgrade", "pool")).toMatch(/^0 .*has not changed/s);
   });
 });
 
@@ -93,24 +155,27 @@ describe("the code of a plugin", async () => {
     expect(readdirSync(folder).filter((name) => name.startsWith("packages"))).toEqual([]);
   });
 
-  test("dependencies of every kind are installed, serf-ts comes from the agent, and no script runs", async () => {
-    for (const name of ["plain", "peer", "optional"])
-      registry.publish(
-        await pack(sandbox, { name, version: "1.0.0", dependencies: { "serf-ts": "7" } }, { "index.js": "" }),
-      );
-    const manifest = {
-      dependencies: { plain: "1" },
-      peerDependencies: { peer: "1", "serf-ts": ">=0.8.0" },
-      optionalDependencies: { optional: "1", absent: "1" },
-      devDependencies: { tool: "workspace:*" },
-      scripts: { postinstall: "exit 1", prepare: "exit 1" },
-    };
-    const code = `for (const name of ["plain", "peer", "optional"]) await import(name);
+  test.skipIf(isNpm9(npms[0].version))(
+    "dependencies of every kind are installed, serf-ts comes from the agent, and no script runs",
+    async () => {
+      for (const name of ["plain", "peer", "optional"])
+        registry.publish(
+          await pack(sandbox, { name, version: "1.0.0", dependencies: { "serf-ts": "7" } }, { "index.js": "" }),
+        );
+      const manifest = {
+        dependencies: { plain: "1" },
+        peerDependencies: { peer: "1", "serf-ts": ">=0.8.0" },
+        optionalDependencies: { optional: "1", absent: "1" },
+        devDependencies: { tool: "workspace:*" },
+        scripts: { postinstall: "exit 1", prepare: "exit 1" },
+      };
+      const code = `for (const name of ["plain", "peer", "optional"]) await import(name);
       const client = await (await import("serf-ts/client")).connectSerf(await context.agent.rpcAccess());
       await client.members().finally(() => client.close());`;
-    expect(await plugin("install", await packPool(sandbox, "1.0.0", code, manifest))).toMatch(/^0 Installed/);
-    expect(registry.asked).not.toContain("/serf-ts");
-  });
+      expect(await plugin("install", await packPool(sandbox, "1.0.0", code, manifest))).toMatch(/^0 Installed/);
+      expect(registry.asked).not.toContain("/serf-ts");
+    },
+  );
 
   test.each([
     [{ main: "lib/plugin" }, { "lib/plugin.js": cjs }],

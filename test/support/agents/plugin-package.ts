@@ -47,7 +47,9 @@ export async function startRegistry(sandbox: Sandbox) {
   const asked: string[] = [];
   const server = createServer(({ url = "" }, response) => {
     asked.push(url);
-    response.writeHead(served.has(url) ? 200 : 404, { "Cache-Control": "no-store" }).end(served.get(url));
+    response
+      .writeHead(served.has(url) ? 200 : 404, { "Cache-Control": served.has(url) ? "public, max-age=300" : "no-store" })
+      .end(served.get(url));
   });
   await once(server.listen(Number(new URL(origin).port), "127.0.0.1"), "listening");
   sandbox.onClose(async () => server.close().closeAllConnections());

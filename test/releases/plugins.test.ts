@@ -3,10 +3,11 @@
 import { describe, expect, test } from "vitest";
 import { packPlugin } from "../../examples/caddy/build.ts";
 import { packPool } from "../support/agents/plugin-package.ts";
-import { ask, askHeld, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, Load, WebServer } from "../support/network/web.ts";
 import { startCaddy } from "../support/peers/caddy.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { isAtLeast, root as today } from "./builds.ts";
 import { Machine } from "./machine.ts";
 
@@ -30,11 +31,60 @@ describe.skipIf(!isAtLeast(version, "0.8.0"))(`plugins beside release ${version}
       "plugin",
       "upgrade",
       "pool",
-      await packPool(sandbox, "2.0.0", "", { peerDependencies: { "serf-ts": "*" } }),
+      await packPool(sandbox, "2.0.0", "", {
+        peerDependencies: { "serf-ts": "*" },
+        peerDependenciesMeta: { "serf-ts": { optional: true } },
+      }),
     );
     await changeTo(release, "2.0.0 a since 1.0.0");
     await machine.run("plugin", "remove", "pool");
   });
+
+  test.skipIf(!requirePeer("haproxy"))(
+    "a running HAProxy fails no request in an upgrade and its rollback",
+    async () => {
+      const [machine, front] = [await Machine.create("lb", sandbox), await sandbox.port()];
+      const [base, config, socket, master] = ["base.cfg", "pools.cfg", "admin", "master"].map((one) =>
+        machine.pathOf(one),
+      );
+      const timeouts = ["connect", "client", "server"].map((name) => `timeout ${name} 20s\n`).join("");
+      machine.write(
+        "base.cfg",
+        `global\nstats socket ${socket} level admin expose-fd listeners\ndefaults\n${timeouts}`,
+      );
+      machine.write("pools.cfg", "");
+      const program = requirePeer("haproxy")!;
+      const haproxy = new RunningProcess(program, ["-W", "-S", master!, "-f", base!, "-f", config!], {
+        title: "haproxy",
+      });
+      sandbox.onClose(async () => {
+        haproxy.signal("SIGTERM");
+        await haproxy.exited;
+      });
+      const flags = [`-data-dir=${machine.pathOf("data")}`];
+      await machine.start(release, flags);
+      const files = [`base_config=${base}`, `config=${config}`, `socket=${socket}`, `master_socket=${master}`];
+      const pool = ["service=shop", "balance=source", `bind=127.0.0.1:${front}`];
+      await machine.run("plugin", "install", "haproxy", "run=service", `program=${program}`, ...files, ...pool);
+      const addServer = async (id: string) => {
+        const shop = await WebServer.start(id);
+        sandbox.onClose(() => shop.close());
+        await machine.run("register", `-id=${id}`, `shop:${shop.port}/`);
+        await expect.poll(() => machine.ask("plugin", "haproxy", "servers")).toContain(`lb:${id}`);
+        await expect.poll(() => machine.linesOf("pools.cfg").join()).toContain(`lb:${id}`);
+      };
+      await addServer("first");
+      const load = new Load(front, 2);
+      sandbox.onClose(() => load.stop());
+      for (const [id, build] of Object.entries({ today, release })) {
+        await machine.stop("SIGTERM");
+        await machine.start(build, flags);
+        await addServer(id);
+      }
+      await load.stop();
+      expect([load.failures, load.count > 100]).toEqual([[], true]);
+    },
+  );
 
   test.skipIf(requirePeer("caddy") === undefined)("the release's deploy waits for the requests in Caddy", async () => {
     const [web, lb] = [await Machine.create("web", sandbox), await Machine.create("lb", sandbox)];

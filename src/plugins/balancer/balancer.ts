@@ -9,7 +9,7 @@ import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
-import { readConfigFile } from "./config-file.ts";
+import { isMissingOrEmpty, readConfigFile } from "./config-file.ts";
 import { ownerOf, type PoolModel, poolsOf, readsTag, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures, RunningServer } from "./program.ts";
 import {
@@ -48,11 +48,15 @@ export class Balancer<O extends CommonOptions> {
   private readonly updater: Updater<O>;
   /** Settles when the last change of the program is complete. Changes run one after another. */
   private turn: Promise<unknown> = Promise.resolve();
-  private report: Report & { readonly whyNotServing?: string | undefined } = { status: "", serving: "none" };
+  private report: Report & { readonly whyNotServing?: string | undefined; readonly lostFile?: string | undefined } = {
+    status: "",
+    serving: "none",
+  };
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
   private sweepIsSet = false;
+  private wasFileMissing = false;
   /** Whether servers have changed in the running program, but not yet in its configuration file. */
   private isFileBehind = false;
 
@@ -256,7 +260,19 @@ export class Balancer<O extends CommonOptions> {
     const isRenewed = applied && !this.retryIsSet && applied.certificates !== (await renderer.readCertificates());
     if (isRenewed || (await program.hasLoadedOldState?.(reconciler.running))) return this.update();
     const whyNotServing = await program.whyNotServing(reconciler.running);
-    if (whyNotServing !== this.report.whyNotServing) this.show({ whyNotServing });
+    const lostFile = await this.findLostFile();
+    if (whyNotServing !== this.report.whyNotServing || lostFile !== this.report.lostFile)
+      this.show({ lostFile, whyNotServing });
+  }
+
+  /** Only reports the loss, because writing the file could reopen a site that its operator has closed. */
+  private async findLostFile(): Promise<string | undefined> {
+    const { context, kind, wasFileMissing } = this;
+    this.wasFileMissing = this.updater.reconciler.running !== "" && (await isMissingOrEmpty(kind));
+    // Editors remove a file for a moment, so only the second miss counts.
+    if (!wasFileMissing || !this.wasFileMissing) return undefined;
+    const remedy = `To write it again, run "serf plugin disable ${context.instance}", and then "enable"`;
+    return `${kind.config} was deleted or emptied, so ${kind.program.title} lacks its pools after a reload. ${remedy}`;
   }
 
   private sweepLater(): void {
@@ -293,12 +309,12 @@ export class Balancer<O extends CommonOptions> {
 
   private show(news: Partial<typeof this.report>): void {
     this.report = { ...this.report, ...news };
-    const { status, failure, whyNotServing, serving, model } = this.report;
+    const { status, failure, lostFile, whyNotServing, serving, model } = this.report;
     const { title, leavingCount, process } = this.kind.program;
     const leaving = leavingCount ? `${leavingCount} on their way out` : "";
     const parts = process.runs ? [status, leaving, process.note] : [`${title} does not run`];
     this.context.setStatus(parts.filter((part) => part !== "").join(", "));
-    this.context.setProblem(failure ?? whyNotServing ?? (model?.problems.join("; ") || undefined));
+    this.context.setProblem(failure ?? lostFile ?? whyNotServing ?? (model?.problems.join("; ") || undefined));
     this.context.pools!.reportServing(process.runs && whyNotServing === undefined ? serving : "none");
   }
 

@@ -1,6 +1,6 @@
 /** Reads and writes a load balancer's configuration file. A text that fails the balancer's check is never written. */
 
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import { type CheckedFile, writeFileChecked } from "../files/checked-file.ts";
 import { digestOf } from "../members/members-file.ts";
@@ -10,6 +10,13 @@ type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "rightsFor">;
 
 export function readConfigFile({ config }: ConfigFile): Promise<string | undefined> {
   return readFile(config, "utf8").catch(() => undefined);
+}
+
+export function isMissingOrEmpty({ config }: ConfigFile): Promise<boolean> {
+  return stat(config).then(
+    ({ size }) => size === 0,
+    ({ code }) => code === "ENOENT",
+  );
 }
 
 /**

@@ -2,9 +2,11 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmod, mkdir, readFile, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { get } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { quoteForHaproxy, quoteForNginx } from "../../../src/plugins/balancer/quote.ts";
 import { defaultTemplate } from "../../../src/plugins/built-in/haproxy/default-template.ts";
@@ -86,6 +88,26 @@ function drawTexts(count: number): string[] {
   return Array.from({ length: count }, () => Array.from({ length: 1 + random.below(12) }, draw).join(""));
 }
 
+/** Resolves to the name of the server that each of 200 clients reaches. */
+async function askAsClients(port: number, optionsOf: (number: number) => object): Promise<string[]> {
+  const names = [];
+  for (let number = 1; number <= 200; number++) {
+    const [response] = await once(get({ host: "127.0.0.1", port, agent: false, ...optionsOf(number) }), "response");
+    names.push(await readText(response));
+  }
+  return names;
+}
+
+async function expectLostFile(plugin: typeof haproxy | typeof nginx, program: string): Promise<void> {
+  const config = join(await sandbox.folder(), "pools.conf");
+  const bench = await startBench(plugin, { program, config, bind: [`127.0.0.1:${await sandbox.port()}`] });
+  const written = await readFile(config);
+  await rm(config);
+  await expect.poll(() => bench.problem).toMatch(/pools.conf was deleted.*serf plugin disable web/);
+  await writeFile(config, written, { flag: "wx" });
+  await expect.poll(() => bench.problem).toBeUndefined();
+}
+
 describeBalancer("haproxy", ({ program }) => {
   const base = async (folder: string, ...lines: string[]): Promise<string> => {
     const path = join(folder, "base.cfg");
@@ -146,6 +168,39 @@ describeBalancer("haproxy", ({ program }) => {
     const master = join(String(bench.commands.at(-1)?.at(-1)), "../master.sock");
     expect(readProcesses(await askSocket(master, "show proc"))?.reloads).toBe(0);
   });
+
+  test.each(["source", "random"])(
+    "with balance=%s, each server that is added by socket gets requests",
+    async (balance) => {
+      const port = await sandbox.port();
+      const bench = await startBench(haproxy, { program, balance, bind: [`127.0.0.1:${port}`] });
+      for (const [count, name] of [..."cadb"].entries()) {
+        bench.setMember(await startWeb(name));
+        await expect.poll(() => bench.status).toMatch(`${count + 1} server`);
+      }
+      const askAll = () => askAsClients(port, (number) => ({ localAddress: `127.${number}.${(7 * number) % 256}.1` }));
+      const before = await askAll();
+      const master = join(String(bench.commands.at(-1)?.at(-1)), "../master.sock");
+      const reloads = async () => readProcesses(await askSocket(master, "show proc"))?.reloads;
+      expect([new Set(before).size, await reloads()]).toEqual([4, 0]);
+      if (balance === "random") return;
+      await askSocket(master, "reload").catch(() => "HAProxy 2.6 closes the socket");
+      await expect.poll(reloads).toBe(1);
+      expect(await askAll()).toEqual(before);
+    },
+  );
+
+  test("with trusted_proxies, balance=source chooses by the client, whatever X-Real-IP it sends", async () => {
+    const port = await sandbox.port();
+    const options = { program, balance: "source", bind: [`127.0.0.1:${port}`], trusted_proxies: ["127.0.0.1"] };
+    await startBench(haproxy, options, await Promise.all([..."abc"].map(startWeb)));
+    const askAll = (more = {}) =>
+      askAsClients(port, (number) => ({ headers: { "X-Forwarded-For": `198.51.100.${number}`, ...more } }));
+    const chosen = await askAll();
+    expect([new Set(chosen).size, await askAll({ "X-Real-IP": "192.0.2.1" })]).toEqual([3, chosen]);
+  });
+
+  test("a deleted file is the haproxy plugin's problem", () => expectLostFile(haproxy, program));
 
   test("a server that the haproxy plugin adds by socket has a dynamic cookie", async () => {
     const [port, path] = [await sandbox.port(), join(await sandbox.folder(), "base.cfg")];
@@ -287,6 +342,8 @@ describeBalancer("nginx", ({ version, program }) => {
     }
     expect(shown).toEqual(texts);
   });
+
+  test("a deleted file is the nginx plugin's problem", () => expectLostFile(nginx, program));
 
   test("nginx accepts the documented example value of server_options", async () => {
     const [, example] = /"(.*)"/.exec(nginx.options?.serverOptions.doc ?? "") ?? [];

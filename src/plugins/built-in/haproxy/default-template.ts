@@ -92,7 +92,11 @@ frontend {{frontend}}
 {{/if}}
 backend {{name}}
     mode {{mode}}
+{{#if (and (eq balance "source") proxyRules.length)}}
+    balance hdr(X-Real-IP)
+{{else}}
     balance {{balance}}
+{{/if}}
 {{#if @root.hasBase}}
     option redispatch 1
 {{/if}}

@@ -23,6 +23,7 @@ import {
 import { saveRosterState, takeRosterState } from "./roster-state.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { rightsForService } from "./secret-file.ts";
+import { ServerIds } from "./server-ids.ts";
 import { HaproxyService } from "./service.ts";
 
 /** Below the system's limit of 107 bytes, because HAProxy adds a suffix to the path while it creates the socket. */
@@ -60,8 +61,12 @@ export const plugin = definePlugin({
         rightsFor: async (text) =>
           process.isChild ? { mode: 0o600 } : rightsForService(text, context.options, () => program.findWorker()),
         declarations: haproxyOptions,
-        model: (members, options, further) =>
-          modelOf(members, templatePools(options, instance), serverSettings, further),
+        model: (members, options, further) => {
+          // An operator's template can set IDs itself, or use a server's settings twice.
+          const ids = options.template === "" ? new ServerIds() : undefined;
+          const pools = templatePools(options, instance);
+          return modelOf(members, pools, (server, pool) => serverSettings(server, pool, ids), further);
+        },
         variables: async (options, isShown) => ({
           ...variablesOf({ ...options, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) }, process),
           ...limitVariables(options, instance, await program.readKnownBase()),

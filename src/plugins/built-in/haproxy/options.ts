@@ -14,6 +14,7 @@ import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPo
 import { quoteForHaproxy } from "../../balancer/quote.ts";
 import { isForwarded, isSite } from "../../balancer/site-options.ts";
 import { paceOptions } from "../../files/file-options.ts";
+import { hasId, type ServerIds } from "./server-ids.ts";
 import { proxyRules } from "./trusted-proxies.ts";
 
 const poolFields = {
@@ -155,10 +156,12 @@ export function templatePools(options: HaproxyOptions, instance: string) {
   });
 }
 
-/** Returns the part of a server's line after the address. */
-export function serverSettings({ weight }: PoolServer, pool: HaproxyPool): string {
+/** Returns the part of a server's line after the address. The weight comes first, for `readWrittenServers`. */
+export function serverSettings({ name, weight }: PoolServer, pool: HaproxyPool, ids?: ServerIds): string {
+  const needsId = ids && pool.balance === "source" && !hasId(pool.serverOptions);
   const parts = [
     `weight ${weight}`,
+    ...(needsId ? [`id ${ids.takeByName(pool.name, name)}`] : []),
     ...(pool.check ? [`check inter ${pool.checkIntervalMs}ms`] : []),
     // Close idle connections soon, because HAProxy cannot delete a server that has idle connections.
     "pool-purge-delay 1000ms",

@@ -77,7 +77,7 @@ describe("HAProxy roster", () => {
     expect(worker.told).toEqual([
       "set server web/a addr 10.0.0.9 port 81",
       "set server web/a weight 5",
-      "add server web/c [fd00::3]:80 weight 1 check inter 2s; enable health web/c; enable server web/c",
+      "add server web/c [fd00::3]:80 weight 1 check inter 2s id 2; enable health web/c; enable server web/c",
     ]);
   });
 
@@ -279,7 +279,7 @@ describe("HAProxy roster", () => {
     const base = "defaults\n default-server check send-proxy";
     await worker.roster().bring(readConfig("backend web\n server a 10.0.0.1:80 inter 1s", base), config());
     expect(worker.told).toEqual([
-      "add server web/a 10.0.0.1:80 weight 1 check send-proxy inter 1s; enable health web/a; enable server web/a",
+      "add server web/a 10.0.0.1:80 weight 1 check send-proxy inter 1s id 1; enable health web/a; enable server web/a",
     ]);
   });
 

@@ -26,6 +26,7 @@ import {
   type ServerState,
   showStats,
 } from "./runtime-socket.ts";
+import { hasId, ServerIds } from "./server-ids.ts";
 
 /** How long to retry deleting a server without clients. HAProxy refuses until it has closed the idle connections. */
 const deletionMs = 10_000;
@@ -87,6 +88,12 @@ function startAs(key: string, admin: "ready" | "drain"): string {
 function hasSetting({ settings }: ConfigServer, on: string, off = `no-${on}`): boolean {
   const words = settings.split(" ");
   return words.lastIndexOf(on) > words.lastIndexOf(off);
+}
+
+/** HAProxy 2.6 puts all servers that are added without an `id` at the same places of its hash ring. */
+function withId(server: ConfigServer, ids: ServerIds): ConfigServer {
+  if (hasId(server.settings)) return server;
+  return { ...server, settings: `${server.settings} id ${ids.takeLowest(server.backend)}`.trimStart() };
 }
 
 interface WorkerServer extends ServerState {
@@ -217,6 +224,7 @@ export class Roster {
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
     const states = await this.readStates();
+    const ids = new ServerIds(states.values());
     const takenOut = [...states].filter(([key, state]) => this.owns(key, state, false));
     const unreachable = await this.findUnreachable(wanted, new Map(takenOut));
     for (const [key, server] of wanted.servers) {
@@ -224,7 +232,7 @@ export class Roster {
       const before = loaded.servers.get(key);
       const why =
         state === undefined
-          ? await this.add(key, server, wanted, unreachable.has(key))
+          ? await this.add(key, withId(server, ids), wanted, unreachable.has(key))
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
             : await this.change(key, server, state, loaded, unreachable.has(key));

@@ -1,6 +1,6 @@
 /** What a reader remembers of a service between two reviews, so that no status hides an outage for long. Pure. */
 
-import type { ObservedService } from "./observed-service.ts";
+import type { ObservedInstance, ObservedService } from "./observed-service.ts";
 import type { Previous, ServiceStatus } from "./status.ts";
 
 /** A longer start is an outage, even after planned work. A first start has no limit. */
@@ -10,18 +10,36 @@ export interface ServiceMemory {
   previous: Previous;
   hasServed?: boolean;
   startingSinceMs?: number | undefined;
-  /** The number of instances that were paused while another was active. Their pause makes no outage a planned one. */
-  spares?: number;
+  /**
+   * How many instances of each member were paused while another was active. Their pause makes no outage a planned one.
+   * They are counted, because a new container has a new ID.
+   */
+  spares?: ReadonlyMap<string, number>;
 }
 
-/** Call it before the status is computed. An outage is planned only if one more instance is paused. */
-export function rememberInstances(memory: ServiceMemory, { instances }: ObservedService): void {
-  const paused = instances.filter(({ pause }) => pause !== undefined).length;
-  const hasActive = paused < instances.length;
-  memory.spares = hasActive || paused <= (memory.spares ?? 0) ? paused : 0;
-  if (!hasActive && memory.spares > 0) memory.previous = "lost";
+/** Call it before the status is computed. An outage is planned only if another instance than the spares is paused. */
+export function rememberInstances(memory: ServiceMemory, { departed, instances }: ObservedService): void {
+  const hasActive = instances.some(({ pause }) => pause === undefined);
+  // A member can begin its maintenance and leave between two reviews.
+  const paused = [...instances.filter(({ pause }) => pause !== undefined), ...departed.filter(isInMaintenance)];
+  const counts = countByMember(paused);
+  const further = hasActive ? [] : paused.filter(({ node }) => counts.get(node)! > (memory.spares?.get(node) ?? 0));
+  if (hasActive) memory.spares = counts;
+  // An instance in maintenance may then go for good. A drained one must return.
+  else if (further.some(isInMaintenance)) memory.spares = new Map();
+  if (!hasActive && instances.length > 0 && further.length === 0) memory.previous = "lost";
   else if (memory.previous === "lost") memory.previous = "down";
   memory.hasServed ||= instances.some(({ serving }) => serving);
+}
+
+function isInMaintenance({ pause }: ObservedInstance): boolean {
+  return pause === "maintenance";
+}
+
+function countByMember(instances: readonly ObservedInstance[]): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const { node } of instances) counts.set(node, (counts.get(node) ?? 0) + 1);
+  return counts;
 }
 
 export function rememberStatus(memory: ServiceMemory, status: ServiceStatus | undefined, nowMs: number): void {

@@ -188,9 +188,8 @@ test("Teams gets a few events without delay, and at most 25 posts in five minute
     if (count <= 8) expect(received).toHaveLength(count);
   }
   expect(received.length).toBeLessThanOrEqual(25);
-  await pass(bench, 120);
-  expect(received.at(-1)!.text).toContain("m150");
   await bench.stop();
+  expect(received.at(-1)!.text).toContain("m150");
 });
 
 test("a damaged state file and a failed save are logged once each, and the save is repeated", async () => {

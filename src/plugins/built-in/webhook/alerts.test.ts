@@ -132,6 +132,24 @@ describe("outages", () => {
     expect(observer.watch(600, empty)).toEqual([]);
   });
 
+  describe("beside an instance in maintenance", () => {
+    const spare = web({ maintenance: "" });
+    const second = (instance = shop(), status = "alive") => ({ ...member("web-2", instance), status });
+    const paused = shop({ maintenance: "" });
+    const lost = ["shop is down: its last active instance is gone (maintenance on web-1)"];
+
+    test.each<[string, ServiceProvider[][], string[]]>([
+      ["the service is retired machine by machine", [[empty, second(paused)], [empty]], []],
+      ["the other member begins maintenance and leaves at once", [[spare, second(paused, "left")], [spare]], []],
+      ["a deploy replaces the drained container", [[spare, second(markInstance(shop({ id: "new" })))]], []],
+      ["the other member leaves", [[spare, second(shop(), "left")]], lost],
+      ["the other member is drained, and does not return", [[spare, second(markInstance(shop()))], [spare]], lost],
+    ])("%s", (_, states, posts) => {
+      const observer = havingSeen(spare, second());
+      expect(states.flatMap((members) => observer.watch(60, ...members))).toEqual(posts);
+    });
+  });
+
   test("a first start has no time limit, and a start after maintenance has ten minutes", () => {
     const starting = web({ verdict: "starting" });
     const observer = havingSeen(empty);

@@ -134,7 +134,7 @@ export class Delivery {
       if (this.current === undefined) return;
       const result = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
       this.settle(result);
-      const waitMs = Math.max(this.pause.ms, result.kind === "again" ? result.afterMs : 0);
+      const waitMs = Math.max(this.pause.ms, this.quota?.waitMs() ?? 0, result.kind === "again" ? result.afterMs : 0);
       if (waitMs > 0 && !this.closing) return this.workAfter(waitMs);
     }
   }
@@ -214,8 +214,7 @@ export class Delivery {
     const isTaken = status >= 200 && status < 300;
     const retryAfterMs = Math.min(wantedMs, this.pauseMsMax);
     this.quota?.take(1);
-    const ownPauseMs = format === "json" ? 0 : Math.max(chats[format].pauseMs, this.quota?.waitMs() ?? 0);
-    const ms = Math.max(isTaken ? 0 : retryAfterMs, ownPauseMs);
+    const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
     this.pause = { ms, sinceMs: this.deps.wallClockMs() };
     if (isTaken) return { kind: "taken" };
     if (retryAfterMs > 0) this.retryAtMs = this.pause.sinceMs + retryAfterMs;

@@ -95,7 +95,7 @@ export const webhookOptions = {
   heartbeat: {
     type: secret(text(2048)),
     default: "",
-    doc: "URL to request with GET once a minute while the plugin watches the services, so that a monitor notices the death of this machine. It pauses while alerts reach no receiver. It is never shown. Empty: off.",
+    doc: "URL to request with GET once a minute while the plugin watches the services, so that a monitor notices the death of this machine. It pauses while each receiver fails to take a waiting alert. It is never shown. Empty: off.",
   },
   listen: {
     type: text(64),

@@ -14,7 +14,7 @@ import type { PluginMember } from "../plugin.ts";
 import type { PoolModel } from "./pools.ts";
 
 /** The longest wait for the first health checks. On a busy machine, Docker and a check can each take seconds. */
-const firstCheckMsMax = 10_000;
+export const firstCheckMsMax = 10_000;
 const pollMs = 100;
 const systemdMsMax = 1_000;
 

@@ -9,7 +9,7 @@ import { SerfError } from "../../base/errors.ts";
 import { resolveOptions } from "../../base/options/options.ts";
 import { instancesOf } from "../../services/instances.ts";
 import { SilentMembers } from "../../services/view/silent-members.ts";
-import { LastServers } from "../balancer/last-servers.ts";
+import { firstCheckMsMax, LastServers } from "../balancer/last-servers.ts";
 import { type FurtherServers, modelOf, type PoolChoice, type PoolsModel, poolOptions } from "../balancer/pools.ts";
 import { readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { KnownMembers, saveTimes } from "../members/known-members.ts";
@@ -17,7 +17,7 @@ import type { PluginContext, PluginEnding, PluginMember, PoolInstance, WatchedSe
 
 /** The folder for the saved members. The rest of the data directory belongs to the plugin. */
 const folderName = "serf-members";
-/** Lists the services that had a server on this node. After a crash, its containers are reported a moment after the start. */
+/** While the plugin runs, lists the services with a server on this node. After a crash, its containers are reported a moment after the start. */
 const ownFileName = "own-services.json";
 
 type Listener = Parameters<WatchedService["onChange"]>[0];
@@ -36,7 +36,9 @@ export class ServicePools {
   private readonly last: LastServers;
   private readonly followed = new Map<string, Followed>();
   private readonly saveLater: () => void;
+  private readonly folder: StateFolder;
   private readonly formerlyOwn: readonly string[];
+  private readonly startMs = performance.now();
 
   static async load(context: PluginContext): Promise<ServicePools> {
     const dataDirectory = async () => {
@@ -56,6 +58,7 @@ export class ServicePools {
     folder: StateFolder,
     formerlyOwn: readonly string[] = [],
   ) {
+    this.folder = folder;
     this.formerlyOwn = formerlyOwn;
     this.context = context;
     this.known = known;
@@ -63,7 +66,7 @@ export class ServicePools {
     this.silent = new SilentMembers({ ...context, options: { keepSilent: true } }, known, (member) =>
       this.modelOf([member]).pools.flatMap(({ name, servers }) => servers.map((server) => [name, server] as const)),
     );
-    this.saveLater = context.scheduler.debounce(() => this.save(folder), saveTimes);
+    this.saveLater = context.scheduler.debounce(() => this.save(), saveTimes);
     known.followsTag = (key) => key === poolOptions.weightTag.default;
     known.onChange(() => this.notify());
     this.silent.onChange(() => this.notify());
@@ -83,8 +86,11 @@ export class ServicePools {
       followed.set(service, { pool, listeners: new Set(), told: [] });
     }
     await this.silent.settle();
+    // All calls share one time limit, so that several lost services do not add up their waits.
+    const wasOwn = (service: string) =>
+      this.formerlyOwn.includes(service) && performance.now() - this.startMs < firstCheckMsMax;
     const isOwn = (service: string) =>
-      this.formerlyOwn.includes(service) || instancesOf(known.self().inPools ?? known.self(), service).length > 0;
+      wasOwn(service) || instancesOf(known.self().inPools ?? known.self(), service).length > 0;
     const ownPools = () => this.model(services).pools.filter(({ service }) => isOwn(service));
     if (context.pools!.cause === "restart") await this.last.awaitFirstChecks(known.path, ownPools, context.signal);
     for (const service of added) followed.get(service)!.told = this.instances(service);
@@ -107,16 +113,16 @@ export class ServicePools {
     return modelOf(members, pools, () => "", further);
   }
 
-  stop(ending: PluginEnding): Promise<void> {
-    return this.known.stop(ending);
+  async stop(ending: PluginEnding): Promise<void> {
+    await Promise.all([this.known.stop(ending), savePluginState(this.folder, ownFileName, undefined)]);
   }
 
-  private async save(folder: StateFolder): Promise<void> {
+  private async save(): Promise<void> {
     const { name } = this.known.self();
     const own = [...this.followed].flatMap(([service, { told }]) =>
       told.some(({ node }) => node === name) ? service : [],
     );
-    await Promise.all([this.known.save(), savePluginState(folder, ownFileName, own.length > 0 ? own : undefined)]);
+    await Promise.all([this.known.save(), savePluginState(this.folder, ownFileName, own.length > 0 ? own : undefined)]);
   }
 
   private viewOf(service: string): WatchedService {

@@ -8,7 +8,7 @@ import { Programs } from "../host/processes/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
-import { findByTarball, provideSerf, withdrawSerf } from "./package-records.ts";
+import { findByTarball, pinInstalled, provideSerf, withdrawSerf } from "./package-records.ts";
 
 const installTimeoutMs = 5 * 60_000;
 const searchTimeoutMs = 30_000;
@@ -49,12 +49,14 @@ export async function installPackage(spec: string, folder: string): Promise<stri
   const canOverride = !withoutOverrides.test((await npm(["--version"], searchTimeoutMs)).stdout);
   if (canOverride) provideSerf(folder);
   else withdrawSerf(folder);
+  pinInstalled(folder);
   // npm crashes if one run both adds that link and replaces a package that has serf-ts as its peer.
   if (canOverride && !isLinked && existsSync(join(folder, "node_modules"))) await npm(install, installTimeoutMs);
   // npm's cache would hide a new release for five minutes.
   const online = isTarball(spec) ? [] : ["--prefer-online"];
   await npm([...install, ...online, "--", spec], installTimeoutMs).catch((error: Error) => {
-    if (!canOverride && /[/ ']serf-ts[@ ]/.test(error.message)) error.message += `. ${peerAdvice}`;
+    if (!canOverride && /[/ ']serf-ts[@ ]/.test(error.message))
+      error.message = `${error.message.replace(/\.$/, "")}. ${peerAdvice}`;
     throw error;
   });
   const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");

@@ -46,6 +46,16 @@ export function withdrawSerf(folder: string): void {
   });
 }
 
+/** npm saves ranges of versions. It would move an installed package within its range to suit a new one. */
+export function pinInstalled(folder: string): void {
+  const manifest = readManifest(folder);
+  const pinned = Object.entries(manifest.dependencies ?? {}).map(([name, from]) => [
+    name,
+    (isFromRegistry(folder, name) && readVersion(join(folder, "node_modules", name))) || from,
+  ]);
+  writeJson(folder, "package.json", { ...manifest, dependencies: Object.fromEntries(pinned) });
+}
+
 function writeJson(folder: string, path: string, json: object): void {
   writeFileSync(join(folder, path), `${JSON.stringify(json, null, 2)}\n`);
 }

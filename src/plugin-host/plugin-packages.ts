@@ -32,7 +32,7 @@ type CheckBases = (config: InstanceConfig, description: Inspection["description"
 export class PluginPackages {
   private readonly host: PluginHost;
   private readonly checkBases: CheckBases;
-  /** The previous folders that are kept, each with the threads that have started from it. */
+  /** The previous folders that are kept, each with the threads that may have started a process in it. */
   private readonly kept = new Map<string, readonly PluginSession[]>();
 
   constructor(host: PluginHost, checkBases: CheckBases) {
@@ -149,8 +149,7 @@ export class PluginPackages {
     await restartInstances(this.host, {
       configs,
       apply: () => {
-        const older = [...this.kept.values()].flat();
-        bystanders = this.runningFrom(folder).filter((session) => !older.includes(session));
+        bystanders = this.runningFrom(folder);
         change.apply();
       },
       confirm: async () => {

@@ -42,16 +42,19 @@ describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) =>
     await plugin("install", "serf-ts-plugin-pool");
     registry.publish(await packPool(sandbox, "1.1.0"));
     expect(await plugin("install", "serf-ts-plugin-pool", "-as=twin")).toMatch(/^0 /);
-    const packOther = (next: string) => packPool(sandbox, next, "", { name: "serf-ts-plugin-other" });
-    await plugin("install", await packOther("5.0.0"), "-as=z");
+    const packOther = (next: string) =>
+      packPool(sandbox, next, "", { name: "serf-ts-plugin-other", dependencies: { "serf-ts-plugin-pool": "^1.1.0" } });
+    registry.publish(await packOther("5.0.0"));
+    await plugin("install", "serf-ts-plugin-other", "-as=z");
     await plugin("upgrade", "z", await packOther("6.0.0"));
     expect((await statuses()).map((line) => line.split(" ")[1])).toEqual(["1.0.0", "1.0.0", "6.0.0"]);
+    expect(readFileSync(`${folder}/packages/node_modules/serf-ts-plugin-pool/package.json`, "utf8")).toContain("1.0.0");
     rmSync(`${folder}/seen`);
     await expect.poll(() => readFileSync(`${folder}/seen`, "utf8")).toContain("index.js");
     const kept = readdirSync(`${folder}/packages.retired`);
-    expect(kept).toHaveLength(1);
+    expect(kept).toHaveLength(2);
     await plugin("upgrade", "pool");
-    expect(readdirSync(`${folder}/packages.retired`)).not.toContain(kept[0]);
+    expect(kept.filter((name) => existsSync(`${folder}/packages.retired/${name}`))).toEqual([]);
     await crash();
     await expect.poll(() => existsSync(`${folder}/packages.retired`)).toBe(false);
   });

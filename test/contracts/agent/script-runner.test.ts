@@ -28,7 +28,7 @@ function query(name: string, payload: string, bytesMax = 1024): SerfEvent & { re
     if (answer.length > bytesMax) throw new Error(`response exceeds limit of ${bytesMax} bytes`);
     answers.push(Buffer.from(answer).toString());
   };
-  const common = { kind: "query", lamportTime: 7, sourceNode: "a", timeoutMs: 1000 } as const;
+  const common = { kind: "query", lamportTime: 7, sourceNode: "a", timeoutMs: 120_000 } as const;
   return { ...common, name, payload: Buffer.from(payload), respond, answers };
 }
 

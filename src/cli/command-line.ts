@@ -55,7 +55,6 @@ const otherNames = new Map([
   ],
   ["stop", 'Use "serf leave" to stop the agent, or "serf maint -enable" to take its services out of their pools.'],
   ["status", 'Use "serf services -detailed" for services, "serf members" for machines, or "serf doctor" for problems.'],
-  ["rollback", 'Deploy the former version: "serf deploy SERVICE VERSION". "serf run -list" shows the past ones.'],
 ]);
 
 /** Resolves to the exit code of the command that `words` name. */

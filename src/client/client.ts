@@ -109,6 +109,11 @@ export class SerfClient extends InstanceCalls {
     return this.link;
   }
 
+  /** @internal For `serf restart` and `serf rollback`. */
+  get runner(): Runs {
+    return this.runs;
+  }
+
   /** Makes the agent leave the cluster and exit. Resolves when it has left. */
   async leave(): Promise<void> {
     await this.link.call("leave", undefined);

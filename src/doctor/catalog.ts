@@ -211,6 +211,10 @@ export const catalog = {
     "A service or pool has no instance that takes requests",
     "Run serf services -detailed to see why. If its members have left for good, run serf force-leave -prune NAME.",
   ),
+  "version-unknown": note(
+    "A version is unknown since a failed deploy",
+    "Roll back, or deploy a repaired version. serf run -result ID shows the output.",
+  ),
   "url-resting": note("A URL fails during maintenance or a drain", siteAdvice.resting),
   "url-partly": note("A URL fails for some members", siteAdvice.partly),
   "url-redirects": note("A URL only redirects", "Change the url where the instance is declared."),

@@ -56,7 +56,6 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const listed = new Set(before.map(({ name }) => name));
   const after = await client.members({ instances: canExamine });
   const members = after.filter((one) => listed.has(one.name) && (isPresent(one) || one.name === agent));
-  const down = members.flatMap(servicesOf).filter(({ health }) => health === "down");
   const stayed = new Set(members.map(({ name }) => name));
   return {
     agent,
@@ -67,7 +66,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
-    failedDeploys: canExamine ? await findFailedDeploys(client, down) : [],
+    failedDeploys: canExamine ? await findFailedDeploys(client, members.flatMap(servicesOf)) : [],
     ...(await askConsumers(client, agent, after, examinations)),
     plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),

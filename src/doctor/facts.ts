@@ -34,7 +34,7 @@ export interface Facts {
   readonly routes?: readonly MemberRoutes[];
   /** All pools of the balancers. Servers in pools with `check=false` are tested for `routes`, but not here. */
   readonly survey?: readonly MemberRoutes[];
-  /** The failed deploys whose instances are down. */
+  /** The failed deploys that have left a version unknown. */
   readonly failedDeploys?: readonly FailedDeploy[];
   /** The names of the agent's enabled plugins. Collected only if the agent lacks some member's list of instances. */
   readonly plugins?: readonly string[] | undefined;

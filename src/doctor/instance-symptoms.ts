@@ -105,9 +105,9 @@ function findingOf(found: ServiceStatus | undefined): Symptom["id"] {
 }
 
 function failedDeploys({ failedDeploys: found = [] }: Facts): Symptom[] {
-  return found.map(({ nodes, service, text }) => ({
-    id: "deploy-failed",
-    members: nodes,
+  return found.map(({ down, nodes, service, text }) => ({
+    id: down.length > 0 ? "deploy-failed" : "version-unknown",
+    members: down.length > 0 ? down : nodes,
     evidence: `${service}: ${text}`,
   }));
 }

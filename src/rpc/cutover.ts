@@ -38,6 +38,8 @@ export interface CutoverStatus {
   readonly healthMs: number;
   /** Whether the deploy was started with `-force`. Agents before 0.7.0 omit this field. */
   readonly isForced?: boolean;
+  /** Whether `serf restart` has started the deploy. Agents before 1.0.0 omit this field. */
+  readonly isRestart?: boolean;
   /** True if no deploy of the service has succeeded on this member yet. Agents before 0.7.0 omit this field. */
   readonly isFirst?: boolean;
   readonly old: readonly ListedInstance[];

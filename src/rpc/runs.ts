@@ -9,12 +9,12 @@ export type RunRecord = RecordOf<"run">;
 export type RunFacts = NonNullable<RunRecord["Run"]>;
 
 /** The version of the run protocol. serf-ts 0.3.0 sends no version, and strips the field from forwarded records. */
-export const runVersion = 3;
+export const runVersion = 4;
 /**
  * The `runVersion` that each feature needs. `holds`: reservations. `deploys`: deploys, the action `stop`, and reusing
- * one channel for several renewals.
+ * one channel for several renewals. `restarts`: the fields `Restart` and `Deploys`.
  */
-export const runVersions = { holds: 2, deploys: 3 } as const;
+export const runVersions = { holds: 2, deploys: 3, restarts: 4 } as const;
 export const deployDrainMsDefault = 10_000;
 export const drainTimeoutMsDefault = 30_000;
 /** A target keeps a handler reserved for a rolling run for this long after the caller's last request. */
@@ -95,6 +95,7 @@ export function runRequest(Action: RunRequest["Action"], ID: string, fields: Par
 
 /** Returns why an agent with this `runVersion` is too old for the request. That is the local agent or a target. */
 export function whyTooOld(request: RunRequest, version: number): string | undefined {
+  if (request.Deploy?.Restart && version < runVersions.restarts) return "a restart needs serf-ts 1.0.0 or later";
   if (request.Deploy !== undefined && version < runVersions.deploys) return "a deploy needs serf-ts 0.5.0 or later";
   const flags = {
     "-drain": request.DrainMs > 0,

@@ -46,7 +46,12 @@ type Unsigned =
 
 const Deploy = { Force: false, Service: "shop", Version: "1" };
 /** The compiler demands a changed value for each new field. */
-const changedDeploy: Required<NonNullable<RunRequest["Deploy"]>> = { Force: true, Service: "blog", Version: "2" };
+const changedDeploy: Required<NonNullable<RunRequest["Deploy"]>> = {
+  Force: true,
+  Restart: true,
+  Service: "blog",
+  Version: "2",
+};
 const changed: Omit<Required<RunRequest>, Unsigned> = {
   Action: "cancel",
   Deploy: changedDeploy,

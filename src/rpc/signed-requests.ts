@@ -51,5 +51,6 @@ export function signedText(request: RunRequest): string {
     User,
     Tickets: hashOf(request.Tickets),
     Deploy: Deploy && [Deploy.Service, Deploy.Version, Deploy.Force],
+    Restart: Deploy?.Restart,
   });
 }

@@ -52,7 +52,7 @@ beforeAll(async () => {
 });
 
 test(
-  `${count} deploys behind HAProxy and nginx fail no request, although some versions are broken`,
+  `${count} deploys, a restart and a rollback behind HAProxy and nginx fail no request, although some versions are broken`,
   async () => {
     writeProject("shop", inGuide("yaml").replace("image: shop:", `image: ${image}:`));
     const ports = { haproxy: 8080, nginx: 8081 };
@@ -82,6 +82,13 @@ test(
       ]);
       expect([readFileSync(`${projects}/shop/.env`, "utf8"), failures]).toEqual([`VERSION=${serving}\n`, []]);
     }
+    await build("next");
+    expect(await deploy("shop next")).toMatch(ok);
+    const before = await containers("shop", "{{.ID}}");
+    await sh("serf restart shop");
+    expect(await containers("shop", "{{.ID}}")).not.toEqual(before);
+    await sh("serf rollback shop");
+    expect(await containers("shop", "{{.Image}}")).toEqual([serving]);
     clearInterval(load);
     await Promise.all(requests);
     console.log(`${failures.length} of ${requests.length} requests failed`);

@@ -120,6 +120,14 @@ test(
   60_000 * count,
 );
 
+test("serf restart and serf rollback replace the program, and fail no request", () =>
+  underLoad("haproxy", async () => {
+    for (const version of ["1", "2"]) run(`serf deploy api ${version}`);
+    const before = run("ls /srv/api/running");
+    expect(run("serf restart api >/dev/null 2>&1; ls /srv/api/running")).not.toContain(before);
+    expect(run("serf rollback api; readlink /srv/api/running/*")).toMatch(/\n\.\.\/releases\/1$/m);
+  }));
+
 test("a restart and a crash of the agent cost no call", () =>
   underLoad("", async () => {
     run("systemctl restart serf; systemctl kill --kill-whom=main --signal=KILL serf; sleep 1");

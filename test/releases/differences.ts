@@ -439,4 +439,17 @@ export const differences: readonly Difference[] = [
     what: "Without encryption, `serf keys` prints the next step on standard error. Its output and exit code are the same.",
     failures: [[`${step} > 'commands' > serf keys -list`, onlyHintOfEncryption]],
   },
+  ...["0.8.0", "0.9.0"].map(
+    (version): Difference => ({
+      versions: [version],
+      reason: "a corrected wrong result",
+      what: "If the previous version still serves, a failed deploy says so. The deploy that it advised was always skipped.",
+      failures: [
+        [
+          `test/interop/${version === "0.8.0" ? "" : "deploys/"}site-url.test.ts > deploys with a URL > a cutover goes back if`,
+          "To go back",
+        ],
+      ],
+    }),
+  ),
 ];

@@ -23,7 +23,7 @@ test.each([
     const { config } = loadConfig({ allowUnencryptedRuns }, "web-1");
     const bound = Object.create(host, { transport: { value: { bound: { address } } } });
     const runs = serveRuns(
-      { serf, programs: {}, ownTags: { instances: {} } } as never,
+      { serf, programs: {}, ownTags: { instances: { state: { sources: { deployed: [] } } } } } as never,
       new FakeRecords(),
       bound,
       () => config,

@@ -77,7 +77,14 @@ export type Answer =
   | { readonly kind: "run"; readonly run: StoredRun; readonly isHeld: boolean; readonly output?: Uint8Array }
   | { readonly kind: "no-record" }
   /** The end of a list. */
-  | { readonly kind: "listed" };
+  | { readonly kind: "listed"; readonly restartable: readonly Restartable[] };
+
+/** How a restart would deploy a service. `version` is empty if it is unknown. */
+export interface Restartable {
+  readonly service: string;
+  readonly handler: string;
+  readonly version: string;
+}
 
 /** What a target reports before the result of its script. With `isSaved`, a restart of its agent would find the run. */
 export type Progress =

@@ -151,6 +151,7 @@ export class Cutover {
       service,
       healthMs: record.plan.healthMs || runHealthTimeoutMsDefault,
       isForced: record.deploy!.force,
+      isRestart: record.deploy!.restart === true,
       isFirst: record.deploy!.former === "",
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),

@@ -8,7 +8,7 @@ import { runReasons } from "../../rpc/runs.ts";
 import { hashOf, hasTicket, signedText } from "../../rpc/signed-requests.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, signersOf, whyTaken } from "./admission.ts";
-import type { ReceivedRequest, Refusal, Rejection } from "./answers.ts";
+import type { ReceivedRequest, Refusal, Rejection, Restartable } from "./answers.ts";
 import type { LocalRunDeps } from "./local-run.ts";
 import type { Reservation, Reservations } from "./reservations.ts";
 import type { StoredRun } from "./run-records.ts";
@@ -101,6 +101,20 @@ export class RequestCheck {
     return known === undefined || (known.nonce === Nonce && known.name === Name);
   }
 
+  /**
+   * Returns the deployed services. After a failed restart, the last known version still counts. After a failed deploy of
+   * another version it does not, because a restart could then replace the version that serves.
+   */
+  restartable(): Restartable[] {
+    const { records, versions } = this.deps;
+    const attempts = records.all().filter(({ scriptMs }) => scriptMs > 0);
+    return versions.lastDeploys().map(({ handler, service }) => {
+      const version = versions.lastKnown(service);
+      const attempted = attempts.findLast(({ deploy }) => deploy?.service === service)?.deploy?.version;
+      return { service, handler, version: versions.isShown(service, version) || attempted === version ? version : "" };
+    });
+  }
+
   private hasUnusedTicket(request: ReceivedRequest): boolean {
     const reservation = this.reservations.get(request.ID);
     return (
@@ -110,9 +124,18 @@ export class RequestCheck {
     );
   }
 
-  private async findLack({ Deploy, HealthTimeoutMs, RestartTimeoutMs }: ReceivedRequest): Promise<string | undefined> {
+  private async findLack({
+    Deploy,
+    HealthTimeoutMs,
+    Name,
+    RestartTimeoutMs,
+  }: ReceivedRequest): Promise<string | undefined> {
     const { health, records, versions } = this.deps;
     if (RestartTimeoutMs > 0 && !records.hasFolder) return "-wait-restart needs an agent with -data-dir";
+    if (Deploy?.Restart) {
+      const last = this.restartable().find(({ service }) => service === Deploy.Service);
+      if (last?.version !== Deploy.Version || last.handler !== Name) return "it has another version or handler by now";
+    }
     if (Deploy !== undefined) return versions.findLack(Deploy.Service, HealthTimeoutMs > 0);
     if (HealthTimeoutMs === 0 || (await health.checks()).length > 0) return undefined;
     return "no checks to wait for. Declare one, such as -service api:9000/health";

@@ -68,7 +68,9 @@ const schema = v.object({
   /** The caller of a deploy has reported that all targets were ok. That stays true if some later leave the cluster. */
   hasRunSucceeded: v.optional(v.boolean()),
   /** `former`: the last version that is known to have run before. */
-  deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
+  deploy: v.optional(
+    v.object({ service: text, version: text, force: v.boolean(), former: text, restart: v.optional(v.boolean()) }),
+  ),
   /** The node did not have the service before this deploy. */
   isFirst: v.optional(v.boolean()),
   /**

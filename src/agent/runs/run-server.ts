@@ -115,7 +115,7 @@ export class RunServer implements ChannelService {
         return target.result(request.ID);
       case "list":
         for (const entry of target.list()) send({ ...answerRecord(entry), Type: "entry" });
-        return { kind: "listed" };
+        return { kind: "listed", restartable: target.restartable() };
     }
   }
 }

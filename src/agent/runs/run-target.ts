@@ -19,7 +19,7 @@ import type { Former } from "../../services/own/own-versions.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
 import { type EventScript, startsFirst } from "../scripts/event-handler.ts";
 import { chooseHandler } from "./admission.ts";
-import type { Answer, FormerVersion, ReceivedRequest, Rejection, Report } from "./answers.ts";
+import type { Answer, FormerVersion, ReceivedRequest, Rejection, Report, Restartable } from "./answers.ts";
 import { newCutover } from "./cutover.ts";
 import { LocalRun, type LocalRunDeps } from "./local-run.ts";
 import { type Admitted, RequestCheck, type RequestCheckDeps, refused } from "./request-check.ts";
@@ -297,13 +297,21 @@ export class RunTarget {
     ];
   }
 
+  restartable(): Restartable[] {
+    return this.check.restartable();
+  }
+
   private describeReservation(reservation: Reservation): Answer {
     return { kind: "reservation", reservation, phase: this.deps.drains.has(reservation.id) ? "draining" : "waiting" };
   }
 
   /** Whether a deploy can skip this node. */
   private hasVersion({ Deploy, Name }: ReceivedRequest): boolean {
-    return Deploy?.Force === false && this.deps.versions.isHealthyWith(Deploy.Service, Deploy.Version, Name);
+    return (
+      Deploy?.Force === false &&
+      !Deploy.Restart &&
+      this.deps.versions.isHealthyWith(Deploy.Service, Deploy.Version, Name)
+    );
   }
 
   private formerVersion(request: ReceivedRequest): FormerVersion | undefined {
@@ -336,9 +344,11 @@ export class RunTarget {
 
   private newReservation(request: ReceivedRequest, nonce: string, takesSignedRequest: boolean): Reservation {
     const { host, versions } = this.deps;
-    const { Force: force = false, Service: service, Version: version = "" } = request.Deploy ?? {};
+    const { Force: force = false, Restart: restart, Service: service, Version: version = "" } = request.Deploy ?? {};
     return {
-      ...(service && { deploy: { service, version, force, former: versions.lastKnown(service) } }),
+      ...(service && {
+        deploy: { service, version, force, former: versions.lastKnown(service), ...(restart && { restart }) },
+      }),
       id: request.ID,
       name: request.Name,
       user: cut(request.User),

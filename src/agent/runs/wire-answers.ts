@@ -48,7 +48,13 @@ export function answerRecord(answer: Answer): RunRecord {
     case "no-record":
       return resultRecord("unknown", `${runReasons.noRecord}: it did not start here, or the agent has forgotten it`);
     case "listed":
-      return resultRecord("ok", "");
+      return resultRecord("ok", "", {
+        Deploys: answer.restartable.map((one) => ({
+          Handler: one.handler,
+          Service: one.service,
+          Version: one.version,
+        })),
+      });
   }
 }
 
@@ -94,7 +100,14 @@ function recordOfRun({ run, isHeld, output }: Extract<Answer, { kind: "run" }>):
 function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
   const { deploy } = run;
   return {
-    ...(deploy && { Deploy: { Force: deploy.force, Service: deploy.service, Version: deploy.version } }),
+    ...(deploy && {
+      Deploy: {
+        Force: deploy.force,
+        ...(deploy.restart && { Restart: true }),
+        Service: deploy.service,
+        Version: deploy.version,
+      },
+    }),
     ...(deploy && deploy.former !== "" && { Former: deploy.former }),
     From: run.from,
     Held: isHeld,

@@ -18,6 +18,7 @@ export type ScriptTrigger =
       readonly user?: string;
       /** The service, if the run is a deploy. */
       readonly service?: string | undefined;
+      readonly isRestart?: boolean | undefined;
       readonly token?: string | undefined;
       readonly payload: Uint8Array;
     };
@@ -49,6 +50,7 @@ function namedEnvironment(event: ScriptTrigger): Record<string, string> {
         SERF_RUN_ID: event.id,
         SERF_RUN_FROM: event.from,
         SERF_RUN_SERVICE: event.service ?? "",
+        SERF_RUN_RESTART: event.isRestart ? "1" : "",
         SERF_RUN_TOKEN: event.token ?? "",
         SERF_RUN_SIGNER: event.signer ?? "",
         SERF_RUN_CLAIMED_USER: event.user ?? "",

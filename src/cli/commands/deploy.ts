@@ -1,9 +1,7 @@
-import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, misused } from "../command.ts";
 import { printGuesses, stepsAfterDeploy } from "../run/next-steps.ts";
 import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
-import { follow, printReport, withTargets } from "../run/perform.ts";
-import { describeCheckedUrls } from "../run/summary.ts";
+import { followDeploy, printReport, withTargets } from "../run/perform.ts";
 
 export const deployCommand = defineCommand({
   name: "deploy",
@@ -25,18 +23,17 @@ export const deployCommand = defineCommand({
     const { args, given, options } = invocation;
     const { dryRun, force, handler } = options;
     const [service = "", version = ""] = args;
-    const mistake = findMistakeOfDeploy(invocation);
+    const mistake = args.length === 2 ? findMistakeOfDeploy(invocation) : "Give a service and a version.";
     if (mistake !== undefined) return misused(mistake, invocation, terminal);
     if ("drainTimeoutMs" in given && options.drainMs === 0)
       terminal.printError("Warning: -drain-timeout has no effect with -drain=0. Remove one of them.");
     return withTargets(invocation, terminal, "Nothing was deployed", async (client, targets) => {
-      const report = await follow(
-        { title: `deploy ${service} ${version}`, askCheck: (node) => failingResult(client, node, service) },
+      const report = await followDeploy(
+        { title: `deploy ${service} ${version}`, client, service },
         invocation,
         terminal,
         (shared) => client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
-      for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
       const steps = dryRun ? [] : await stepsAfterDeploy(report, invocation, client);
       const code = printReport(report, invocation, terminal, steps);
       if (report.results.length === 0) await printGuesses(invocation, service, client, terminal);
@@ -44,10 +41,3 @@ export const deployCommand = defineCommand({
     });
   },
 });
-
-/** Resolves to the last result of a check that keeps the service down on the member, or to "". */
-async function failingResult(client: SerfClient, node: string, service: string): Promise<string> {
-  const checks = await client.checks(node);
-  const failing = checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
-  return failing?.result ?? "";
-}

@@ -1,12 +1,12 @@
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { planRollback, rollbackCommand } from "../../client/runs/rollback.ts";
+import { rollbackCommand } from "../../client/runs/rollback.ts";
 import type { RunReport, RunTargets } from "../../client/runs/types.ts";
 import { lacksHandler } from "../../rpc/run-replies.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
 import { printRunList } from "../run/list.ts";
-import { printGuesses, stepsAfterRun } from "../run/next-steps.ts";
+import { describeServing, findWayBack, printGuesses, stepsAfterRun } from "../run/next-steps.ts";
 import { findMistake, type RunInvocation, runOptions } from "../run/options.ts";
 import { LabelledOutput } from "../run/output-lines.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
@@ -81,10 +81,11 @@ async function readInput(): Promise<Uint8Array> {
 async function describeDeploy(report: RunReport, client: SerfClient, terminal: Terminal): Promise<void> {
   const { deploy } = report;
   if (deploy === undefined) return;
-  const history = await client.listRuns({ service: deploy.service }).catch(() => undefined);
-  const command = rollbackCommand(planRollback(report, history?.runs));
-  terminal.printError(escapeUnprintable(`The run deploys version ${deploy.version} of ${deploy.service}.`));
-  if (command !== "") terminal.printError(escapeUnprintable(`To go back: ${command}`));
+  const { back, serving } = await findWayBack(report, client);
+  const verb = deploy.restart ? "restarts" : "deploys";
+  terminal.printError(escapeUnprintable(`The run ${verb} version ${deploy.version} of ${deploy.service}.`));
+  for (const step of serving) terminal.printError(describeServing(step));
+  if (back.length > 0) terminal.printError(escapeUnprintable(`To go back: ${rollbackCommand(back)}`));
 }
 
 function printOutput({ results }: RunReport, terminal: Terminal): void {

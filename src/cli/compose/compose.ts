@@ -20,6 +20,8 @@ interface Choice {
    */
   readonly profiles?: readonly string[];
   readonly variables?: Environment;
+  /** Makes `up` use only the images that the machine has, whatever their `pull_policy` is. */
+  readonly keepsImages?: boolean;
 }
 
 export class Compose {
@@ -89,7 +91,7 @@ export class Compose {
   }
 
   private prepare(args: readonly string[]) {
-    const { envFiles = [], files = [], name, profiles = [], variables } = this.choice;
+    const { envFiles = [], files = [], keepsImages, name, profiles = [], variables } = this.choice;
     const docker = this.docker.with({
       ...variables,
       COMPOSE_ANSI: "never",
@@ -103,6 +105,7 @@ export class Compose {
       ...envFiles.map((path) => `--env-file=${path}`),
       ...(args[0] === "config" ? profiles.map((profile) => `--profile=${profile}`) : []),
     ];
-    return { docker, command: ["compose", ...flags, ...args] };
+    const flagsOfUp = keepsImages && args[0] === "up" ? ["--no-build", "--pull=never"] : [];
+    return { docker, command: ["compose", ...flags, ...args, ...flagsOfUp] };
   }
 }

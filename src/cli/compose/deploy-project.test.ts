@@ -491,3 +491,34 @@ describe.concurrent("guards", () => {
     expect(await deploy("1", { status: { isForced: true } })).toContain(result);
   });
 });
+
+describe("a restart", () => {
+  const status = { isForced: true, isRestart: true };
+  const parts = { shop: migrated, migrate: versioned, worker: versioned, db: { image: "postgres" } };
+
+  test.each([true, false])("replaces all but the database, and fetches nothing (in place: %s)", async (inPlace) => {
+    const { deploy, engine } = startProject(parts, { "migrate 1": ended(0) });
+    const before = [...engine.containers];
+    expect(await deploy("1", { status, inPlace })).toBe("ok");
+    expect(engine.containers.filter((one) => before.includes(one)).map(({ Name }) => Name)).toEqual(["shop-db-1"]);
+    expect(engine.steps.filter((step) => /pull|build/.test(step))).toEqual([]);
+  });
+
+  test("changes nothing if the tag names another image, or none", async () => {
+    const { deploy, engine } = startProject({ shop });
+    engine.images.set("example/shop:1", { Id: "sha256:other" });
+    expect(await deploy("1", { status })).toContain("has changed since shop-shop-1 started");
+    engine.images.delete("example/shop:1");
+    expect([await deploy("1", { status }), engine.steps]).toEqual([
+      expect.stringContaining("lacks example/shop:1"),
+      [],
+    ]);
+  });
+});
+
+test("the log of a crashed container has its error above 100 frames", async () => {
+  const { deploy, engine, said } = startProject({ shop }, { "shop 2": crashing });
+  engine.answers.push([/logs --tail=2\d\d /, { code: 0, stderr: `panic\n${"main.f()\n\tmain.go:1\n".repeat(100)}` }]);
+  await deploy("2", { cutover: "failed" });
+  expect(said).toContain("  panic");
+});

@@ -2,26 +2,25 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
-import { only } from "./config.ts";
 import { type Container, describeExit } from "./container.ts";
 import { reloadOwn } from "./neighbours.ts";
 import { findCompanions, findJobs } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { findBehindProxy } from "./proxies.ts";
-import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog } from "./steps.ts";
+import { awaitParts, isNew, listParts, renewDependents, reportInherited, showLog, update } from "./steps.ts";
 
 /** A container without a health check counts as working if it keeps running for this time. */
 const followerMs = 2_000;
 
 export async function updateFollowers(project: Project): Promise<void> {
-  const { compose, config, docker, plan } = project;
+  const { config, docker, plan } = project;
   // First reload or restart the proxies that point at replaced containers, before the workers' update delays that.
   const renewed = await renewDependents(project, plan.untouched);
   const done = [...plan.missing, ...findCompanions(config, plan), ...findBehindProxy(project)];
   const rest = plan.followers.filter((part) => !done.includes(part));
   if (rest.length > 0) {
     const containers = await docker.list(config.name);
-    await compose.show("up", "--detach", ...only(config, rest));
+    await update(project, "--detach", rest);
     await reloadOwn({ ...project, containers });
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
     // `up` skips a Compose service that has the version, but that service may still point at a replaced container.

@@ -26,7 +26,8 @@ export class Images {
   }
 
   async fetch(): Promise<void> {
-    const { compose, config, plan } = this.project;
+    const { compose, config, deployStatus, plan } = this.project;
+    if (deployStatus.isRestart) return this.expectUnchanged();
     const byImage = new Map<string, string>();
     for (const part of plan.versioned) {
       const { build, image } = config.services[part]!;
@@ -42,6 +43,25 @@ export class Images {
   /** Restores the image tags after a failure. Otherwise the next `docker compose up` would start the failed image. */
   async restoreTags(): Promise<void> {
     for (const command of this.undoing) await this.project.docker.read(command).catch(() => undefined);
+  }
+
+  /** Throws if a restart lacks an image, or would start other code than runs now. */
+  private async expectUnchanged(): Promise<void> {
+    const { config, containers, docker, plan, script, version } = this.project;
+    const deploy = `"serf deploy -force ${script.service} ${version}"`;
+    const inUse = new Set(containers.flatMap(({ imageId, isStopped }) => (isStopped ? [] : imageId)));
+    for (const part of plan.versioned) {
+      const { image } = config.services[part]!;
+      if (image === "") continue;
+      const tagged = await docker.findImage(image);
+      if (tagged === undefined)
+        throw new Error(`this machine lacks ${image}, and a restart fetches no image. Run ${deploy}`);
+      const running = containers.find((one) => one.part === part && one.image === image && !one.isStopped);
+      if (running && !inUse.has(tagged.id))
+        throw new Error(
+          `${image} has changed since ${running.name} started. To use the new image, run ${deploy}. To keep the old one, run "docker tag ${running.imageId} ${image}"`,
+        );
+    }
   }
 
   private async pull(part: string): Promise<"present" | "build"> {

@@ -5,7 +5,7 @@ import { type Container, describeExit, type Mount } from "./container.ts";
 import { findCompanions } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { findBehindProxy, findDependents, hasHostName } from "./proxies.ts";
-import { awaitParts, isNew, remove, renewDependents, reportInherited } from "./steps.ts";
+import { awaitParts, isNew, remove, renewDependents, reportInherited, update } from "./steps.ts";
 import { findInheritances, unnamedMounts } from "./volumes.ts";
 
 type Counts = readonly (readonly [part: string, count: number])[];
@@ -43,11 +43,10 @@ async function checkUpstreams(project: Project): Promise<void> {
 
 /** Replaces the service's containers in place. With `oldStay`, the old containers keep running during migrations. */
 export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
-  const { compose, config, containers, plan } = project;
+  const { compose, containers, plan } = project;
   const own = [...plan.own.keys()];
   const replaced = [...own, ...findBehindProxy(project)];
-  const recreate = (parts: readonly string[]) =>
-    withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
+  const recreate = (parts: readonly string[]) => withVersion(project, () => update(project, "--no-start", parts));
   const hasDependencies = plan.needed.length > 0 || plan.migrations.length > 0;
   const isRunning = (name: string) => plan.old.some(({ part, status }) => part === name && status === "running");
   // These parts keep their old containers until the dependencies and the migrations are ready.
@@ -69,7 +68,7 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
 
 /** Creates containers of the new version for the migrations, and for dependencies that are stopped or broken. */
 async function createDependencies(project: Project): Promise<void> {
-  const { compose, config, plan } = project;
+  const { plan } = project;
   // A cancelled deploy may have left a migration running. Wait for its end. Otherwise Compose would stop that migration
   // halfway, or mistake it for this version's migration.
   await awaitParts(
@@ -78,7 +77,7 @@ async function createDependencies(project: Project): Promise<void> {
     ({ name, status }) => status === "running" && `${name} still runs from an earlier start. If it hangs, stop it`,
   );
   const parts = [...plan.migrations, ...plan.missing];
-  if (parts.length > 0) await withVersion(project, () => compose.show("up", "--no-start", ...only(config, parts)));
+  if (parts.length > 0) await withVersion(project, () => update(project, "--no-start", parts));
 }
 
 /** Starts the migrations, the service and its dependencies in the order of `depends_on`, keeping running containers. */

@@ -3,13 +3,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { only } from "./config.ts";
-import type { Container } from "./container.ts";
+import { type Container, describeExit } from "./container.ts";
 import { reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
 import { findDependents } from "./proxies.ts";
 import { inheritedBy } from "./volumes.ts";
 
 const logLines = 20;
+/** Enough for an error above a stack of 100 frames, which have two lines each in Go and Rust. */
+const crashLogLines = 250;
 const pollMs = 250;
 
 export async function listParts({ config, docker }: Project, parts: readonly string[]): Promise<Container[]> {
@@ -31,6 +33,15 @@ export async function awaitParts(
     noted = reason;
   }
   throw new Error(messageOf(signal.reason));
+}
+
+/** Replaces the outdated containers of `parts`. In a restart, all containers of versioned parts count as outdated. */
+export async function update(project: Project, mode: "--detach" | "--no-start", parts: readonly string[]) {
+  const { compose, config, deployStatus, plan } = project;
+  const forced = deployStatus.isRestart ? parts.filter((part) => plan.versioned.includes(part)) : [];
+  const others = parts.filter((part) => !forced.includes(part));
+  if (others.length > 0) await compose.show("up", mode, ...only(config, others));
+  if (forced.length > 0) await compose.show("up", mode, "--force-recreate", ...only(config, forced));
 }
 
 export function isNew({ containers }: Project, { id }: Container): boolean {
@@ -87,8 +98,10 @@ export async function remove({ docker }: Project, containers: readonly Container
   if (containers.length > 0) await docker.read(["rm", "--force", ...containers.map(({ id }) => id)]);
 }
 
-export async function showLog({ docker, script }: Project, { name }: Container): Promise<void> {
-  const log = await docker.read(["logs", `--tail=${logLines}`, name]).catch(() => undefined);
+export async function showLog({ docker, script }: Project, container: Container): Promise<void> {
+  const { name } = container;
+  const tail = describeExit(container, {}) ? crashLogLines : logLines;
+  const log = await docker.read(["logs", `--tail=${tail}`, name]).catch(() => undefined);
   const lines = `${log?.stdout ?? ""}${log?.stderr ?? ""}`.split(/\r?\n/).filter(Boolean);
   if (lines.length > 0) script.say(`The log of ${name} ends with:`);
   for (const line of lines) script.say(`  ${line}`);

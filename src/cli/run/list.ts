@@ -32,7 +32,7 @@ function fieldsOf(run: ListedRun, { screen }: Terminal): string[] {
   const counts = new Map<string, number>();
   for (const word of results.map(({ phase, status }) => phase ?? wordFor(status, run)))
     counts.set(word, (counts.get(word) ?? 0) + 1);
-  const what = deploy ? `${deploy.service} ${deploy.version}: ` : "";
+  const what = deploy ? `${deploy.service} ${deploy.version}${deploy.restart ? " (restart)" : ""}: ` : "";
   const summary = what + [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
   // In a pipe, an unsigned caller stays one word, because scripts count the columns.
   const caller =

@@ -5,11 +5,13 @@
 
 import { exactly } from "../../base/cluster/whole-expression.ts";
 import { noProblem } from "../../base/errors.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { changesOf, planRollback } from "../../client/runs/rollback.ts";
+import { type DeployStep, filterSteps, planRollback } from "../../client/runs/rollback.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { untilAborted } from "../../library-support/abort.ts";
 import { isBelowMinimum } from "../../rpc/run-replies.ts";
+import { servesOnly } from "../../services/view/versions.ts";
 import type { Invocation, Terminal } from "../command.ts";
 import { guessExpression, guessMistakes } from "../guesses.ts";
 import { deployOptions, type RunInvocation, runOptions, type SharedInvocation } from "./options.ts";
@@ -53,9 +55,9 @@ export async function stepsAfterDeploy(
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
   const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
-  const first = options.nodes.some(guessExpression)
-    ? ""
-    : "For the first instance of a service, name its members with -node.";
+  const how =
+    options.nodes.length > 0 ? "give each member's exact name, and no pattern" : "name its members with -node";
+  const first = options.nodes.some(guessExpression) ? "" : `For the first instance of a service, ${how}.`;
   if (results.length === 0) return [lacking, first];
   const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
   if (rest.length === 0) return isInDoubt ? [await describeRollback(report, invocation, client)] : [];
@@ -72,18 +74,57 @@ export async function stepsAfterDeploy(
   ];
 }
 
-/** Returns the commands that roll a deploy back, or "" if no script has run. */
+/** Returns the advice after the last deploy of `serf restart` or `serf rollback`. */
+export function stepsAfterPlan(command: string, last: RunReport | undefined, { args, given }: SharedInvocation) {
+  if (last === undefined || last.results.every(({ status }) => status === "ok")) return [];
+  const repeat = formatRunCommand(deployOptions, given, args, command);
+  return [...warnings(last, given).filter(Boolean), `\nTo try again:\n  ${repeat}`];
+}
+
+/**
+ * Resolves to the rollback of a deploy, in two parts. `serving` has the members on which the deploy has failed while
+ * the previous version kept serving. A deploy of that version would skip them. `back` has the others.
+ */
+export async function findWayBack(report: RunReport, client: SerfClient) {
+  const { restart, service, version } = report.deploy!;
+  // Do not wait long for a member that is down. Without the list, the plan lacks only earlier deploys.
+  const ask = <T>(call: () => Promise<T>) => untilAborted(AbortSignal.timeout(2_000), call).catch(() => undefined);
+  const [history, instances = []] = await Promise.all([
+    ask(() => client.listRuns({ service })),
+    ask(() => client.services(service)),
+  ]);
+  // The plan after a failed rollback only repeats that rollback.
+  const steps = restart ? [] : planRollback(report, history?.runs).filter((step) => step.version !== version);
+  const failed = new Set(
+    report.results.flatMap(({ node, status }) => (["failed", "timeout"].includes(status) ? node : [])),
+  );
+  const serves = (node: string, step: DeployStep) =>
+    failed.has(node) && servesOnly({ ...step, nodes: [node] }, instances);
+  return { back: filterSteps(steps, (node, step) => !serves(node, step)), serving: filterSteps(steps, serves) };
+}
+
+export function describeServing({ nodes, version }: DeployStep): string {
+  return escapeUnprintable(`Version ${version} still serves on ${nodes.join(", ")}.`);
+}
+
+/** Returns the commands that undo what a deploy has changed, or "". */
 async function describeRollback(report: RunReport, { given }: Invocation<typeof deployOptions>, client: SerfClient) {
-  // Do not wait long for a member that is down. Without the list, the plan lacks only earlier attempts.
-  const list = () => client.listRuns({ service: report.deploy!.service });
-  const history = await untilAborted(AbortSignal.timeout(2_000), list).catch(() => undefined);
-  const commands = planRollback(report, history?.runs).map(({ nodes, service, version }) => {
-    const flags = { ...given, nodes: nodes.map(exactly), tags: undefined, force: undefined, pauseMs: undefined };
-    return `\n  ${formatRunCommand(deployOptions, flags, [service, version], "deploy")}`;
+  const { back, serving } = await findWayBack(report, client);
+  const flagsFor = ({ nodes }: DeployStep) => ({
+    ...given,
+    nodes: nodes.map(exactly),
+    tags: undefined,
+    force: undefined,
+    pauseMs: undefined,
   });
-  if (commands.length > 0) return `To go back:${commands.join("")}`;
-  const needsRollback = changesOf(report).length > 0 && report.results.some(({ status }) => status !== "ok");
-  return needsRollback ? "To go back: deploy the former version, which the members do not know." : "";
+  const deploys = back.map(
+    (step) => `  ${formatRunCommand(deployOptions, flagsFor(step), [step.service, step.version], "deploy")}`,
+  );
+  const restarts = serving.flatMap((step) => [
+    `${describeServing(step)} To run its jobs again, such as migrations or the copy of static files:`,
+    `  ${formatRunCommand(deployOptions, { ...flagsFor(step), handler: undefined }, [step.service], "restart")}`,
+  ]);
+  return [...(deploys.length > 0 ? ["To go back:", ...deploys] : []), ...restarts].join("\n");
 }
 
 function only(results: readonly RunResult[]) {

@@ -1,4 +1,4 @@
-/** The flags of `serf run` and `serf deploy`, and the checks for invalid combinations of them. */
+/** The flags of `serf run` and of the commands that deploy, and the checks for invalid combinations of them. */
 
 import { boolean, durationMs, integer, text, texts } from "../../base/options/options.ts";
 import { deployDrainMsDefault, drainTimeoutMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
@@ -179,6 +179,15 @@ export const deployOptions = {
   force: { ...list, doc: "Also deploy to members that are healthy with this version.", flag: "force" },
 } as const;
 
+const { handler, force, ...flagsOfAnyDeploy } = deployOptions;
+
+/** The flags of `serf restart` and `serf rollback`. */
+export const planOptions = {
+  ...flagsOfAnyDeploy,
+  nodes: { ...runOptions.nodes, doc: "Only members whose whole name matches. Repeatable." },
+  dryRun: { ...runOptions.dryRun, doc: "Only print the plan." },
+} as const;
+
 export type SharedInvocation = Invocation<typeof sharedOptions>;
 export type RunInvocation = Invocation<typeof runOptions>;
 
@@ -199,8 +208,7 @@ function findMistakeOfFormat(format: string): string | undefined {
   return format === "text" || format === "json" ? undefined : `Invalid format: ${format}. Use text or json.`;
 }
 
-export function findMistakeOfDeploy({ options, given, args }: SharedInvocation): string | undefined {
-  if (args.length !== 2) return "Give a service and a version.";
+export function findMistakeOfDeploy({ options, given }: SharedInvocation): string | undefined {
   if ("minAvailable" in given && !options.waitHealthy && options.drainMs === 0)
     return "-min-available needs -wait-healthy, or a -drain above 0.";
   return findMistakeOfFormat(options.format);

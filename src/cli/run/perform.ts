@@ -1,4 +1,4 @@
-/** What `serf run` and `serf deploy` share: targets, progress and the report. */
+/** What `serf run` and the commands that deploy share: targets, progress and the report. */
 
 import { messageOf } from "../../base/errors.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -13,7 +13,7 @@ import { withAgent } from "../with-agent.ts";
 import { DeploySteps } from "./deploy-steps.ts";
 import { LiveView } from "./live-view.ts";
 import type { SharedInvocation } from "./options.ts";
-import { summaryLines } from "./summary.ts";
+import { describeCheckedUrls, summaryLines } from "./summary.ts";
 
 /** Connects to the agent, and calls `use` with the targets that the flags select. Resolves to the exit code. */
 export async function withTargets(
@@ -42,8 +42,29 @@ export async function withTargets(
   return code;
 }
 
+/** The first Ctrl-C fires `stopSignal`. The second one, or SIGTERM, fires `signal`. */
+export class Interrupts {
+  private readonly stop = new AbortController();
+  private readonly leave = new AbortController();
+  readonly stopSignal = this.stop.signal;
+  readonly signal = this.leave.signal;
+  /** Shows a message in the view of the run that is under way. */
+  note: ((text: string) => void) | undefined;
+
+  constructor(terminal: Terminal) {
+    terminal.onInterrupt(() => {
+      if (this.stopSignal.aborted) return this.leave.abort();
+      this.note?.("Starting no more scripts, and waiting for the running ones. Press Ctrl-C again to exit.");
+      this.stop.abort();
+    });
+    terminal.onTerminate?.(() => this.leave.abort());
+  }
+}
+
 interface Subject {
   readonly title: string;
+  /** Only for a command with several runs. */
+  readonly interrupts?: Interrupts;
   /** Only for a deploy: resolves to the failing result of a member's check, or to "". */
   askCheck?(node: string): Promise<string>;
 }
@@ -58,17 +79,10 @@ export async function follow(
   const { dryRun, pauseMs, timeoutMs, waitHealthy, healthTimeoutMs } = options;
   // The batch size is a number or a string such as "25%". The client validates it.
   const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
-  const { askCheck } = subject;
+  const { askCheck, interrupts = new Interrupts(terminal) } = subject;
   const steps = askCheck && new DeploySteps(askCheck, healthTimeoutMs);
   const view = new LiveView(subject.title, terminal, options.sign !== "", steps);
-  const stop = new AbortController();
-  const leave = new AbortController();
-  terminal.onInterrupt(() => {
-    if (stop.signal.aborted) return leave.abort();
-    view.note("Starting no more scripts, and waiting for the running ones. Press Ctrl-C again to exit.");
-    stop.abort();
-  });
-  terminal.onTerminate?.(() => leave.abort());
+  interrupts.note = (text) => view.note(text);
   try {
     return await start({
       batch: "batch" in given ? size : undefined,
@@ -83,8 +97,8 @@ export async function follow(
       timeoutMs,
       waitHealthy,
       healthTimeoutMs,
-      stopSignal: stop.signal,
-      signal: leave.signal,
+      stopSignal: interrupts.stopSignal,
+      signal: interrupts.signal,
       onProgress: async (progress) => {
         if (dryRun || options.format === "json") return;
         view.show(progress);
@@ -93,8 +107,26 @@ export async function follow(
       onNotice: (notice) => view.notice(notice),
     });
   } finally {
+    interrupts.note = undefined;
     view.end();
   }
+}
+
+/** Performs a deploy, and shows its steps and the URLs that it has checked. */
+export async function followDeploy(
+  { client, service, ...subject }: Subject & { readonly client: SerfClient; readonly service: string },
+  invocation: SharedInvocation,
+  terminal: Terminal,
+  start: (options: RunOptions) => Promise<RunReport>,
+): Promise<RunReport> {
+  const askCheck = async (node: string): Promise<string> => {
+    const checks = await client.checks(node);
+    const failing = checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
+    return failing?.result ?? "";
+  };
+  const report = await follow({ ...subject, askCheck }, invocation, terminal, start);
+  for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);
+  return report;
 }
 
 /** Prints the result of a run, and the next steps after a failure. Returns the exit code. */

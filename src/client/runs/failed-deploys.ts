@@ -5,6 +5,7 @@ import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import type { SerfClient } from "../client.ts";
 import { planRollback, rollbackCommand } from "./rollback.ts";
+import type { ListedRun } from "./types.ts";
 
 /** The most services whose deploys are looked up. Each look-up sends a request to every member with the service. */
 const servicesMax = 8;
@@ -13,6 +14,8 @@ export interface FailedDeploy {
   readonly service: string;
   /** The members on which the failed deploy has left the service's version unknown. */
   readonly nodes: readonly string[];
+  /** Those of `nodes` on which such an instance is down. */
+  readonly down: readonly string[];
   /** The explanation, such as "the deploy of 3 has failed (run ID). To go back: serf deploy -node=a shop 2". */
   readonly text: string;
 }
@@ -28,15 +31,26 @@ export async function findFailedDeploys(
   const doubtful = instances.filter(
     ({ health, reason, tags }) => tags[versionTag] === unknownVersion && health !== "failed" && !isServiceDrain(reason),
   );
+  doubtful.sort((one, other) => Number(other.health === "down") - Number(one.health === "down"));
   const found: FailedDeploy[] = [];
   for (const service of [...new Set(doubtful.map((one) => one.service))].slice(0, servicesMax)) {
     const list = await client.listRuns({ service }).catch(() => undefined);
     const last = list?.runs.find(({ deploy }) => deploy?.service === service);
     if (last?.state !== "failed") continue;
-    const nodes = [...new Set(doubtful.flatMap((one) => (one.service === service ? one.node : [])))];
-    const command = rollbackCommand(planRollback(last, list?.runs));
-    const back = command && ` To go back: ${command}`;
-    found.push({ service, nodes, text: `the deploy of ${last.deploy!.version} has failed (run ${last.id}).${back}` });
+    const own = doubtful.filter((one) => one.service === service);
+    const down = nodesOf(own.filter(({ health }) => health === "down"));
+    found.push({ service, nodes: nodesOf(own), down, text: describeFailure(last, list!.runs) });
   }
   return found;
+}
+
+function nodesOf(instances: readonly ListedInstance[]): string[] {
+  return [...new Set(instances.map(({ node }) => node))];
+}
+
+function describeFailure(run: ListedRun, runs: readonly ListedRun[]): string {
+  const { restart, service, version } = run.deploy!;
+  if (restart) return `the restart has failed (run ${run.id}). To try again: serf restart ${service}`;
+  const command = rollbackCommand(planRollback(run, runs));
+  return `the deploy of ${version} has failed (run ${run.id}).${command && ` To go back: ${command}`}`;
 }

@@ -14,6 +14,12 @@ import type { ListedRun, RunList, RunReport } from "./types.ts";
 
 type Answer = readonly [node: string, record: RunRecord];
 
+/** The releases of serf-ts by their `runVersion`. */
+const releases = new Map<number, string>([
+  [runVersions.holds, "0.4.0"],
+  [runVersions.deploys, "before 1.0.0"],
+]);
+
 export async function recall(link: AgentLink, id: string, selected: Selected): Promise<RunReport> {
   const answers = await askAll(link, runRequest("result", id), selected);
   const isDescribed = answers.some(([, { Run }]) => Run !== undefined);
@@ -35,25 +41,33 @@ export async function cancel(link: AgentLink, request: RunRequest, selected: Sel
 
 export async function list(link: AgentLink, { nodes }: Selected): Promise<RunList> {
   await expectVersion(link, "list runs", runVersions.holds);
-  const entries = new Map<string, RunRecord[]>(nodes.map((node) => [node, []]));
-  const reasons = new Map<string, string>();
-  await forEachTarget(nodes, async (Node) => {
-    const { Reason, Status } = await askMember(link, runRequest("list", "all", { Node }), (one) =>
-      entries.get(Node)!.push(one),
-    );
-    if (Status !== "ok") reasons.set(Node, Reason);
-  });
-  const all = [...entries].flatMap(([node, records]) => records.map((record): Answer => [node, record]));
-  const byId = groupBy(all, ([, record]) => record.Run?.ID ?? "");
-  byId.delete("");
-  return {
-    runs: [...byId].map(([id, answers]) => listed(id, answers)).sort((a, b) => b.startedMs - a.startedMs),
-    unanswered: nodes.flatMap((node) => (reasons.has(node) ? { node, reason: reasons.get(node)! } : [])),
-  };
+  const { answers, runs } = await askForLists(link, nodes);
+  const unanswered = nodes.filter((node) => answers.get(node)!.Status !== "ok");
+  return { runs, unanswered: unanswered.map((node) => ({ node, reason: answers.get(node)!.Reason })) };
 }
 
-function listed(id: string, answers: readonly Answer[]): ListedRun {
-  return { ...reportOf(id, answers, ""), ...originOf(answers) };
+/** Resolves to the runs that the members remember, the newest first, and to each member's last record. */
+export async function askForLists(link: AgentLink, nodes: readonly string[]) {
+  const entries = new Map<string, RunRecord[]>(nodes.map((node) => [node, []]));
+  const answers = new Map<string, RunRecord>();
+  await forEachTarget(nodes, async (Node) => {
+    answers.set(
+      Node,
+      await askMember(link, runRequest("list", "all", { Node }), (one) => entries.get(Node)!.push(one)),
+    );
+  });
+  const all = [...entries].flatMap(([node, records]) => records.map((record): Answer => [node, record]));
+  // An operator signs a rollback that is planned from these runs. So one member's record must not be able to give the
+  // records of others another handler or version.
+  const byRun = groupBy(
+    all.filter(([, { Run }]) => Run?.ID),
+    ([, { Run }]) => JSON.stringify([Run!.ID, Run!.Name, Run!.Deploy?.Service, Run!.Deploy?.Version]),
+  );
+  return { answers, runs: [...byRun.values()].map(listed).sort((a, b) => b.startedMs - a.startedMs) };
+}
+
+function listed(answers: readonly Answer[]): ListedRun {
+  return { ...reportOf(answers[0]![1].Run!.ID, answers, ""), ...originOf(answers) };
 }
 
 function originOf(answers: readonly Answer[]): Pick<ListedRun, "from" | "signer" | "startedMs" | "user"> {
@@ -101,7 +115,7 @@ function reportOf(
   const finalState = ofCaller === noProblem ? stateOf(ok, results, isComplete) : "failed";
   const { Deploy, Name: name = "" } = facts[0] ?? {};
   const former = new Map(known.flatMap(([node, { Run }]) => (Run?.Former ? [[node, { Version: Run.Former }]] : [])));
-  const deploy = Deploy && describeDeploy(Deploy, former);
+  const deploy = Deploy && describeDeploy(Deploy, former.size > 0 ? former : undefined);
   const waiting = known.filter(([, record]) => isWaiting(record));
   const obeysUnsignedStop = ([, { Run, Version }]: Answer) => Run?.Signer === "" && Version >= runVersions.deploys;
   return {
@@ -111,7 +125,7 @@ function reportOf(
     results,
     name,
     state: isRunning ? "running" : finalState,
-    ...(deploy && { deploy: former.size > 0 ? deploy : { service: deploy.service, version: deploy.version } }),
+    ...(deploy && { deploy }),
     ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
 }
@@ -137,7 +151,7 @@ function isWaiting(record: RunRecord): boolean {
 export async function expectVersion(link: AgentLink, what: string, needed: number): Promise<void> {
   const { Version } = await askMember(link, runRequest("result", "version"));
   if (Version >= needed) return;
-  const release = Version < runVersions.holds ? "0.3.0" : "0.4.0";
+  const release = releases.get(Version) ?? "0.3.0";
   const message = `the local agent is serf-ts ${release}, and cannot ${what}. Upgrade it, or connect to another`;
   throw new SerfError("NOT_SUPPORTED", message);
 }

@@ -11,11 +11,13 @@ export function stateOf(ok: boolean, results: readonly RunResult[], isComplete =
 }
 
 export function describeDeploy(
-  { Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
-  before: ReadonlyMap<string, { readonly Version: string }>,
-) {
+  { Restart, Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
+  before: ReadonlyMap<string, { readonly Version: string }> | undefined,
+): NonNullable<RunReport["deploy"]> {
+  const deploy = { service, version, ...(Restart && { restart: Restart }) };
+  if (before === undefined) return deploy;
   const others = [...before].filter(([, { Version }]) => Version !== version && isVersion(Version));
-  return { service, version, former: Object.fromEntries(others.map(([node, { Version }]) => [node, Version])) };
+  return { ...deploy, former: Object.fromEntries(others.map(([node, { Version }]) => [node, Version])) };
 }
 
 /** Returns the warning for using `serf run` instead of `serf deploy` with a handler that deploys services. */

@@ -1,20 +1,6 @@
 import { expect, test } from "vitest";
-import { runReasons } from "../../rpc/runs.ts";
+import { deployOf, historyOf } from "../../../test/support/fakes/past-deploys.ts";
 import { planRollback, rollbackCommand } from "./rollback.ts";
-
-/** "VERSION NODE:PREVIOUS:STATUS …". A member is ok by default. "has" means that it had the version already. */
-function deployOf(text: string, id = 0) {
-  const [version = "", ...members] = text.split(" ");
-  const parsed = members.map((member) => member.split(":"));
-  const results = parsed.map(([node = "", , status = "ok"]) =>
-    status === "has" ? { node, status: "ok", reason: runReasons.hasVersion } : { node, status, reason: "" },
-  );
-  const former = Object.fromEntries(parsed.filter(([, previous]) => previous));
-  const state = results.every(({ status }) => status === "ok") ? ("ok" as const) : ("failed" as const);
-  return { id: `${id}`, name: "deploy", state, results, deploy: { service: "shop", version, former } };
-}
-
-const historyOf = (...oldestFirst: string[]) => oldestFirst.map(deployOf).toReversed();
 
 function plan(history: ReturnType<typeof historyOf>, at = 0): string {
   const steps = planRollback(history[at]!, history);
@@ -25,11 +11,15 @@ test.each([
   ["a canary does not spread", ["1 a b", "2 a:1", "3 a:2:failed"], "a: 3 to 2"],
   ["each member gets its own version", ["3 a:2 b:1:failed c:1:skipped"], "a: 3 to 2; b: 3 to 1"],
   ["a member with an unknown result may have changed", ["2 a:1:unknown b:1:unreachable"], "a: 2 to 1"],
-  ["a member that had the version stays", ["2 a:1", "2 a::has b:1"], "b: 2 to 1"],
+  ["the canary returns with the rest", ["2 a:1", "2 a::has b:1"], "a,b: 2 to 1"],
+  ["the canary returns if the rest has failed", ["2 a:1", "2 b:1:failed"], "a,b: 2 to 1"],
+  ["a member that caught up returns to its own version", ["2 a:1", "3 a:2", "3 b:1"], "a: 3 to 2; b: 3 to 1"],
+  ["a failed rollback is finished", ["2 a:1 b:1 c:1", "1 a:2 b:2:failed c:2:skipped"], "b,c: 2 to 1"],
+  ["a second try after a hotfix returns to the hotfix", ["2 a:1", "1 a:2", "1.1 a:1", "2 a:1.1"], "a: 2 to 1.1"],
   ["a failed deploy of the same version offers no older one", ["2 a:1", "2 a::failed"], ""],
   ["a failed deploy that touched no member offers no older one", ["2 a:1", "3 a:2:skipped"], ""],
   ["a retry that touched no member keeps the offer", ["2 a:1:failed", "2 a:1:skipped"], "a: 2 to 1"],
-  ["a retry counts with its first attempt", ["2 a:1 b:1:failed", "2 a::has b:1:failed"], "b,a: 2 to 1"],
+  ["a retry counts with its first attempt", ["2 a:1 b:1:failed", "2 a::has b:1:failed"], "a,b: 2 to 1"],
   ["a failed deploy of another version does not", ["2 a:1 b:1:failed", "3 a:2:skipped b:1:failed"], "b: 3 to 1"],
   ["deploys that changed nothing are skipped", ["2 a:1 b:1", "2 a::has b::has", "2 a b"], "a,b: 2 to 1"],
   ["the repair of a failed deploy changed nothing", ["2 a:1", "3 a:2:failed", "2 a"], "a: 2 to 1"],
@@ -59,4 +49,9 @@ test("the command names its members exactly, and keeps their names as text", () 
   expect(rollbackCommand(planRollback(run))).toBe(
     String.raw`serf deploy -handler=job '-node=web\.1' shop 2 && serf deploy -handler=job '-node=\x{24}\x{28}x\x{29}' shop 1`,
   );
+});
+
+test("a rollback whose URL still fails does not offer the abandoned version", () => {
+  const [back, bad] = historyOf("2 a:1", "1 a:2");
+  expect(plan([{ ...back!, state: "failed" }, bad!])).toBe("");
 });

@@ -15,6 +15,7 @@ import { CalledRun } from "./called-run.ts";
 import { cancel, expectVersion, list, recall } from "./recall.ts";
 import { checkRunOptions, checkSelection, expectLabel, readDeploy, runPayload, withBatch } from "./run-arguments.ts";
 import { type Connect, SideLink } from "./side-link.ts";
+import { type ServiceSurvey, surveyService } from "./survey.ts";
 import { findTargets } from "./targets.ts";
 import type { DeployOptions, RunList, RunOptions, RunReport, RunTargets } from "./types.ts";
 
@@ -30,10 +31,19 @@ export class Runs {
     this.connect = connect;
   }
 
-  async deploy(service: string, version: string, given: DeployOptions): Promise<RunReport> {
+  async deploy(service: string, version: string, given: DeployOptions, isRestart = false): Promise<RunReport> {
     expectRecord("options", given);
     const { deploy, handler, options } = readDeploy(service, version, given);
-    return this.run(handler, undefined, options, deploy);
+    return this.run(handler, undefined, options, isRestart ? { ...deploy, Force: true, Restart: true } : deploy);
+  }
+
+  async survey(service: string, targets: RunTargets, isRestart: boolean): Promise<ServiceSurvey> {
+    checkRunOptions({ ...targets, service });
+    checkSelection(targets);
+    return this.withConnection(undefined, async (link) => {
+      await expectDeploys(link, isRestart);
+      return surveyService(link, service, targets);
+    });
   }
 
   async run(
@@ -49,8 +59,7 @@ export class Runs {
     const options = withBatch({ ...given, drainMs: usualDrain.minimumMs });
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
-      // Check the version, because an agent that does not support deploys would pass the request on as a plain run.
-      if (deploy) await expectVersion(connection, "deploy", runVersions.deploys);
+      if (deploy) await expectDeploys(connection, deploy.Restart === true);
       for (let at = 0; at < bytes.length; at += partBytes)
         await connection.call("run-payload", { Append: true, Payload: bytes.subarray(at, at + partBytes) });
       const [targets, user] = await Promise.all([
@@ -123,6 +132,13 @@ export class Runs {
       connection.close();
     }
   }
+}
+
+/** An older agent would pass a deploy on as a plain run, and a restart as an ordinary deploy. */
+function expectDeploys(connection: RpcConnection, isRestart: boolean): Promise<void> {
+  return isRestart
+    ? expectVersion(connection, "restart a service", runVersions.restarts)
+    : expectVersion(connection, "deploy", runVersions.deploys);
 }
 
 async function userName(): Promise<string> {

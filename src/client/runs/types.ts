@@ -173,6 +173,8 @@ export interface RunReport {
     readonly service: string;
     readonly version: string;
     readonly former?: Readonly<Record<string, string>>;
+    /** Set for a deploy of `serf restart`. */
+    readonly restart?: true;
   };
   /** This and the next three fields are set only by `runResult`. `ListedRun` describes them. */
   readonly startedMs?: number;

@@ -43,9 +43,9 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
   return commandLine(["query", ...targetFlags(query, rpcAddress)], [query.name, query.payload]);
 }
 
-export function rollbackStepCommand({ handler, nodes, service, version }: RollbackStep, rpcAddress: string): string {
-  const flags = targetFlags({ name: "", payload: "", nodes: nodes.map(exactly), tags: [], timeout: "" }, rpcAddress);
-  return commandLine(["deploy", ...flags, ...handlerFlag(handler)], [service, version]);
+export function deployOf({ handler, nodes, service, version }: RollbackStep): RunToStart {
+  const defaults = { tags: [], timeout: "", batch: "", waitHealthy: false };
+  return { ...defaults, isDeploy: true, name: service, payload: version, nodes: nodes.map(exactly), handler };
 }
 
 function handlerFlag(handler = "deploy"): readonly string[] {

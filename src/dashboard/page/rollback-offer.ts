@@ -1,6 +1,7 @@
 /** Decides whether the page offers the rollback of a deploy. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { versionTag } from "../../base/cluster/services.ts";
 import { servesOnly } from "../../services/view/versions.ts";
 import { shortVersion } from "../shared/format.ts";
 import type { RollbackStep, Run } from "../shared/run.ts";
@@ -20,4 +21,11 @@ export function offerRollback(
   const versions = steps.map(({ version }) => shortVersion(version)).join(" and ");
   const note = steps.length === 1 ? `Version ${versions} still serves.` : `The versions ${versions} still serve.`;
   return { steps: [], note: state === "ok" ? "" : note };
+}
+
+/** Returns the members that would keep the version that these steps undo. */
+export function findStranded(steps: readonly RollbackStep[], instances: readonly ListedInstance[]): string[] {
+  const planned = new Set(steps.flatMap(({ nodes }) => nodes));
+  const left = instances.filter(({ node, tags }) => tags[versionTag] === steps[0]?.from && !planned.has(node));
+  return [...new Set(left.map(({ node }) => node))];
 }

@@ -165,7 +165,12 @@ export const runRow = v.object({
 });
 
 const deploy = v.optional(
-  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
+  v.object({
+    service: v.string(),
+    version: v.string(),
+    former: v.exactOptional(v.record(v.string(), v.string())),
+    restart: v.exactOptional(v.literal(true)),
+  }),
 );
 
 const rollback = v.pipe(

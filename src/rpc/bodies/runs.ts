@@ -7,6 +7,7 @@ import { body, bytes, flag, integer, label, natural, number, text, textList, wal
 
 const deployRecord = v.object({
   Force: flag,
+  Restart: v.exactOptional(v.boolean()),
   Service: v.pipe(text, v.check(isServiceName, "is not the name of a service")),
   Version: v.pipe(text, v.check(isVersion, "is not a version")),
 });
@@ -101,6 +102,7 @@ export const run = {
           Version: text,
         }),
       ),
+      Deploys: v.exactOptional(v.array(v.object({ Handler: text, Service: text, Version: text }))),
       DurationMs: number,
       ExitCode: number,
       Nonce: text,

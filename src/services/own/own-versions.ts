@@ -53,9 +53,19 @@ export class OwnVersions {
     return this.lastDeploy(service)?.version ?? "";
   }
 
+  /** Whether all instances of the service show this version. */
+  isShown(service: string, version: string): boolean {
+    const [shown, other] = versionsIn(this.instances.of(service));
+    return shown === version && other === undefined;
+  }
+
+  lastDeploys(): readonly Deployed[] {
+    return this.instances.state.sources.deployed;
+  }
+
   /** Returns the services whose last deploy has used the handler. */
   deployedBy(handler: string): string[] {
-    return this.instances.state.sources.deployed.flatMap((one) => (one.handler === handler ? one.service : []));
+    return this.lastDeploys().flatMap((one) => (one.handler === handler ? one.service : []));
   }
 
   /** Whether a deploy can skip this node. Not if another handler, whose script differs, has set the version. */
@@ -63,8 +73,7 @@ export class OwnVersions {
     if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;
     const instances = this.instances.of(service);
     const isHealthy = requiredOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
-    const [shown, other] = versionsIn(instances);
-    return shown === version && other === undefined && isHealthy;
+    return this.isShown(service, version) && isHealthy;
   }
 
   /**
@@ -172,7 +181,7 @@ export class OwnVersions {
   }
 
   private lastDeploy(service: string): Deployed | undefined {
-    return this.instances.state.sources.deployed.find((one) => one.service === service);
+    return this.lastDeploys().find((one) => one.service === service);
   }
 
   private record(last: Omit<Deployed, "overrides" | "port" | "isConfigured">): void {

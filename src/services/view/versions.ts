@@ -39,3 +39,16 @@ export function servesOnly(
   const served = new Set(serving.map(({ node }) => node));
   return served.size === wanted.size && serving.every(({ tags }) => tags[versionTag] === version);
 }
+
+/**
+ * Sorts the deploys of a plan, so that those with a member that does not serve come first. A deploy to the last serving
+ * members would stop at `-min-available`.
+ */
+export function brokenFirst<Step extends { readonly nodes: readonly string[] }>(
+  steps: readonly Step[],
+  instances: readonly ListedInstance[],
+): Step[] {
+  const serving = new Set(instances.flatMap((one) => (one.serving ? one.node : [])));
+  const rank = ({ nodes }: Step) => Number(nodes.every((node) => serving.has(node)));
+  return steps.toSorted((one, other) => rank(one) - rank(other));
+}

@@ -87,6 +87,21 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   expect(await page.getByRole("button").allTextContents()).toEqual([]);
 });
 
+withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
+  const { click, client, go, see, shown } = await openSites("true");
+  for (const [version, node] of [
+    ["1", "web-.*"],
+    ["2", "web-1"],
+    ["3", "web-.*"],
+  ])
+    await client.deploy("shop", version!, { drainMs: quick.drainMs, nodes: [node!] });
+  await go("services/shop");
+  await click("Roll back");
+  await see("web-1: 3 → 2, web-2: 3 → 1");
+  await click("Yes, deploy it");
+  await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 1");
+});
+
 withBrowser("each page shows an outage, and the history has its length", { timeout: 300_000 }, async () => {
   const { click, client, go, page, path, see, stops } = await openSites("rm -f down-shop-$SERF_SELF_NAME");
   await client.deploy("shop", "1.2", { drainMs: quick.drainMs });

@@ -108,7 +108,8 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     const { code, stdout } = await deploy("bad");
     context.expect([code, await serving()]).toEqual([1, ["1"]]);
     context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500. So the cutover goes back`);
-    context.expect(stdout).toMatch(wayBack);
+    context.expect(stdout).toMatch(/Version 1 still serves on web-1\..*\n {2}serf restart (-\S+ )+shop\n$/);
+    context.expect(stdout).not.toMatch(wayBack);
     context.expect([(await deploy("2")).code, await serving()]).toEqual([0, ["2"]]);
   });
 

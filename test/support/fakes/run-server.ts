@@ -19,6 +19,8 @@ const ignore = () => {};
 const versions = {
   findLack: () => undefined,
   lastKnown: () => "",
+  isShown: () => false,
+  lastDeploys: () => [],
   deployedBy: () => [],
   isHealthyWith: () => false,
   doubt: ignore,

@@ -105,12 +105,17 @@ export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
 
 /** Starts a dry run, and waits at most three seconds for its end, so that a silent member cannot block the form. */
 export async function tryRun(run: RunToStart): Promise<Run> {
-  let dry = await startRun(run, true);
-  for (let round = 0; round < 15 && dry.state === "running"; round++) {
+  return awaitEnd(await startRun(run, true), 15);
+}
+
+/** Polls a run until it has ended, or for this number of rounds. */
+export async function awaitEnd(started: Run, roundsMax = Infinity): Promise<Run> {
+  let run = started;
+  for (let round = 0; round < roundsMax && run.state === "running"; round++) {
     await new Promise((resolve) => setTimeout(resolve, 200));
-    dry = await getJson<Run>(`/v1/runs/${encodeURIComponent(dry.id)}`);
+    run = await getJson<Run>(`/v1/runs/${encodeURIComponent(run.id)}`);
   }
-  return dry;
+  return run;
 }
 
 export async function stopRun(id: string): Promise<void> {

@@ -3,7 +3,7 @@ import { listServices } from "../../../services/instances.ts";
 import { asSentence, fullTime } from "../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
-import { rollbackStepCommand } from "../command-line.ts";
+import { deployOf, runCommand } from "../command-line.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
@@ -69,7 +69,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
       {note !== "" && <p class="text">{note}</p>}
       {rollback.length > 0 && <p>To roll back, deploy the previous version:</p>}
       {rollback.map((step) => (
-        <CommandLine key={step.version} text={rollbackStepCommand(step, agent?.rpcAddress ?? "")} />
+        <CommandLine key={step.version} text={runCommand(deployOf(step), agent?.rpcAddress ?? "")} />
       ))}
       {state === "running" && !stoppable && (
         <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>

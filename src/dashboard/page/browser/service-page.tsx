@@ -3,13 +3,13 @@ import { useMemo, useState } from "preact/hooks";
 import { unknownVersion } from "../../../base/cluster/services.ts";
 import { failingStage } from "../../../services/status/status.ts";
 import { withAdvice } from "../../../services/view/site-remarks.ts";
-import { countVersions, describeVersions } from "../../../services/view/versions.ts";
+import { brokenFirst, countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { asSentence, clockTime, length, shortVersion } from "../../shared/format.ts";
 import type { RollbackStep, RunEntry } from "../../shared/run.ts";
 import { siteRemarks } from "../../shared/services.ts";
 import type { Outage, Past } from "../../shared/strip.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-path.ts";
-import { offerRollback } from "../rollback-offer.ts";
+import { findStranded, offerRollback } from "../rollback-offer.ts";
 import { describeDeploy } from "../run-wording.ts";
 import type { ShownService } from "../shown-service.ts";
 import { useAnswer } from "./answer.tsx";
@@ -21,6 +21,7 @@ import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
 import { RequestPath } from "./request-path-view.tsx";
 import { RetireService } from "./retire-service.tsx";
+import { RollbackForm } from "./rollback-form.tsx";
 import { useRows } from "./rows.tsx";
 import { type ListedRuns, RunRows } from "./run-entries.tsx";
 import { RunForm } from "./run-form.tsx";
@@ -69,14 +70,13 @@ interface PartProps extends Pick<ServicePageProps, "connection"> {
 /** Shows the state of the service, and the buttons to deploy a version or to roll back. */
 function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
   const { explanation, headline, instances, isUnchecked, name, state } = service;
-  const [choice, setChoice] = useState<RollbackStep>();
+  const [choice, setChoice] = useState<"deploy" | RollbackStep[]>();
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
   const undoable = deploys.find(({ rollback }) => rollback);
   const offer = undoable && offerRollback(undoable, instances);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
-  const blank = { service: name, handler: last?.name ?? "deploy", version: "", from: "", nodes: [] };
-  const toggle = (next: RollbackStep) => setChoice(choice?.version === next.version ? undefined : next);
+  const steps = brokenFirst(offer?.steps ?? [], instances);
   const close = (): void => {
     setChoice(undefined);
     document.querySelector("main")?.focus({ preventScroll: true });
@@ -91,17 +91,21 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
         />
         {mayDeploy && running === undefined && (
           <p class="check">
-            {offer?.steps.map((step) => (
+            {steps.length > 0 && (
               <button
-                key={step.version}
                 type="button"
-                aria-expanded={choice?.version === step.version}
-                onClick={() => toggle(step)}
+                aria-expanded={Array.isArray(choice)}
+                onClick={() => setChoice(Array.isArray(choice) ? undefined : steps)}
               >
-                Roll back to {shortVersion(step.version)}
+                Roll back{steps.length === 1 && ` to ${shortVersion(steps[0]!.version)}`}
               </button>
-            ))}
-            <button type="button" class="main" aria-expanded={choice?.version === ""} onClick={() => toggle(blank)}>
+            )}
+            <button
+              type="button"
+              class="main"
+              aria-expanded={choice === "deploy"}
+              onClick={() => setChoice(choice === "deploy" ? undefined : "deploy")}
+            >
               Deploy
             </button>
           </p>
@@ -109,7 +113,11 @@ function Head({ connection: { agent, doubt }, deploys, service }: PartProps): JS
       </div>
       {mayDeploy && choice && (
         <section aria-label="Deploy" class="card">
-          <RunForm key={choice.version} agent={agent} deploy={choice} onStart={close} onCancel={close} />
+          {choice === "deploy" ? (
+            <RunForm agent={agent} deploy={{ service: name, handler: last?.name ?? "deploy" }} onStart={close} />
+          ) : (
+            <RollbackForm agent={agent} steps={choice} stranded={findStranded(choice, instances)} onClose={close} />
+          )}
         </section>
       )}
       {running && <DeployState run={running} />}

@@ -1,0 +1,19 @@
+import { defineCommand } from "../command.ts";
+import { planOptions } from "../run/options.ts";
+import { performPlan } from "../run/perform-plan.ts";
+
+export const rollbackCommand = defineCommand({
+  name: "rollback",
+  usage: "[options] service",
+  synopsis: "Undo the last deployed version of one service",
+  description: [
+    "Print a plan, and carry it out: each member that has the last deployed version gets its own previous version, by an ordinary deploy. That includes canaries.",
+    "A repeat finishes the rollback, and never goes further back. For an older version, use serf deploy.",
+    "The exit code is 1 if there is nothing to do, or if a member may still have the undone version.",
+  ],
+  example: "rollback shop",
+  options: planOptions,
+  takesLateFlags: true,
+  argument: "services",
+  run: (invocation, terminal) => performPlan("rollback", invocation, terminal),
+});

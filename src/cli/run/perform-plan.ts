@@ -1,0 +1,84 @@
+/** Prints the plan of `serf restart` or `serf rollback`, and performs its deploys one after the other. */
+
+import { exactly } from "../../base/cluster/whole-expression.ts";
+import { noProblem } from "../../base/errors.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { runReportJson } from "../../client/runs/report.ts";
+import type { DeployStep } from "../../client/runs/rollback.ts";
+import type { RunReport } from "../../client/runs/types.ts";
+import { sleepUnlessAborted } from "../../host/sleep.ts";
+import { brokenFirst } from "../../services/view/versions.ts";
+import { type Invocation, misused, type Terminal } from "../command.ts";
+import { printableJson } from "../output.ts";
+import { printGuesses, stepsAfterPlan } from "./next-steps.ts";
+import { findMistakeOfDeploy, type planOptions } from "./options.ts";
+import { followDeploy, Interrupts, printReport, withTargets } from "./perform.ts";
+import { type Plan, restartPlan, rollbackPlan } from "./plans.ts";
+
+type PlanInvocation = Invocation<typeof planOptions>;
+
+const kinds = {
+  restart: { plan: restartPlan, failure: "The restart has stopped" },
+  rollback: { plan: rollbackPlan, failure: "The rollback has stopped" },
+};
+type Kind = keyof typeof kinds;
+
+/** Resolves to the exit code. */
+export async function performPlan(kind: Kind, invocation: PlanInvocation, terminal: Terminal): Promise<number> {
+  const { args, options } = invocation;
+  const mistake = args.length === 1 ? findMistakeOfDeploy(invocation) : "Give one service, and no version.";
+  if (mistake !== undefined) return misused(mistake, invocation, terminal);
+  const service = args[0]!.toLowerCase();
+  return withTargets(invocation, terminal, kinds[kind].failure, async (client, targets) => {
+    const survey = await client.runner.survey(service, targets, kind === "restart");
+    const { notes, problem } = survey.selected;
+    const plan: Plan = problem === noProblem ? kinds[kind].plan(survey) : { steps: [], problems: [problem] };
+    const steps = brokenFirst(plan.steps, survey.instances);
+    if (options.format === "text") for (const line of steps.flatMap(describeStep)) terminal.print(line);
+
+    const due = options.dryRun ? [] : steps;
+    const reports = await performSteps(kind, due, client, invocation, terminal);
+    const unstarted = due.slice(reports.length).map(({ nodes }) => `Not started: ${nodes.join(", ")}.`);
+    const problems = [...plan.problems, ...unstarted];
+    const ok = problems.length === 0 && reports.every((report) => report.ok);
+    const lines =
+      options.format === "json"
+        ? [printableJson({ ok, problems, notes, plan: steps, deploys: reports.map(runReportJson) })]
+        : [...[...notes, ...problems].map(escapeUnprintable), ...stepsAfterPlan(kind, reports.at(-1), invocation)];
+    for (const line of lines) terminal.print(line);
+    if (problem !== noProblem) await printGuesses(invocation, service, client, terminal);
+    return ok ? 0 : 1;
+  });
+}
+
+function describeStep({ from, nodes, version }: DeployStep): string[] {
+  return nodes.map((node) => escapeUnprintable(`${node}: ${from === version ? version : `${from} → ${version}`}`));
+}
+
+/** Resolves to the reports of the deploys that have started. */
+async function performSteps(
+  kind: Kind,
+  steps: readonly DeployStep[],
+  client: SerfClient,
+  invocation: PlanInvocation,
+  terminal: Terminal,
+): Promise<RunReport[]> {
+  const { format, pauseMs } = invocation.options;
+  const interrupts = new Interrupts(terminal);
+  const stopped = AbortSignal.any([interrupts.stopSignal, interrupts.signal]);
+  const reports: RunReport[] = [];
+  for (const { handler, nodes, service, version } of steps) {
+    if (reports.length > 0) await sleepUnlessAborted(pauseMs, stopped);
+    if (stopped.aborted) break;
+    const title = `${kind === "restart" ? kind : "deploy"} ${service} ${version}`;
+    const report = await followDeploy({ title, interrupts, client, service }, invocation, terminal, (shared) =>
+      client.runner.deploy(service, version, { ...shared, handler, nodes: nodes.map(exactly) }, kind === "restart"),
+    );
+    reports.push(report);
+    if (format !== "json") printReport(report, invocation, terminal, []);
+    // A failing URL alone does not stop the plan, because the members of a later step may be its cause.
+    if (report.results.some(({ status }) => status !== "ok")) break;
+  }
+  return reports;
+}

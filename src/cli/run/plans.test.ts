@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { historyOf } from "../../../test/support/fakes/past-deploys.ts";
+import type { ServiceSurvey } from "../../client/runs/survey.ts";
+import { type Plan, restartPlan, rollbackPlan } from "./plans.ts";
+
+/** `shown` has "NODE:VERSION" for each member, and ":silent" or ":old" after some. */
+function surveyOf(shown: string, ...deploys: string[]) {
+  const members = shown.split(" ").map((member) => member.split(":"));
+  const answerOf = ([, version, state]: string[]) => ({
+    Deploys: version ? [{ Handler: "job", Service: "shop", Version: version.replace("?", "") }] : [],
+    Reason: "marked as failed",
+    Status: state === "silent" ? "unreachable" : "ok",
+    Version: state === "old" ? 3 : 4,
+  });
+  return {
+    service: "shop",
+    selected: { nodes: members.map(([node]) => node), notes: [], problem: "" },
+    runs: historyOf(...deploys),
+    answers: new Map(members.map((member) => [member[0], answerOf(member)])),
+    instances: members.map(([node, version]) => ({ node, service: "shop", serving: true, tags: { version } })),
+  } as unknown as ServiceSurvey;
+}
+
+const textOf = ({ problems, steps }: Plan) =>
+  [...steps.map(({ nodes, version }) => `${nodes} to ${version}`), ...problems].join("; ");
+const isOver = /^Nothing was rolled back: version 3 serves on none.*serf deploy shop VERSION$/;
+
+test.each([
+  ["finishes a partial rollback", "a:2 b:3", ["2 a:1", "3 a:2 b:1", "2 a:3"], /^b to 1$/],
+  ["finishes a failed rollback of a failed deploy", "a:?", ["2 a:1", "3 a:2:failed", "2 a::failed"], /^a to 2$/],
+  ["repeats a rollback that has started no script", "a:3", ["3 a:2", "2 a:3:skipped"], /^a to 2$/],
+  ["finishes a failed return to an older version", "a:?", ["2 a:1", "3 a:2", "1 a:3:failed"], /^a to 1$/],
+  ["undoes a version whose repeat has failed", "a:?", ["3 a:2", "3 a::failed"], /^a to 2$/],
+  ["undoes the canary, although a new machine came later", "a:3 b:2", ["2 a:1", "3 a:2", "2 b"], /^a to 2$/],
+  ["works with older members", "a:3:old", ["3 a:2"], /^a to 2$/],
+  ["goes no further back", "a:2", ["2 a:1", "3 a:2", "2 a:3"], isOver],
+  ["goes no further back after two steps", "a:2 b:1", ["2 a:1", "3 a:2 b:1", "2 a:3", "1 b:3"], isOver],
+  ["goes no further back after a new machine has followed", "a:2 b:2", ["2 a:1", "3 a:2 b", "2 a:3", "2 b:3"], isOver],
+  ["keeps a version that never stopped", "a:2", ["2 a:1", "3 a:2:failed"], isOver],
+  [
+    "keeps the version after a deploy that ran nowhere",
+    "a:2",
+    ["2 a:1", "3 a:2:skipped"],
+    /^Nothing.*changed no member/,
+  ],
+  ["names a new machine", "a:3 b:3", ["3 a:2", "3 b"], /^a to 2; b keeps 3, .* -node=b shop VERSION$/],
+  ["names a member that has forgotten its deploy", "a:3 b:3", ["3 a:2"], /^a to 2; b keeps 3/],
+  ["names a silent member", "a:3 b:3:silent", ["3 a:2"], /^a to 2; b is left out/],
+  ["keeps the good version if the canary is silent", "a:2 b:3:silent", ["2 a:1"], /^Nothing.*b has version 3/],
+  ["says that there was no deploy", "a:1", [], /^Nothing.*no member remembers/],
+])("serf rollback %s", (_, shown, deploys, expected) => {
+  expect(textOf(rollbackPlan(surveyOf(shown, ...deploys)))).toMatch(expected);
+});
+
+test.each([
+  ["keeps each member's version", "a:2 b:1 c:2", /^a,c to 2; b to 1$/],
+  ["names a silent member", "a:1 b:1:silent", /^a to 1; b is left out/],
+  ["starts nothing beside an older member", "a:1 b:1:old", /^Nothing.*b needs serf-ts 1.0.0/],
+  ["starts nothing beside a member without a deploy", "a:1 b", /^Nothing.*b has had no deploy.*-node=b shop/],
+  ["starts nothing beside an unknown version", "a:1 b:?", /^Nothing.*b does not know its version/],
+])("serf restart %s", (_, shown, expected) => {
+  expect(textOf(restartPlan(surveyOf(shown)))).toMatch(expected);
+});

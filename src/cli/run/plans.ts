@@ -1,0 +1,104 @@
+/** Plans the deploys of `serf restart` and `serf rollback`. Pure. */
+
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { exactly } from "../../base/cluster/whole-expression.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
+import {
+  type DeployStep,
+  deploysOf,
+  filterSteps,
+  mergeSteps,
+  planRollback,
+  stepsToUndo,
+} from "../../client/runs/rollback.ts";
+import type { ServiceSurvey } from "../../client/runs/survey.ts";
+import { type PastRun, VersionHistory } from "../../client/runs/version-history.ts";
+import { runVersions } from "../../rpc/runs.ts";
+import { servesOnly } from "../../services/view/versions.ts";
+
+export interface Plan {
+  readonly steps: readonly DeployStep[];
+  /** Sentences that say why the plan is empty, or which members it misses. With any, the command fails. */
+  readonly problems: readonly string[];
+}
+
+/** Plans nothing if a member that answers cannot restart. */
+export function restartPlan(survey: ServiceSurvey): Plan {
+  const { answers, service } = survey;
+  const steps: DeployStep[] = [];
+  const refusals: string[] = [];
+  for (const node of answering(survey)) {
+    const { Deploys, Version: runVersion } = answers.get(node)!;
+    const last = Deploys?.find(({ Service }) => Service === service);
+    const refuse = (why: string) => refusals.push(`${node} ${why}. Use: ${deployCommand(service, node, "-force")}`);
+    if (runVersion < runVersions.restarts) refuse("needs serf-ts 1.0.0 or later for a restart");
+    else if (last === undefined) refuse(`has had no deploy of ${service}`);
+    else if (last.Version === "") refuse(`does not know its version of ${service}`);
+    else steps.push({ service, handler: last.Handler, from: last.Version, version: last.Version, nodes: [node] });
+  }
+  if (refusals.length > 0) return { steps: [], problems: ["Nothing was restarted.", ...refusals] };
+  return { steps: mergeSteps(steps), problems: describeSilent(survey) };
+}
+
+/** Undoes the version of the last deploy. If that deploy was a rollback, the plan only finishes it. */
+export function rollbackPlan(survey: ServiceSurvey): Plan {
+  const { instances, service } = survey;
+  const silent = describeSilent(survey);
+  const nothing = (why: string): Plan => ({ steps: [], problems: [`Nothing was rolled back: ${why}`, ...silent] });
+  const older = `For an older version, use: ${deployCommand(service)}`;
+  const deploys = deploysOf(service, survey.runs);
+  const history = new VersionHistory(deploys);
+  const [move] = history.moves;
+  const running = deploys.find(({ state }) => state === "running");
+  if (running) return nothing(`a deploy is under way. To stop it, use: serf run -cancel ${shellQuote(running.id)}`);
+  if (move === undefined) return nothing(`no member remembers a deploy of ${service}. ${older}`);
+  const unexplained = describeUnexplained(survey, deploys);
+  if (unexplained) return nothing(`${unexplained}. Choose other members with -node, or use: ${deployCommand(service)}`);
+
+  const { undone } = move;
+  const all = stepsToUndo(move, history);
+  const attempted = deploys[0]!.deploy!.version;
+  const isUnrelated = attempted !== undone && all.length > 0 && all.every(({ version }) => version !== attempted);
+  if (isUnrelated && planRollback(deploys[0]!, deploys).length === 0)
+    return nothing(`the deploy of ${attempted} has changed no member. ${older}`);
+
+  const chosen = new Set(answering(survey));
+  const steps = filterSteps(all, (node) => chosen.has(node));
+  const planned = new Set(steps.flatMap(({ nodes }) => nodes));
+  const showing = instances.flatMap(({ node, tags }) => (tags[versionTag] === undone ? node : []));
+  const stranded = [...new Set([...history.membersWith(undone), ...showing])]
+    .filter((node) => chosen.has(node) && !planned.has(node))
+    .map(
+      (node) => `${node} keeps ${undone}, because it knows no previous version. Use: ${deployCommand(service, node)}`,
+    );
+  if (stranded.length === 0 && steps.every((step) => servesOnly(step, instances)))
+    return nothing(`version ${undone} serves on none of these members. ${older}`);
+  return { steps, problems: [...stranded, ...silent] };
+}
+
+/**
+ * Describes a selected member with a version that no record mentions, as on a canary whose agent is down. That version
+ * may be the newest, and a rollback would then undo the good version of the other members.
+ */
+function describeUnexplained({ instances, selected }: ServiceSurvey, deploys: readonly PastRun[]): string | undefined {
+  const mentioned = deploys.flatMap(({ deploy }) => [deploy!.version, ...Object.values(deploy!.former ?? {})]);
+  const explained = new Set([undefined, unknownVersion, ...mentioned]);
+  const found = instances.find(({ node, tags }) => !explained.has(tags[versionTag]) && selected.nodes.includes(node));
+  return found && `${found.node} has version ${found.tags[versionTag]}, whose deploy no answering member remembers`;
+}
+
+function answering({ answers, selected }: ServiceSurvey): string[] {
+  return selected.nodes.filter((node) => answers.get(node)!.Status === "ok");
+}
+
+function describeSilent({ answers, selected }: ServiceSurvey): string[] {
+  return selected.nodes.flatMap((node) => {
+    const { Reason, Status } = answers.get(node)!;
+    return Status === "ok" ? [] : `${node} is left out (${Reason}). Repeat the command when it answers.`;
+  });
+}
+
+function deployCommand(service: string, node?: string, ...flags: string[]): string {
+  const target = node === undefined ? [] : [`-node=${exactly(node)}`];
+  return ["serf", "deploy", ...flags, ...target, service, "VERSION"].map(shellQuote).join(" ");
+}

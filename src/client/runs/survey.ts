@@ -1,0 +1,30 @@
+/** Collects the facts from which a restart or a rollback is planned. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import type { RunRecord } from "../../rpc/runs.ts";
+import { listServices } from "../../services/instances.ts";
+import type { AgentLink } from "../connection.ts";
+import { membersWithInstances } from "../instances.ts";
+import { askForLists } from "./recall.ts";
+import { findTargets, type Selected, select } from "./targets.ts";
+import type { RunTargets } from "./types.ts";
+import type { PastRun } from "./version-history.ts";
+
+export interface ServiceSurvey {
+  readonly service: string;
+  /** The members that have the service, and match the operator's selection. */
+  readonly selected: Pick<Selected, "nodes" | "notes" | "problem">;
+  /** The runs that any member with the service remembers, the newest first. */
+  readonly runs: readonly PastRun[];
+  /** The last record of each member's list. */
+  readonly answers: ReadonlyMap<string, Pick<RunRecord, "Deploys" | "Reason" | "Status" | "Version">>;
+  readonly instances: readonly ListedInstance[];
+}
+
+export async function surveyService(link: AgentLink, service: string, targets: RunTargets): Promise<ServiceSurvey> {
+  const selected = await findTargets(link, { ...targets, service }, true);
+  // A member whose instances cannot be fetched must not block a selection that leaves it out.
+  const owners = await select(link, { service }).catch(() => selected);
+  const { answers, runs } = await askForLists(link, [...new Set([...owners.nodes, ...selected.nodes])]);
+  return { service, selected, runs, answers, instances: listServices(await membersWithInstances(link), service) };
+}

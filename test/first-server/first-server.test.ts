@@ -345,7 +345,11 @@ test("an alert comes within two minutes if only the site's URL fails, and anothe
 
 test("the only machine moves to its private address, and as its own seed needs no -node", async () => {
   await losingNoRequest(async () => {
+    // The agent stays where it is until the containers have moved.
+    await run("web-1", `${stepsOf(/^Set it up/)[1]!.script}\ngrep 127.0.0.1 /etc/serf/serf.json`);
+    await run("web-1", String.raw`sed -i -E 's/ports: \[(.*)\]/ports:\n      - \1/' /srv/site-blog/compose.yaml`);
     await follow(stepsOf(/^Set it up/).slice(0, 2));
+    await run("web-1", "grep 10.0.0.1 /etc/serf/serf.json");
     await run("web-1", "serf wait -joined -service web; serf deploy web 1.0");
   });
 });
@@ -361,6 +365,14 @@ test("a second machine joins, and the job deploys to both", async () => {
   const url = await run("web-2", "docker logs web-migrate-1 | cut -d ' ' -f 2; ! docker ps --all | grep web-db");
   const client = `docker exec web-db-1 psql ${url} -tc 'select item from orders'`;
   expect([url, await run("web-1", client)]).toEqual([expect.stringContaining("@10.0.0.1/"), "a book"]);
+});
+
+test("a restart and a rollback on both machines lose no request", async () => {
+  await losingNoRequest(async () => {
+    await run("web-1", "serf deploy -node web-2 web 1.2; serf deploy web 1.2");
+    expect(await run("web-1", "serf restart web")).toContain("2 ok: web-1, web-2");
+    expect(await run("web-1", "serf rollback web")).toContain("web-1: 1.2 → 1.1\nweb-2: 1.2 → 1.1");
+  });
 });
 
 test("the sites return from a reboot if the private address comes after Docker has started", async () => {

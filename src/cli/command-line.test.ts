@@ -263,6 +263,21 @@ describe("commands", () => {
     }
   });
 
+  test.each(["ps", "ls", "exec", "init"])("serf %s gets one line of advice", async (name) => {
+    expect((await run(name)).errors).toMatch(/^Unknown command .*"serf .*$/);
+  });
+
+  test("an unknown flag after the arguments of a deploy is named", async () => {
+    expect((await run("deploy", "shop", "1.2", "--verbose")).errors).toContain("not defined: -verbose");
+  });
+
+  test("serf plugin has help for one subcommand, and takes ls for list", async () => {
+    const { out } = await run("help", "plugin", "install");
+    expect(out).toMatch(/^Usage: serf plugin install .*-as=<name>/s);
+    expect(out).not.toMatch(/upgrade|-follow/);
+    expect(await run("plugin", "ls")).toEqual(await run("plugin", "list"));
+  });
+
   test("serf keygen prints a new 32-byte key in base64 each time", async () => {
     const [one, two] = [await run("keygen"), await run("keygen")];
     expect(Buffer.from(one.out, "base64")).toHaveLength(32);

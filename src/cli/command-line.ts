@@ -43,6 +43,8 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   };
 }
 
+const listAdvice = 'Use "serf services" for instances, "serf members" for machines, or "serf run -list" for deploys.';
+
 /** Command names that users know from other tools, each with advice on what to use in serf-ts. */
 const otherNames = new Map([
   [
@@ -55,6 +57,10 @@ const otherNames = new Map([
   ],
   ["stop", 'Use "serf leave" to stop the agent, or "serf maint -enable" to take its services out of their pools.'],
   ["status", 'Use "serf services -detailed" for services, "serf members" for machines, or "serf doctor" for problems.'],
+  ["ps", listAdvice],
+  ["ls", listAdvice],
+  ["exec", 'Use "serf run NAME", which runs the handler run:NAME on members. Agents run no other commands.'],
+  ["init", 'A cluster needs no set-up. Start "serf agent", and give further agents -join. Or try "serf demo".'],
 ]);
 
 /** Resolves to the exit code of the command that `words` name. */
@@ -75,7 +81,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
   }
   const command = await load();
   if (wantsHelp) {
-    printHelp(renderHelp(command));
+    printHelp(renderHelp({ ...command, ...command.helpFor?.(args[0] ?? "") }));
     return 0;
   }
   if (strayVersionFlag !== undefined) {

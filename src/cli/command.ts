@@ -21,6 +21,8 @@ export interface Command {
   readonly options: OptionDeclarations;
   /** The options in groups, if the command has too many for one list. */
   readonly optionGroups?: readonly OptionGroup[];
+  /** Returns the parts of the help that differ for a subcommand, or undefined if there is no such subcommand. */
+  helpFor?(subcommand: string): Pick<Command, "usage" | "description" | "example" | "options"> | undefined;
   /** Flags may also follow the other arguments. HashiCorp Serf's commands do not allow that. */
   readonly takesLateFlags?: true;
   /** How a shell completes the arguments after the flags. */

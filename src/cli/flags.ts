@@ -62,7 +62,7 @@ export function moveFlagsFirst(declarations: OptionDeclarations, args: readonly 
   const words: string[] = [];
   let rest = args;
   while (rest.length > 0 && flags.at(-1) !== "--") {
-    const isFlag = rest[0] === "--" || flagGiven(declarations, rest[0]!) !== undefined;
+    const isFlag = rest[0] === "--" || /^--?[a-z]/i.test(rest[0]!);
     const parsed = isFlag || words.length === 0 ? parseFlags(declarations, rest) : { rest };
     // Keep the invalid flag in the result. The caller parses the result again, and then reports the mistake.
     if ("problem" in parsed) return [...flags, ...rest];

@@ -1,5 +1,5 @@
 import { defineCommand, misused } from "../command.ts";
-import { printGuesses, stepsAfterDeploy } from "../run/next-steps.ts";
+import { printGuesses, stepsAfterDeploy, stepsWithoutTarget } from "../run/next-steps.ts";
 import { deployOptions, findMistakeOfDeploy } from "../run/options.ts";
 import { followDeploy, printReport, withTargets } from "../run/perform.ts";
 
@@ -34,10 +34,11 @@ export const deployCommand = defineCommand({
         terminal,
         (shared) => client.deploy(service, version, { ...shared, ...targets, force, handler }),
       );
-      const steps = dryRun ? [] : await stepsAfterDeploy(report, invocation, client);
-      const code = printReport(report, invocation, terminal, steps);
-      if (report.results.length === 0) await printGuesses(invocation, service, client, terminal);
-      return code;
+      const hasTargets = report.results.length > 0;
+      if (!hasTargets) await printGuesses(invocation, service, client, terminal);
+      if (dryRun) return printReport(report, invocation, terminal, []);
+      const steps = hasTargets ? await stepsAfterDeploy(report, invocation, client) : stepsWithoutTarget(invocation);
+      return printReport(report, invocation, terminal, steps);
     });
   },
 });

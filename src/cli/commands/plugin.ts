@@ -44,6 +44,8 @@ interface Request {
 }
 
 interface Subcommand {
+  readonly doc: string;
+  readonly example: string;
   /** The arguments after the subcommand's name. */
   readonly usage: string;
   /** The minimum number of words after the subcommand's name. */
@@ -54,6 +56,8 @@ interface Subcommand {
 
 const subcommands: Readonly<Record<string, Subcommand>> = {
   list: {
+    doc: "Show all instances with their state.",
+    example: "list",
     usage: "",
     wordsMin: 0,
     wordsMax: 0,
@@ -63,6 +67,8 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     },
   },
   search: {
+    doc: "List the built-in plugins, and with -npm also those in the npm registry.",
+    example: "search dns",
     usage: "[-npm] [WORD]",
     wordsMin: 0,
     wordsMax: 1,
@@ -70,12 +76,16 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
       searchReport((await client.plugin("search", { word, npm })).plugins),
   },
   info: {
+    doc: "Explain a plugin and its options.",
+    example: "info haproxy",
     usage: "NAME",
     wordsMin: 1,
     wordsMax: 1,
     run: async (client, { words: [name = ""] }) => infoReport(await client.plugin("info", { name })),
   },
   install: {
+    doc: "Install and start a built-in plugin, or one from a folder or from npm.",
+    example: "install haproxy -as web bind=:8080 tag=role=web",
     usage: "NAME|FOLDER|PACKAGE [-as INSTANCE] [KEY=VALUE ...]",
     wordsMin: 1,
     wordsMax: Number.POSITIVE_INFINITY,
@@ -86,6 +96,8 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     },
   },
   upgrade: {
+    doc: "Change to a newer or older package, and keep options and data. Without PACKAGE, use the latest version in the registry that it came from.",
+    example: "upgrade greeter",
     usage: "NAME [PACKAGE]",
     wordsMin: 1,
     wordsMax: 2,
@@ -96,6 +108,8 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     },
   },
   configure: {
+    doc: "Change options. KEY= restores the default. Repeat a key to set a list. In a list of objects with names, KEY.NAME='{...}' adds or changes one, and KEY.NAME= removes it.",
+    example: "configure haproxy bind=:8081",
     usage: "NAME KEY=VALUE ...",
     wordsMin: 2,
     wordsMax: Number.POSITIVE_INFINITY,
@@ -103,26 +117,46 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
       changeReport("Configured", await client.plugin("configure", { name, options: readTexts(texts) })),
   },
   enable: {
+    doc: "Start a disabled instance.",
+    example: "enable haproxy",
     usage: "NAME",
     wordsMin: 1,
     wordsMax: 1,
     run: async (client, { words: [name = ""] }) => changeReport("Enabled", await client.plugin("enable", { name })),
   },
   disable: {
+    doc: "Stop an instance and keep its options, unless another plugin needs it.",
+    example: "disable haproxy",
     usage: "NAME",
     wordsMin: 1,
     wordsMax: 1,
     run: async (client, { words: [name = ""] }) => changeReport("Disabled", await client.plugin("disable", { name })),
   },
   remove: {
+    doc: "Remove an instance, unless another plugin needs it.",
+    example: "remove haproxy",
     usage: "NAME",
     wordsMin: 1,
     wordsMax: 1,
     run: async (client, { words: [name = ""] }) =>
       changeReport(`Removed: ${name}`, await client.plugin("remove", { name })),
   },
-  call: { usage: "NAME ACTION [WORD ...]", wordsMin: 2, wordsMax: Number.POSITIVE_INFINITY, run: callAction },
-  logs: { usage: "NAME [-follow]", wordsMin: 1, wordsMax: 1, run: showLogs },
+  call: {
+    doc: "Run an action of the plugin. `serf plugin info NAME` lists them. You can leave out `call`.",
+    example: "call webhook test",
+    usage: "NAME ACTION [WORD ...]",
+    wordsMin: 2,
+    wordsMax: Number.POSITIVE_INFINITY,
+    run: callAction,
+  },
+  logs: {
+    doc: "Show the log of an instance.",
+    example: "logs haproxy -follow",
+    usage: "NAME [-follow]",
+    wordsMin: 1,
+    wordsMax: 1,
+    run: showLogs,
+  },
 };
 
 export const pluginCommand = defineCommand({
@@ -131,7 +165,9 @@ export const pluginCommand = defineCommand({
   synopsis: "Manage the plugins of an agent",
   description: [
     "Install, configure and inspect the plugins of a running agent.",
-    "list: show all instances with their state.\nsearch [WORD]: list the built-in plugins, and with -npm also those in the npm registry.\ninfo NAME: explain a plugin and its options.\ninstall NAME|FOLDER|PACKAGE [-as INSTANCE] [KEY=VALUE ...]: install and start a built-in plugin, or one from a folder or from npm.\nupgrade NAME [PACKAGE]: change to a newer or older package, and keep options and data. Without PACKAGE, use the latest version in the registry that it came from.\nconfigure NAME KEY=VALUE ...: change options. KEY= restores the default. Repeat a key to set a list. In a list of objects with names, KEY.NAME='{...}' adds or changes one, and KEY.NAME= removes it.\nenable NAME, disable NAME, remove NAME: change an instance, unless another plugin needs it.\nlogs NAME [-follow]: show the log of an instance.\nNAME ACTION [WORD ...]: run an action of the plugin. `serf plugin info NAME` lists them.",
+    Object.entries(subcommands)
+      .map(([name, { doc }]) => `${usageOf(name)}: ${doc}`)
+      .join("\n"),
     "Changes take effect immediately, and the agent keeps them for its next start. It checks each change first. If the check fails, the plugin keeps its old options. Put -- before words that begin with a dash.",
   ],
   example: "plugin install haproxy -as web bind=:8080 tag=role=web",
@@ -142,13 +178,25 @@ export const pluginCommand = defineCommand({
     ...{ install: "plugins", info: "plugins", upgrade: "instances", configure: "instances", call: "instances" },
     ...{ enable: "instances", disable: "instances", remove: "instances", logs: "instances" },
   },
+  helpFor(name) {
+    if (!Object.hasOwn(subcommands, name)) return undefined;
+    const { doc, example, usage } = subcommands[name]!;
+    const own = Object.entries(options).filter(([, { flag }]) => flag === "format" || usage.includes(`[-${flag}`));
+    const shown = { ...Object.fromEntries(own), ...rpcOptions };
+    return { usage: usageOf(name), description: [doc], example: `plugin ${example}`, options: shown };
+  },
   run: runPlugin,
 });
+
+function usageOf(name: string): string {
+  return `${name} ${subcommands[name]!.usage}`.trim();
+}
 
 async function runPlugin(invocation: Invocation<typeof options>, terminal: Terminal): Promise<number> {
   const typed = gatherFlags(invocation);
   if (typeof typed === "string") return misused(typed, invocation, terminal);
-  const [name = "", ...words] = typed.words;
+  // With further words, "ls" is the name of an instance.
+  const [name = "", ...words] = typed.words.join(" ") === "ls" ? ["list"] : typed.words;
   if (name === "") return misused("A subcommand must be specified.", invocation, terminal);
   const isKnown = Object.hasOwn(subcommands, name);
   if (!isKnown && words.length === 0)

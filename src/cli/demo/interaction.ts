@@ -41,7 +41,7 @@ export async function followKeys(cluster: DemoCluster, terminal: Terminal, scree
   signal.addEventListener("abort", stopReading);
   print(`In a second terminal, try: ${actions.spell("members")}`);
   print("Press k to kill a web server, and watch where the requests go.");
-  do block.show(drawCluster(cluster, paint));
+  do block.show(drawCluster(cluster, paint, screen.columns));
   while (await sleepUnlessAborted(drawMs, signal));
 }
 

@@ -5,7 +5,8 @@ import type { DemoCluster, WebMember } from "./cluster.ts";
 import { shopUrl } from "./member-files.ts";
 import type { ShopAnswer, Visitor } from "./visitor.ts";
 
-const barWidth = 24;
+/** In a narrower terminal, the block has shorter bars, no remarks, and more lines. */
+const wideColumnsMin = 80;
 const colours = { red: 31, green: 32, yellow: 33, bold: 1 };
 
 export type Paint = (colour: keyof typeof colours, text: string) => string;
@@ -25,7 +26,11 @@ export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
 }
 
-export function drawCluster(cluster: DemoCluster, paint: Paint): readonly string[] {
+export function drawCluster(cluster: DemoCluster, paint: Paint, columns = 0): readonly string[] {
+  const isNarrow = columns > 0 && columns < wideColumnsMin;
+  const barWidth = isNarrow ? 10 : 24;
+  const sideBySide = (gap: number, ...parts: string[]) =>
+    (isNarrow ? parts : [parts.join(" ".repeat(gap))]).map((line) => `  ${line}`);
   const { members, visitor } = cluster;
   const [shop, dashboard] = describeSites(cluster);
   const recent = visitor.recent();
@@ -36,18 +41,19 @@ export function drawCluster(cluster: DemoCluster, paint: Paint): readonly string
     const share = recent.filter((answer) => answer.member === name).length / Math.max(1, recent.length);
     const bar = "▇".repeat(Math.ceil(share * barWidth)).padEnd(barWidth);
     const state = paint(status === "alive" ? "green" : "red", status.padEnd(7));
-    return `  ${name}   ${state}  ${(last?.version ?? "").padEnd(7)}  ${bar}  ${remarkOn(member, last, isLast, paint)}`;
+    const remark = isNarrow ? "" : remarkOn(member, last, isLast, paint);
+    return `  ${name}   ${state}  ${(last?.version ?? "").padEnd(7)}  ${bar}  ${remark}`;
   });
   const keys = ["kill", "revive", "event", "deploy"].map((name) => `${paint("bold", name[0]!)} ${name}`);
   return [
     "",
-    `  ${shop}        ${paint(visitor.failed > 0 ? "red" : "green", describeRequests(visitor))}`,
+    ...sideBySide(8, shop, paint(visitor.failed > 0 ? "red" : "green", describeRequests(visitor))),
     `  ${dashboard}`,
     "",
-    `  MEMBER  STATUS   VERSION  SHARE OF THE ANSWERS`,
+    `  MEMBER  STATUS   VERSION  ${isNarrow ? "ANSWERS" : "SHARE OF THE ANSWERS"}`,
     ...rows.map((row) => row.trimEnd()),
     "",
-    `  ${[...keys, `${paint("bold", "b")} deploy a broken version`, `${paint("bold", "q")} quit`].join("   ")}`,
+    ...sideBySide(3, keys.join("   "), `${paint("bold", "b")} deploy a broken version   ${paint("bold", "q")} quit`),
   ];
 }
 

@@ -4,6 +4,7 @@ import { abridge } from "../../base/text/abridge.ts";
 import { plural } from "../../base/text/plural.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
+import { kindOfResult } from "../../rpc/run-replies.ts";
 import type { Terminal } from "../command.ts";
 import type { DeploySteps } from "./deploy-steps.ts";
 import { LabelledOutput } from "./output-lines.ts";
@@ -51,7 +52,7 @@ export class LiveView {
       if (status !== "ok") this.reportFailure(progress.result);
       this.steps?.enter(node, "waiting");
       if (status !== "skipped")
-        this.reportStep(`${node}: ${status === "ok" ? installed : status} (${this.done} of ${this.total} done)`);
+        this.reportStep(`${node}: ${wordOfStep(progress.result)} (${this.done} of ${this.total} done)`);
     } else {
       this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
       this.steps?.enter(progress.node, progress.kind === "checking" ? "checking" : "running");
@@ -138,4 +139,9 @@ export class LiveView {
   private eraseProgress(): void {
     if (this.ticker !== undefined) this.terminal.screen?.write(eraseLine);
   }
+}
+
+function wordOfStep(result: RunResult): string {
+  if (result.status !== "ok") return result.status;
+  return kindOfResult(result) === "has-version" ? "has this version" : installed;
 }

@@ -45,6 +45,15 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
   ];
 }
 
+/** Returns the advice for a deploy that has found no target. */
+export function stepsWithoutTarget({ args, options: { nodes, tags } }: SharedInvocation): string[] {
+  const how = nodes.length > 0 ? "give each member's exact name, and no pattern" : "name its members with -node";
+  return [
+    nodes.length + tags.length > 0 ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`,
+    nodes.some(guessExpression) ? "" : `For the first instance of a service, ${how}.`,
+  ];
+}
+
 export async function stepsAfterDeploy(
   report: RunReport,
   invocation: Invocation<typeof deployOptions>,
@@ -54,11 +63,6 @@ export async function stepsAfterDeploy(
   const { problem, results, urls = [] } = report;
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
-  const lacking = isPartial ? "" : `No member has the service ${args[0]}. "serf services" lists the services.`;
-  const how =
-    options.nodes.length > 0 ? "give each member's exact name, and no pattern" : "name its members with -node";
-  const first = options.nodes.some(guessExpression) ? "" : `For the first instance of a service, ${how}.`;
-  if (results.length === 0) return [lacking, first];
   const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
   if (rest.length === 0) return isInDoubt ? [await describeRollback(report, invocation, client)] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };

@@ -167,7 +167,7 @@ export const deployOptions = {
   drainMs: {
     ...runOptions.drainMs,
     default: deployDrainMsDefault,
-    doc: "The minimum time of each drain. A zero-downtime deploy needs a drain. With 0, no load balancer is asked. Without this flag, a stop-first deploy does not drain a service on one member, and a start-first drain ends as soon as all balancers confirm it.",
+    doc: "The minimum time of each drain. With 0, no load balancer is asked, and requests can fail. Default: for start-first, until all balancers confirm the drain. For stop-first, 10s, or no drain if only one member has the service.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
   handler: {

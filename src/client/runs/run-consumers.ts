@@ -135,7 +135,9 @@ export class RunConsumers {
       this.warnOnce(`the script will cut ${what}, ${why}`);
     }
     if (unconfirmed.length > 0) {
-      const risk = unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that";
+      const risk = unconfirmedMs
+        ? "Any requests from there may still go to the old instances"
+        : "Only the time of -drain covers that";
       const open = last.oldConnections > 0 ? plural(last.oldConnections, "connection") : "connections";
       const ofWorker = `The script can cut ${open} of such a worker to ${nodes.join(", ")}. ${longer}`;
       const consequence = last.doubtful.length > 0 ? ofWorker : risk;

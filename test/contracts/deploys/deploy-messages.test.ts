@@ -23,6 +23,12 @@ test("a deploy in a pipe reports each step on standard error, and takes flags af
   ]);
 });
 
+test("a deploy does not call a skipped member installed", async () => {
+  const { deploy } = await startSites("true", 1);
+  await deploy("shop", "1");
+  expect((await deploy("shop", "1")).stderr).toBe("web-1: has this version (1 of 1 done)\n");
+});
+
 test("a deploy calls no member ok that it later reports as failed", async () => {
   // The script of web-2 breaks web-1, and then waits for the test.
   const breaks = "if [ $SERF_SELF_NAME = web-2 ]; then touch down-shop-web-1; until [ -e go ]; do sleep 0.05; done; fi";

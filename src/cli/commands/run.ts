@@ -81,11 +81,11 @@ async function readInput(): Promise<Uint8Array> {
 async function describeDeploy(report: RunReport, client: SerfClient, terminal: Terminal): Promise<void> {
   const { deploy } = report;
   if (deploy === undefined) return;
-  const { back, serving } = await findWayBack(report, client);
+  const { back, purpose, serving } = await findWayBack(report, client);
   const verb = deploy.restart ? "restarts" : "deploys";
   terminal.printError(escapeUnprintable(`The run ${verb} version ${deploy.version} of ${deploy.service}.`));
   for (const step of serving) terminal.printError(describeServing(step));
-  if (back.length > 0) terminal.printError(escapeUnprintable(`To go back: ${rollbackCommand(back)}`));
+  if (back.length > 0) terminal.printError(escapeUnprintable(`${purpose}: ${rollbackCommand(back)}`));
 }
 
 function printOutput({ results }: RunReport, terminal: Terminal): void {

@@ -504,9 +504,17 @@ describe("a restart", () => {
     expect(engine.steps.filter((step) => /pull|build/.test(step))).toEqual([]);
   });
 
+  test("names the deploy that fetches a new dependency", async () => {
+    const { deploy, engine } = startProject({ shop });
+    engine.parts = { shop: { ...shop, ...needs("cache") }, cache: { image: "redis" } };
+    expect(await deploy("1", { status })).toMatch(/lacks redis.*serf deploy -force shop 1/);
+  });
+
   test("changes nothing if the tag names another image, or none", async () => {
     const { deploy, engine } = startProject({ shop });
     engine.images.set("example/shop:1", { Id: "sha256:other" });
+    expect(await deploy("1", { status })).toContain("has changed since shop-shop-1 started");
+    Object.assign(engine.find("shop-shop-1").State, ended(0));
     expect(await deploy("1", { status })).toContain("has changed since shop-shop-1 started");
     engine.images.delete("example/shop:1");
     expect([await deploy("1", { status }), engine.steps]).toEqual([

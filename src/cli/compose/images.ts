@@ -50,16 +50,17 @@ export class Images {
     const { config, containers, docker, plan, script, version } = this.project;
     const deploy = `"serf deploy -force ${script.service} ${version}"`;
     const inUse = new Set(containers.flatMap(({ imageId, isStopped }) => (isStopped ? [] : imageId)));
-    for (const part of plan.versioned) {
+    for (const part of new Set([...plan.versioned, ...plan.missing, ...plan.followers])) {
       const { image } = config.services[part]!;
       if (image === "") continue;
       const tagged = await docker.findImage(image);
       if (tagged === undefined)
         throw new Error(`this machine lacks ${image}, and a restart fetches no image. Run ${deploy}`);
-      const running = containers.find((one) => one.part === part && one.image === image && !one.isStopped);
-      if (running && !inUse.has(tagged.id))
+      if (!plan.versioned.includes(part) || plan.migrations.includes(part)) continue;
+      const last = containers.findLast((one) => one.part === part && one.image === image);
+      if (last && last.imageId !== tagged.id && !inUse.has(tagged.id))
         throw new Error(
-          `${image} has changed since ${running.name} started. To use the new image, run ${deploy}. To keep the old one, run "docker tag ${running.imageId} ${image}"`,
+          `${image} has changed since ${last.name} started. To use the new image, run ${deploy}. To keep the old one, run "docker tag ${last.imageId} ${image}"`,
         );
     }
   }

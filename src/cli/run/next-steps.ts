@@ -7,7 +7,7 @@ import { exactly } from "../../base/cluster/whole-expression.ts";
 import { noProblem } from "../../base/errors.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { type DeployStep, filterSteps, planRollback } from "../../client/runs/rollback.ts";
+import { adviseAfter, type DeployStep, failedIn, filterSteps } from "../../client/runs/rollback.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { untilAborted } from "../../library-support/abort.ts";
 import { isBelowMinimum } from "../../rpc/run-replies.ts";
@@ -64,7 +64,7 @@ export async function stepsAfterDeploy(
   const rest = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
   const isInDoubt = problem !== noProblem || urls.some(({ state }) => state === "partly");
-  if (rest.length === 0) return isInDoubt ? [await describeRollback(report, invocation, client)] : [];
+  if (rest.length === 0) return isInDoubt ? [await describeRollback(report, given, client)] : [];
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
   const { rpcAddress } = given;
   const showOutput = formatRunCommand(runOptions, { rpcAddress, result: report.id }, []);
@@ -74,15 +74,21 @@ export async function stepsAfterDeploy(
       ? `\nTo see the output again:\n  ${showOutput}`
       : "",
     `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
-    await describeRollback(report, invocation, client),
+    await describeRollback(report, given, client),
   ];
 }
 
 /** Returns the advice after the last deploy of `serf restart` or `serf rollback`. */
-export function stepsAfterPlan(command: string, last: RunReport | undefined, { args, given }: SharedInvocation) {
+export async function stepsAfterPlan(
+  command: string,
+  last: RunReport | undefined,
+  { args, given }: SharedInvocation,
+  client: SerfClient,
+) {
   if (last === undefined || last.results.every(({ status }) => status === "ok")) return [];
   const repeat = formatRunCommand(deployOptions, given, args, command);
-  return [...warnings(last, given).filter(Boolean), `\nTo try again:\n  ${repeat}`];
+  const back = await describeRollback(last, given, client);
+  return [...warnings(last, given), `\nTo try again:\n  ${repeat}`, back].filter(Boolean);
 }
 
 /**
@@ -90,21 +96,22 @@ export function stepsAfterPlan(command: string, last: RunReport | undefined, { a
  * the previous version kept serving. A deploy of that version would skip them. `back` has the others.
  */
 export async function findWayBack(report: RunReport, client: SerfClient) {
-  const { restart, service, version } = report.deploy!;
+  const { service } = report.deploy!;
   // Do not wait long for a member that is down. Without the list, the plan lacks only earlier deploys.
   const ask = <T>(call: () => Promise<T>) => untilAborted(AbortSignal.timeout(2_000), call).catch(() => undefined);
   const [history, instances = []] = await Promise.all([
     ask(() => client.listRuns({ service })),
     ask(() => client.services(service)),
   ]);
-  // The plan after a failed rollback only repeats that rollback.
-  const steps = restart ? [] : planRollback(report, history?.runs).filter((step) => step.version !== version);
-  const failed = new Set(
-    report.results.flatMap(({ node, status }) => (["failed", "timeout"].includes(status) ? node : [])),
-  );
+  const { purpose, steps } = adviseAfter(report, history?.runs);
+  const failed = failedIn(report);
   const serves = (node: string, step: DeployStep) =>
     failed.has(node) && servesOnly({ ...step, nodes: [node] }, instances);
-  return { back: filterSteps(steps, (node, step) => !serves(node, step)), serving: filterSteps(steps, serves) };
+  return {
+    purpose,
+    back: filterSteps(steps, (node, step) => !serves(node, step)),
+    serving: filterSteps(steps, serves),
+  };
 }
 
 export function describeServing({ nodes, version }: DeployStep): string {
@@ -112,12 +119,13 @@ export function describeServing({ nodes, version }: DeployStep): string {
 }
 
 /** Returns the commands that undo what a deploy has changed, or "". */
-async function describeRollback(report: RunReport, { given }: Invocation<typeof deployOptions>, client: SerfClient) {
-  const { back, serving } = await findWayBack(report, client);
-  const flagsFor = ({ nodes }: DeployStep) => ({
+async function describeRollback(report: RunReport, given: SharedInvocation["given"], client: SerfClient) {
+  const { back, purpose, serving } = await findWayBack(report, client);
+  const flagsFor = ({ handler, nodes }: DeployStep) => ({
     ...given,
     nodes: nodes.map(exactly),
     tags: undefined,
+    handler: handler === "deploy" ? undefined : handler,
     force: undefined,
     pauseMs: undefined,
   });
@@ -128,7 +136,7 @@ async function describeRollback(report: RunReport, { given }: Invocation<typeof 
     `${describeServing(step)} To run its jobs again, such as migrations or the copy of static files:`,
     `  ${formatRunCommand(deployOptions, { ...flagsFor(step), handler: undefined }, [step.service], "restart")}`,
   ]);
-  return [...(deploys.length > 0 ? ["To go back:", ...deploys] : []), ...restarts].join("\n");
+  return [...(deploys.length > 0 ? [`${purpose}:`, ...deploys] : []), ...restarts].join("\n");
 }
 
 function only(results: readonly RunResult[]) {

@@ -45,7 +45,10 @@ export async function performPlan(kind: Kind, invocation: PlanInvocation, termin
     const lines =
       options.format === "json"
         ? [printableJson({ ok, problems, notes, plan: steps, deploys: reports.map(runReportJson) })]
-        : [...[...notes, ...problems].map(escapeUnprintable), ...stepsAfterPlan(kind, reports.at(-1), invocation)];
+        : [
+            ...[...notes, ...problems].map(escapeUnprintable),
+            ...(await stepsAfterPlan(kind, reports.at(-1), invocation, client)),
+          ];
     for (const line of lines) terminal.print(line);
     if (problem !== noProblem) await printGuesses(invocation, service, client, terminal);
     return ok ? 0 : 1;

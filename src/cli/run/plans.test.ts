@@ -47,6 +47,12 @@ test.each([
   ["names a member that has forgotten its deploy", "a:3 b:3", ["3 a:2"], /^a to 2; b keeps 3/],
   ["names a silent member", "a:3 b:3:silent", ["3 a:2"], /^a to 2; b is left out/],
   ["keeps the good version if the canary is silent", "a:2 b:3:silent", ["2 a:1"], /^Nothing.*b has version 3/],
+  [
+    "keeps the good version after a catch-up beside a canary",
+    "a:3 b:2",
+    ["2 a:1", "3 a:2", "2 b:1"],
+    /^Nothing.*a has version 3/,
+  ],
   ["says that there was no deploy", "a:1", [], /^Nothing.*no member remembers/],
 ])("serf rollback %s", (_, shown, deploys, expected) => {
   expect(textOf(rollbackPlan(surveyOf(shown, ...deploys)))).toMatch(expected);

@@ -12,7 +12,7 @@ import {
   stepsToUndo,
 } from "../../client/runs/rollback.ts";
 import type { ServiceSurvey } from "../../client/runs/survey.ts";
-import { type PastRun, VersionHistory } from "../../client/runs/version-history.ts";
+import { VersionHistory } from "../../client/runs/version-history.ts";
 import { runVersions } from "../../rpc/runs.ts";
 import { servesOnly } from "../../services/view/versions.ts";
 
@@ -52,10 +52,10 @@ export function rollbackPlan(survey: ServiceSurvey): Plan {
   const running = deploys.find(({ state }) => state === "running");
   if (running) return nothing(`a deploy is under way. To stop it, use: serf run -cancel ${shellQuote(running.id)}`);
   if (move === undefined) return nothing(`no member remembers a deploy of ${service}. ${older}`);
-  const unexplained = describeUnexplained(survey, deploys);
-  if (unexplained) return nothing(`${unexplained}. Choose other members with -node, or use: ${deployCommand(service)}`);
-
   const { undone } = move;
+  const doubt = whyNotNewest(undone, history, survey);
+  if (doubt) return nothing(doubt);
+
   const all = stepsToUndo(move, history);
   const attempted = deploys[0]!.deploy!.version;
   const isUnrelated = attempted !== undone && all.length > 0 && all.every(({ version }) => version !== attempted);
@@ -73,18 +73,31 @@ export function rollbackPlan(survey: ServiceSurvey): Plan {
     );
   if (stranded.length === 0 && steps.every((step) => servesOnly(step, instances)))
     return nothing(`version ${undone} serves on none of these members. ${older}`);
-  return { steps, problems: [...stranded, ...silent] };
+  const unreached = survey.selected.unreached?.map((node) => `${node} may still have ${undone}.`) ?? [];
+  return { steps, problems: [...stranded, ...silent, ...unreached] };
 }
 
 /**
- * Describes a selected member with a version that no record mentions, as on a canary whose agent is down. That version
- * may be the newest, and a rollback would then undo the good version of the other members.
+ * Says why a selected member may have a newer version than `undone`, as a canary can. A rollback would then keep the bad
+ * version, and undo the good one.
  */
-function describeUnexplained({ instances, selected }: ServiceSurvey, deploys: readonly PastRun[]): string | undefined {
-  const mentioned = deploys.flatMap(({ deploy }) => [deploy!.version, ...Object.values(deploy!.former ?? {})]);
-  const explained = new Set([undefined, unknownVersion, ...mentioned]);
-  const found = instances.find(({ node, tags }) => !explained.has(tags[versionTag]) && selected.nodes.includes(node));
-  return found && `${found.node} has version ${found.tags[versionTag]}, whose deploy no answering member remembers`;
+function whyNotNewest(undone: string, history: VersionHistory, survey: ServiceSurvey): string | undefined {
+  const { instances, isByName, runs, selected, service } = survey;
+  const mentioned = deploysOf(service, runs).flatMap(({ deploy }) => [
+    deploy!.version,
+    ...Object.values(deploy!.former ?? {}),
+  ]);
+  const notNewer = new Set([undefined, unknownVersion, ...mentioned.filter((one) => !history.precedes(undone, one))]);
+  const ahead = instances.find(({ node, tags }) => !notNewer.has(tags[versionTag]) && selected.nodes.includes(node));
+  if (ahead)
+    return `${ahead.node} has version ${ahead.tags[versionTag]}, which may be newer than ${undone}. To undo ${undone}, choose other members with -node. Otherwise use: ${deployCommand(service, ahead.node)}`;
+  const showing = instances.flatMap(({ node, tags }) =>
+    (tags[versionTag] ?? unknownVersion) === unknownVersion ? [] : node,
+  );
+  const known = new Set([...answering(survey), ...showing]);
+  const absent = [...selected.nodes, ...(selected.unreached ?? [])].find((node) => !known.has(node));
+  if (absent === undefined || isByName) return undefined;
+  return `${absent} cannot be asked whether it has a newer version than ${undone}. To undo ${undone} on the others, add -node='.*'`;
 }
 
 function answering({ answers, selected }: ServiceSurvey): string[] {

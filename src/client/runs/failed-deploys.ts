@@ -4,7 +4,7 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import type { SerfClient } from "../client.ts";
-import { planRollback, rollbackCommand } from "./rollback.ts";
+import { adviseAfter, rollbackCommand } from "./rollback.ts";
 import type { ListedRun } from "./types.ts";
 
 /** The most services whose deploys are looked up. Each look-up sends a request to every member with the service. */
@@ -51,6 +51,7 @@ function nodesOf(instances: readonly ListedInstance[]): string[] {
 function describeFailure(run: ListedRun, runs: readonly ListedRun[]): string {
   const { restart, service, version } = run.deploy!;
   if (restart) return `the restart has failed (run ${run.id}). To try again: serf restart ${service}`;
-  const command = rollbackCommand(planRollback(run, runs));
-  return `the deploy of ${version} has failed (run ${run.id}).${command && ` To go back: ${command}`}`;
+  const { purpose, steps } = adviseAfter(run, runs);
+  const command = rollbackCommand(steps);
+  return `the deploy of ${version} has failed (run ${run.id}).${command && ` ${purpose}: ${command}`}`;
 }

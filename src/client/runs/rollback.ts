@@ -51,6 +51,26 @@ export function stepsToUndo({ run, undone }: Move, history: VersionHistory): Dep
   return mergeSteps(steps);
 }
 
+/**
+ * Returns the deploys to advise after `run`, with the words that introduce them. The plan after a failed rollback only
+ * repeats it. But the older version may no longer work, so the advice then restores the members on which it has failed.
+ */
+export function adviseAfter(run: PastRun, runs?: readonly PastRun[]): { purpose: string; steps: DeployStep[] } {
+  const { former = {}, restart, service, version: from } = run.deploy!;
+  const steps = restart ? [] : planRollback(run, runs);
+  const failed = failedIn(run);
+  if (failed.size === 0 || steps.every(({ version }) => version !== from)) return { purpose: "To go back", steps };
+  const restoring = Object.entries(former)
+    .filter(([node]) => failed.has(node))
+    .map(([node, version]) => ({ service, handler: run.name ?? "deploy", from, version, nodes: [node] }));
+  return { purpose: `If version ${from} no longer works`, steps: mergeSteps(restoring) };
+}
+
+/** Returns the members on which the run's script or checks have failed. */
+export function failedIn({ results }: PastRun): Set<string> {
+  return new Set(results.flatMap(({ node, status }) => (status === "failed" || status === "timeout" ? node : [])));
+}
+
 /** Merges the steps that have the same version and handler. */
 export function mergeSteps(steps: readonly DeployStep[]): DeployStep[] {
   const groups = groupBy(steps, ({ handler, version }) => `${version} ${handler}`);

@@ -13,7 +13,9 @@ import type { PastRun } from "./version-history.ts";
 export interface ServiceSurvey {
   readonly service: string;
   /** The members that have the service, and match the operator's selection. */
-  readonly selected: Pick<Selected, "nodes" | "notes" | "problem">;
+  readonly selected: Pick<Selected, "nodes" | "notes" | "problem" | "unreached">;
+  /** Whether the operator has selected members by name. */
+  readonly isByName: boolean;
   /** The runs that any member with the service remembers, the newest first. */
   readonly runs: readonly PastRun[];
   /** The last record of each member's list. */
@@ -26,5 +28,12 @@ export async function surveyService(link: AgentLink, service: string, targets: R
   // A member whose instances cannot be fetched must not block a selection that leaves it out.
   const owners = await select(link, { service }).catch(() => selected);
   const { answers, runs } = await askForLists(link, [...new Set([...owners.nodes, ...selected.nodes])]);
-  return { service, selected, runs, answers, instances: listServices(await membersWithInstances(link), service) };
+  return {
+    service,
+    selected,
+    isByName: targets.nodes !== undefined,
+    runs,
+    answers,
+    instances: listServices(await membersWithInstances(link), service),
+  };
 }

@@ -32,6 +32,8 @@ export interface Selected {
   readonly problem: string;
   /** Sentences about members that are not targets, although they were named or may have the selected service. */
   readonly notes: readonly string[];
+  /** The members that match and may have the service, but have left or cannot be asked. `notes` describes them. */
+  readonly unreached?: readonly string[];
   /** There is exactly one target, and no other member is known to have the selected service. */
   readonly isAlone?: boolean;
   /** `isAlone` is true, and the one target already has the service. */
@@ -94,6 +96,7 @@ export async function select(
       ...describeUnreached("because they have left", gone),
       ...describeUnreached(`and may have ${service}`, doubted),
     ],
+    unreached: [...gone, ...doubted],
     isAlone,
     isOnlyOwner: isAlone && has(targets[0]!) === true,
   };

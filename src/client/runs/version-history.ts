@@ -51,7 +51,8 @@ export class VersionHistory {
     return this.changes.get(node)?.findLast((one) => one.version === version && this.precedes(one.previous, version));
   }
 
-  private precedes(earlier: string | undefined, later: string): boolean {
+  /** Whether `later` has replaced `earlier` on any member, directly or not. */
+  precedes(earlier: string | undefined, later: string): boolean {
     return earlier !== undefined && this.replaced.get(later)?.has(earlier) === true;
   }
 

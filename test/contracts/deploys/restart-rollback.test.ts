@@ -59,3 +59,26 @@ test("a rollback begins with the member that is down", async () => {
   await expect.poll(() => shown()).toBe("up 3, down 3");
   expect((await rollback("-dry-run")).stdout).toBe("web-2: 3 → 1\nweb-1: 3 → 2\n");
 });
+
+test("while a member has left, a rollback needs -node, and is no success", async () => {
+  const { agents, client, deploy, rollback } = await startShop();
+  for (const args of [["1"], ["2"], ["3", "-node=web-2"]]) await deploy("shop", ...args);
+  await agents[1]!.leave();
+  await expect.poll(async () => (await client.members()).map(({ status }) => status)).toContain("left");
+  expect(await rollback()).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("Nothing was rolled back: web-2"),
+  });
+  expect(await rollback("-node=.*", "-dry-run")).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/^web-1: 2 → 1/),
+  });
+});
+
+test("after a failed rollback, the command and the doctor also name the version that worked last", async () => {
+  const { command, deploy, path, rollback } = await startShop(1);
+  for (const version of ["1", "2"]) await deploy("shop", version);
+  writeFileSync(path("broken"), "");
+  for (const { stdout } of [await rollback(), await command("doctor", "-format=json")])
+    expect(stdout).toMatch(/If version 1 no longer works:\s+serf deploy .*-handler=job .*shop 2/);
+});

@@ -2,8 +2,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
-const manual = ["docs", "docs/guides", "docs/reference", "docs/dev"];
-const folders = [".", ...manual, "docs/plugins", "test", "examples", ...listFolders("examples")];
+const manual = ["docs", "docs/guides", "docs/reference", "docs/dev", "docs/plugins"];
+const folders = [".", ...manual, "test", "examples", ...listFolders("examples")];
 const pages = [...folders.flatMap(listPages), "docs/api/README.md"];
 
 test.each(pages)("%s links only to files and headings that exist", (page) => {

@@ -31,7 +31,7 @@ for (const name of Object.keys(process.env))
 
 for (const command of versionCommands) {
   const { status, stdout } = spawnSync(command, { shell: true, encoding: "utf8" });
-  if (status !== 0) stop(`"${command}" failed. docs/dev/CONTRIBUTING.md lists the programs that PATH must have.`);
+  if (status !== 0) stop(`"${command}" failed. CONTRIBUTING.md lists the programs that PATH must have.`);
   console.log(`${command.split(" ")[0]!.padEnd(24)} ${stdout.split("\n")[0]}`);
 }
 

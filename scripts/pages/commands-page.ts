@@ -25,6 +25,9 @@ const paragraphsMax: Readonly<Record<string, number>> = {
   simulate: 2,
 };
 
+/** These commands link to `serf deploy` for the flags that they share with it. */
+const likeDeploy = ["restart", "rollback", "run"];
+
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
@@ -53,6 +56,7 @@ export async function renderCommandsPage(): Promise<string> {
     task,
     names.map((name) => `[${name}](#serf-${name})`).join(", "),
   ]);
+  const deploy = commands.find(({ name }) => name === "deploy")!;
   const unconnected = commands.filter((command) =>
     groupOptions(command).every(({ options }) => options !== rpcOptions),
   );
@@ -72,11 +76,11 @@ All commands take these flags, except ${unconnected.map(({ name }) => `\`${name}
 
 ${flagTable(Object.values(rpcOptions))}
 
-${commands.map(renderCommand).join("\n\n")}
+${commands.map((command) => renderCommand(command, deploy)).join("\n\n")}
 `;
 }
 
-function renderCommand(command: Command): string {
+function renderCommand(command: Command, deploy: Command): string {
   const { description, example, name, usage } = command;
   const guide = guides[name];
   return [
@@ -84,7 +88,7 @@ function renderCommand(command: Command): string {
     `\`${`serf ${name} ${usage}`.trim()}\``,
     ...description.slice(0, paragraphsMax[name]).map(renderParagraph),
     ...(example === name ? [] : [`\`\`\`sh\nserf ${example}\n\`\`\``]),
-    ...renderFlags(command),
+    ...renderFlags(command, likeDeploy.includes(name) ? Object.values(deploy.options) : []),
     ...(guide === undefined ? [] : [`See also [${titleOf(guide)}](${guide}).`]),
   ].join("\n\n");
 }
@@ -95,11 +99,21 @@ function renderParagraph(paragraph: string): string {
   return lines.length === 1 ? wrap(lines[0]!, 0, width) : lines.map((line) => `- ${line}`).join("\n");
 }
 
-function renderFlags(command: Command): string[] {
+function renderFlags(command: Command, ofDeploy: readonly Option<unknown>[]): string[] {
   if (withAgentOptions.includes(command.name)) return ["[Configuration](CONFIG.md) lists its flags."];
-  return groupOptions(command)
+  const isShared = (option: Option<unknown>) => ofDeploy.some((other) => flagTable([other]) === flagTable([option]));
+  const groups = groupOptions(command)
     .filter(({ options }) => options !== rpcOptions)
-    .map(({ options }) => flagTable(Object.values(options)));
+    .map(({ options }) => Object.values(options));
+  const shared = groups
+    .flat()
+    .filter(isShared)
+    .map(({ flag }) => `\`-${flag}\``);
+  const own = groups.map((options) => options.filter((option) => !isShared(option)));
+  return [
+    ...own.filter((options) => options.length > 0).map(flagTable),
+    ...(shared.length === 0 ? [] : [`As in [serf deploy](#serf-deploy): ${shared.join(", ")}.`]),
+  ];
 }
 
 function flagTable(options: readonly Option<unknown>[]): string {

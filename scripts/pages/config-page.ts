@@ -60,20 +60,19 @@ ${tables.join("\n")}`;
 }
 
 function renderTheme(title: string, options: readonly Option<unknown>[]): string {
-  return `## ${title}\n\n${table(["Key", "Flag", "Value", "Default", "Description"], options.map(optionCells))}\n`;
+  return `## ${title}\n\n${table(["Key", "Flag", "Default", "Description"], options.map(optionCells))}\n`;
 }
 
 function optionCells(option: Option<unknown>): string[] {
   const { key, flag, flagAlias, type, doc, reloads } = option;
   const flags = [flag, flagAlias].flatMap((name) => (name === undefined ? [] : [`-${name}`]));
   const value = type.range === undefined ? type.name : `${type.name}, ${type.range}`;
-  return [
-    code(key === undefined ? [] : [key]),
-    code(flags),
-    value,
-    defaultCell(option),
-    reloads ? `${doc} Reloads.` : doc,
+  const isShownByDefault = defaultCell(option) !== "" && ["true | false", "duration"].includes(value);
+  const notes = [
+    ...(value === "string" || isShownByDefault ? [] : [`Value: ${value}.`]),
+    ...(reloads ? ["Reloads."] : []),
   ];
+  return [code(key === undefined ? [] : [key]), code(flags), defaultCell(option), [doc, ...notes].join(" ")];
 }
 
 function code(names: readonly string[]): string {

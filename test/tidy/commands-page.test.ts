@@ -19,7 +19,9 @@ test("each command has a section in docs/reference/COMMANDS.md, with its example
     if (name === "agent" || name === "validate") continue;
     for (const option of Object.values(options)) {
       if (option.flag === undefined || Object.values<unknown>(rpcOptions).includes(option)) continue;
-      const row = new RegExp(`^\\| \`-${option.flag}[=\`].*`, "m").exec(section!)?.[0];
+      const isLinked = /^As in \[serf deploy].*/m.exec(section!)?.[0].includes(`\`-${option.flag}\``);
+      const home = isLinked ? sections.find((one) => one.startsWith("serf deploy\n")) : section;
+      const row = new RegExp(`^\\| \`-${option.flag}[=\`].*`, "m").exec(home!)?.[0];
       expect(row, `${name} -${option.flag}`).toBeDefined();
       if (typeof option.default === "number") expect(row).toMatch(/ \| `[^`]+` \| /);
     }

@@ -17,12 +17,17 @@ const withAgentOptions = ["agent", "validate"];
 /** The number of paragraphs to take from a command's help, if other pages have the rest. */
 const paragraphsMax: Readonly<Record<string, number>> = {
   agent: 1,
+  cleanup: 1,
   "compose-deploy": 1,
   cutover: 1,
   deploy: 2,
+  event: 1,
   keys: 1,
+  register: 1,
+  restart: 1,
+  rollback: 1,
   run: 1,
-  simulate: 2,
+  simulate: 1,
 };
 
 /** These commands link to `serf deploy` for the flags that they share with it. */
@@ -31,6 +36,7 @@ const likeDeploy = ["restart", "rollback", "run"];
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
+  cleanup: "AGENT.md#processes-under-systemd",
   "compose-deploy": "COMPOSE.md",
   cutover: "RUNS.md#start-first",
   event: "../guides/HANDLERS.md",
@@ -45,6 +51,8 @@ const guides: Readonly<Record<string, string>> = {
   register: "../guides/SERVICES.md",
   maint: "../guides/SERVICES.md#maintenance-mode",
   plugin: "../guides/PLUGINS.md",
+  restart: "../guides/DEPLOY.md#restart",
+  rollback: "../guides/DEPLOY.md#roll-back",
   run: "../guides/RUN.md",
   services: "../guides/SERVICES.md",
   simulate: "../guides/SIMULATE.md",

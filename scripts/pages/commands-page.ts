@@ -17,17 +17,26 @@ const withAgentOptions = ["agent", "validate"];
 /** The number of paragraphs to take from a command's help, if other pages have the rest. */
 const paragraphsMax: Readonly<Record<string, number>> = {
   agent: 1,
+  cleanup: 1,
   "compose-deploy": 1,
   cutover: 1,
   deploy: 2,
+  event: 1,
   keys: 1,
+  register: 1,
+  restart: 1,
+  rollback: 1,
   run: 1,
-  simulate: 2,
+  simulate: 1,
 };
+
+/** These commands link to `serf deploy` for the flags that they share with it. */
+const likeDeploy = ["restart", "rollback", "run"];
 
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
+  cleanup: "AGENT.md#processes-under-systemd",
   "compose-deploy": "COMPOSE.md",
   cutover: "RUNS.md#start-first",
   event: "../guides/HANDLERS.md",
@@ -42,6 +51,8 @@ const guides: Readonly<Record<string, string>> = {
   register: "../guides/SERVICES.md",
   maint: "../guides/SERVICES.md#maintenance-mode",
   plugin: "../guides/PLUGINS.md",
+  restart: "../guides/DEPLOY.md#restart",
+  rollback: "../guides/DEPLOY.md#roll-back",
   run: "../guides/RUN.md",
   services: "../guides/SERVICES.md",
   simulate: "../guides/SIMULATE.md",
@@ -53,6 +64,7 @@ export async function renderCommandsPage(): Promise<string> {
     task,
     names.map((name) => `[${name}](#serf-${name})`).join(", "),
   ]);
+  const deploy = commands.find(({ name }) => name === "deploy")!;
   const unconnected = commands.filter((command) =>
     groupOptions(command).every(({ options }) => options !== rpcOptions),
   );
@@ -72,11 +84,11 @@ All commands take these flags, except ${unconnected.map(({ name }) => `\`${name}
 
 ${flagTable(Object.values(rpcOptions))}
 
-${commands.map(renderCommand).join("\n\n")}
+${commands.map((command) => renderCommand(command, deploy)).join("\n\n")}
 `;
 }
 
-function renderCommand(command: Command): string {
+function renderCommand(command: Command, deploy: Command): string {
   const { description, example, name, usage } = command;
   const guide = guides[name];
   return [
@@ -84,7 +96,7 @@ function renderCommand(command: Command): string {
     `\`${`serf ${name} ${usage}`.trim()}\``,
     ...description.slice(0, paragraphsMax[name]).map(renderParagraph),
     ...(example === name ? [] : [`\`\`\`sh\nserf ${example}\n\`\`\``]),
-    ...renderFlags(command),
+    ...renderFlags(command, likeDeploy.includes(name) ? Object.values(deploy.options) : []),
     ...(guide === undefined ? [] : [`See also [${titleOf(guide)}](${guide}).`]),
   ].join("\n\n");
 }
@@ -95,11 +107,21 @@ function renderParagraph(paragraph: string): string {
   return lines.length === 1 ? wrap(lines[0]!, 0, width) : lines.map((line) => `- ${line}`).join("\n");
 }
 
-function renderFlags(command: Command): string[] {
+function renderFlags(command: Command, ofDeploy: readonly Option<unknown>[]): string[] {
   if (withAgentOptions.includes(command.name)) return ["[Configuration](CONFIG.md) lists its flags."];
-  return groupOptions(command)
+  const isShared = (option: Option<unknown>) => ofDeploy.some((other) => flagTable([other]) === flagTable([option]));
+  const groups = groupOptions(command)
     .filter(({ options }) => options !== rpcOptions)
-    .map(({ options }) => flagTable(Object.values(options)));
+    .map(({ options }) => Object.values(options));
+  const shared = groups
+    .flat()
+    .filter(isShared)
+    .map(({ flag }) => `\`-${flag}\``);
+  const own = groups.map((options) => options.filter((option) => !isShared(option)));
+  return [
+    ...own.filter((options) => options.length > 0).map(flagTable),
+    ...(shared.length === 0 ? [] : [`As in [serf deploy](#serf-deploy): ${shared.join(", ")}.`]),
+  ];
 }
 
 function flagTable(options: readonly Option<unknown>[]): string {

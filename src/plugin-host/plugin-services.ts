@@ -9,6 +9,7 @@ import { savedUrls, urlsIn, withoutUrl, withUrls } from "../agent/data-dir/saved
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import { bootIdentity } from "../host/processes/processes.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
+import { withKnownFields } from "../services/own/declaration.ts";
 import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
@@ -70,7 +71,7 @@ export class PluginServices {
         writeStateFile(this.pathOf(name), undefined);
         const hasBooted = savedState.boot !== undefined && savedState.boot !== machineBoot();
         if (enabled && !hasBooted && Math.abs(Date.now() - savedState.atMs) < restartMsMax)
-          this.set(name, withUrls(savedState.instances, savedState.urls));
+          this.set(name, withUrls(savedState.instances.map(withoutLaterFields), savedState.urls));
       }
     } catch {
       // The saved state is not essential: the plugins declare their instances again when they start.
@@ -80,4 +81,8 @@ export class PluginServices {
   private pathOf(plugin: string): string {
     return join(this.files!.dataFolderOf(plugin), "serf-hand-over");
   }
+}
+
+function withoutLaterFields({ health, ...declared }: PluginServiceOptions): PluginServiceOptions {
+  return { ...withKnownFields(declared), ...(health !== undefined && { health }) };
 }

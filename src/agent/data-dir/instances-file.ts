@@ -50,7 +50,10 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
   const { registered = [], urls, maintenance = [], deployed = [], crashed = [] } = saved ?? {};
   const texts = withUrls(registered, urls).map((one) => JSON.stringify(one));
   try {
-    return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed, crashed }, configured);
+    return withConfigured(
+      { ...withRegistered(noSources, texts, { areSaved: true }), maintenance, deployed, crashed },
+      configured,
+    );
   } catch (error) {
     const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
     throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });

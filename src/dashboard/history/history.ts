@@ -49,7 +49,7 @@ interface TopicLog {
 
 export const historyRecord = v.union([
   v.object({ number: v.number(), event: historyEvent }),
-  v.strictObject({ droppedMs: v.number() }),
+  v.object({ droppedMs: v.number(), event: v.exactOptional(v.never()) }),
 ]);
 
 /** The events of the past, bounded by size and age. They are in memory, with a copy on disk if there is a directory. */
@@ -71,7 +71,7 @@ export class History {
       };
       this.logs.set(topic, log);
       for (const record of log.file?.read(historyRecord) ?? []) {
-        if ("event" in record) this.keep(log, record.number, record.event);
+        if (record.event !== undefined) this.keep(log, record.number, record.event);
         else log.droppedMs = record.droppedMs;
       }
       if (log.file?.wasDamaged) log.droppedMs = Date.now();

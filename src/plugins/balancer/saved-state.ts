@@ -4,6 +4,7 @@
  */
 
 import * as v from "valibot";
+import { fieldsOf } from "../../base/options/keyed-options.ts";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
 import { ifMatching, readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf } from "../members/members-file.ts";
@@ -21,7 +22,18 @@ export interface SavedState<O> extends State<O> {
 export function savedOptions(declarations: OptionDeclarations) {
   return v.pipe(
     v.record(v.string(), v.unknown()),
-    v.transform((saved) => resolveOptions(declarations, saved)),
+    v.transform((saved) => resolveOptions(declarations, withoutLaterOptions(declarations, saved))),
+  );
+}
+
+/** A later release saves each of its options, even with the default value. */
+function withoutLaterOptions(declarations: OptionDeclarations, saved: object): Record<string, unknown> {
+  const known = Object.entries(saved).filter(([name]) => Object.hasOwn(declarations, name));
+  return Object.fromEntries(
+    known.map(([name, value]) => {
+      const fields = fieldsOf(declarations[name]!.type);
+      return [name, fields && Array.isArray(value) ? value.map((one) => withoutLaterOptions(fields, one)) : value];
+    }),
   );
 }
 

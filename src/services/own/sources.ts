@@ -7,7 +7,14 @@ import type { Checked } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
-import { type Declaration, expectFewInstances, readFields, readService, serviceToJson } from "./declaration.ts";
+import {
+  type Declaration,
+  expectFewInstances,
+  readFields,
+  readService,
+  serviceToJson,
+  withKnownFields,
+} from "./declaration.ts";
 import { type Deployed, isPlaceholder } from "./deployed.ts";
 import { serviceToText } from "./service-text.ts";
 
@@ -71,16 +78,17 @@ export function declaredIn(sources: Sources): readonly Declaration[] {
   return [...declared.values()];
 }
 
-/** Adds or replaces instances. This function and the next two throw INVALID_OPTION. */
-export function withRegistered(sources: Sources, texts: readonly string[]): Sources {
+/** Adds or replaces instances. Saved ones may have unknown fields. This function and the next two throw INVALID_OPTION. */
+export function withRegistered(sources: Sources, texts: readonly string[], { areSaved = false } = {}): Sources {
   expectFewInstances(texts.length);
   const owners = otherOwners(sources);
   const registered = new Map(sources.registered);
   for (const text of texts) {
-    const declaration = valueOrThrow(readService(text));
+    const given = valueOrThrow(serviceToJson(text));
+    const declaration = valueOrThrow(readFields(areSaved ? withKnownFields(given) : given, { needsPort: true }));
     const key = instanceKey(declaration);
     if (owners.has(key)) throw invalid(`${key} comes from ${owners.get(key)}. Change it there, or choose another id`);
-    registered.set(key, { given: valueOrThrow(serviceToJson(text)), declaration });
+    registered.set(key, { given, declaration });
   }
   return { ...sources, registered };
 }

@@ -149,6 +149,11 @@ export class History {
       .sort((one, other) => other.number - one.number);
   }
 
+  /** Like `find`, but returns the parsed events. */
+  events(choice: HistoryChoice): ClusterEvent[] {
+    return this.find(choice).map(({ json }) => JSON.parse(json).event);
+  }
+
   /** The time up to which chosen events may have been dropped. Undefined if none were. */
   droppedMs(choice: HistoryChoice): number | undefined {
     const timeMs = Math.max(...this.logsOf(choice).map(({ droppedMs }) => droppedMs));

@@ -7,7 +7,6 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { countPings } from "../runs/run-listing.ts";
 import { rowOf, runEvent, type ServedRuns } from "../runs/served-runs.ts";
-import type { ClusterEvent } from "../shared/cluster-event.ts";
 import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;
@@ -59,7 +58,7 @@ export async function recordRuns(deps: RecorderDeps, closed: AbortSignal): Promi
  * gets another event when it becomes known.
  */
 function record({ runs, watch: { history } }: RecorderDeps, listed: readonly ListedRun[]): void {
-  const events = history.find({ topic: ["runs"] }).map(({ json }) => JSON.parse(json).event as ClusterEvent);
+  const events = history.events({ topic: ["runs"] });
   const states = new Map(
     events.toReversed().flatMap((event) => (event.kind === "run" ? [[event.id, event.state]] : [])),
   );

@@ -5,6 +5,9 @@ import { describeDeploy, reword } from "./run-wording.ts";
 test.each([
   ["claimed:root@lb-1", "root on lb-1 (unsigned)"],
   ["cancelled by claimed:lb-1", "cancelled by lb-1 (unsigned)"],
+  ["2 ok. The run has missed web-1. The run had 3 targets. Only 2 reported it.", "2 ok, web-1 was down"],
+  ["2 unknown, 1 ok. The run has missed a, b. The run had 3 targets. Only 1 reported it.", "1 ok, a, b were down"],
+  ["1 ok, 1 skipped. The run has missed web-2.", "1 ok, 1 skipped. The run has missed web-2."],
   ["ann (signed)", "ann (signed)"],
   ["1 ok. The run had 2 targets. Only 1 reported it.", "1 ok. No result from 1 of 2 targets"],
   [`shop ${"3f2a9c1d".repeat(5)}`, "shop 3f2a9c1"],

@@ -1,6 +1,6 @@
 /** The page's words for runs. The API and the history have texts that programs read, so the page rewords those. */
 
-import { rewordProblem } from "../../base/cluster/run-problem.ts";
+import { missedIn, rewordProblem } from "../../base/cluster/run-problem.ts";
 import { count, shortVersion } from "../shared/format.ts";
 import type { RunEntry } from "../shared/run.ts";
 
@@ -8,10 +8,19 @@ const installed = "The version is installed, but ";
 
 /** Rewords a run's title, caller, summary or reason. */
 export function reword(text: string): string {
-  return rewordProblem(shortVersion(text), installed).replace(
+  return nameAbsent(rewordProblem(shortVersion(text), installed)).replace(
     /\bclaimed:(?:([^\s@]+)@)?([^\s,)]+)/g,
     (_, user, node) => `${user ? `${user} on ` : ""}${node} (unsigned)`,
   );
+}
+
+/** Returns "2 ok, web-1 was down". A run also misses the members that it skips, but those have a result. */
+function nameAbsent(summary: string): string {
+  const missed = missedIn(summary);
+  if (!summary.includes(`No result from ${missed.length} of`)) return summary;
+  const counts = summary.split(". ")[0]!.split(", ");
+  const absence = `${missed.join(", ")} ${missed.length === 1 ? "was" : "were"} down`;
+  return [...counts.filter((one) => one !== `${missed.length} unknown`), absence].join(", ");
 }
 
 /** Describes a deploy that has not succeeded, or not yet, or a plain run that has followed a deploy. */

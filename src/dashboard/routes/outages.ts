@@ -2,7 +2,6 @@ import * as v from "valibot";
 import type { History } from "../history/history.ts";
 import { time } from "../http/parameters.ts";
 import { defineRoute, json } from "../http/route.ts";
-import type { ClusterEvent } from "../shared/cluster-event.ts";
 import { balancerPool, outages } from "../shared/schemas.ts";
 import type { Past, ServicePast } from "../shared/strip.ts";
 
@@ -66,8 +65,7 @@ export const listBalancers = defineRoute({
 /** Returns the deploys by service and run id. A deploy has the time of its first event and the state of its last. */
 function deploysSince(history: History, since: number) {
   const found = new Map<string, Map<string, ServicePast["deploys"][number]>>();
-  for (const entry of history.find({ topic: ["runs"], since, text: "deploy" }).toReversed()) {
-    const event: ClusterEvent = JSON.parse(entry.json).event;
+  for (const event of history.events({ topic: ["runs"], since, text: "deploy" }).toReversed()) {
     if (event.kind !== "run" || event.deploy === undefined) continue;
     const { deploy, id, state } = event;
     const ofService = found.get(deploy.service) ?? new Map();

@@ -4,13 +4,14 @@ import { planRollback } from "../../client/runs/rollback.ts";
 import type { ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import { instancesOf } from "../../services/instances.ts";
+import type { History } from "../history/history.ts";
 import { toJson } from "../http/json.ts";
 import { duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
 import { knownDeploys } from "../runs/known-deploys.ts";
 import { rowOf } from "../runs/served-runs.ts";
-import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
+import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun, withFinalResult } from "../shared/run.ts";
 import { runEntry as runEntrySchema, run as runSchema } from "../shared/schemas.ts";
 
 const results = [
@@ -126,7 +127,7 @@ export const listRuns = defineRoute({
   path: "/v1/runs",
   summary: "List the runs that members remember, newest first",
   answers: listAnswers,
-  handle: async (_, { runs }) => answerList(await runs.list()),
+  handle: async (_, { runs, watch }) => answerList(await runs.list(), watch.history),
 });
 
 export const listDeploys = defineRoute({
@@ -136,11 +137,10 @@ export const listDeploys = defineRoute({
   answers: listAnswers,
   async handle(_, context) {
     const { runs, unanswered } = await context.runs.list("deploys");
-    // Clears `problem`: targets whose first deploy has not begun are not asked, so their missing results are expected.
-    const last = new Map(
-      runs.toReversed().flatMap((run) => (run.deploy ? [[run.deploy.service, { ...run, problem: "" }]] : [])),
-    );
-    return answerList({ runs: [...last.values()], unanswered }, runs);
+    const last = new Map(runs.toReversed().flatMap((run) => (run.deploy ? [[run.deploy.service, run]] : [])));
+    // Targets whose first deploy has not begun are not asked, so a running deploy is expected to lack results.
+    const listed = [...last.values()].map((run) => (run.state === "running" ? { ...run, problem: "" } : run));
+    return answerList({ runs: listed, unanswered }, context.watch.history, runs);
   },
 });
 
@@ -160,8 +160,8 @@ export const listDeploysOfService = defineRoute({
     const owners = unanswered.flatMap((node) => watch.members.get(node) ?? []).map((one) => watch.lists.complete(one));
     const found = knownDeploys(service, {
       own: runs.ownDeploys.map(entryOf),
-      listed: entriesOf(list.runs),
-      events: watch.history.find({ topic: ["runs"], text: service }).map((one) => JSON.parse(one.json).event),
+      listed: entriesOf(list.runs, watch.history),
+      events: watch.history.events({ topic: ["runs"], text: service }),
       silent: owners.flatMap((one) => (instancesOf(one, service).length > 0 ? one.name : [])),
     });
     return json({ runs: found.slice(0, deploysMax), unanswered });
@@ -173,17 +173,18 @@ function rollbackOf(run: Run | ListedRun, history: RunList["runs"] | undefined) 
   return rollback.length > 0 && { rollback };
 }
 
-function answerList({ runs, unanswered }: RunList, history = runs) {
-  return json({ runs: entriesOf(runs, history), unanswered: unanswered.map(({ node }) => node) });
+function answerList({ runs, unanswered }: RunList, history: History, all = runs) {
+  return json({ runs: entriesOf(runs, history, all), unanswered: unanswered.map(({ node }) => node) });
 }
 
-function entriesOf(runs: RunList["runs"], history = runs): RunEntry[] {
+function entriesOf(runs: RunList["runs"], history: History, all = runs): RunEntry[] {
+  const events = history.events({ topic: ["runs"] });
   return runs.map((listed) => {
     const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = listed;
     const by = describeCaller({ From: from, Signer: signer, User: user });
     const run = { id, name, state, deploy, startedMs, by, problem, results: results.map(rowOf) };
-    const isLastDeploy = deploy && history.find((one) => one.deploy?.service === deploy.service)?.id === id;
-    return { ...entryOf(run), ...(isLastDeploy && rollbackOf(listed, history)) };
+    const isLastDeploy = deploy && all.find((one) => one.deploy?.service === deploy.service)?.id === id;
+    return { ...withFinalResult(entryOf(run), events), ...(isLastDeploy && rollbackOf(listed, all)) };
   });
 }
 

@@ -17,7 +17,7 @@ import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { Problem } from "../http/problem.ts";
 import type { ClusterEvent } from "../shared/cluster-event.ts";
 import type { Member } from "../shared/member.ts";
-import { explainFailure, type Run, type RunRow, statusesInSummary, summarizeRun } from "../shared/run.ts";
+import { countsInSummary, explainFailure, type Run, type RunRow, summarizeRun } from "../shared/run.ts";
 import { RunListing } from "./run-listing.ts";
 
 /** The limit on concurrent runs and look-ups of results, because each of them can hold 32 MiB of output. */
@@ -101,13 +101,11 @@ export class ServedRuns {
     const tracker = new RunTracker("", false);
     const report = await this.limit(() => this.cluster.runResult(id));
     // The members' records do not show that the run missed targets that the agent had forgotten. The history does.
-    const events = this.watch.history
-      .find({ topic: ["runs"] })
-      .map(({ json }) => JSON.parse(json).event as ClusterEvent);
+    const events = this.watch.history.events({ topic: ["runs"] });
     const end = events.find((event) => event.kind === "run" && event.id === id);
     const { from: From = "", signer: Signer = "", startedMs, user: User = "" } = report;
     if (startedMs !== undefined) tracker.begin(startedMs, describeCaller({ From, Signer, User }));
-    const missed = report.ok && end?.kind === "run" && statusesInSummary(end.summary).includes("unreachable");
+    const missed = report.ok && end?.kind === "run" && countsInSummary(end.summary).has("unreachable");
     tracker.end(
       missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
     );

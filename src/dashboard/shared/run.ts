@@ -1,4 +1,5 @@
 import type { InferOutput } from "valibot";
+import type { ClusterEvent } from "./cluster-event.ts";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
 import type { run, runEntry, runRow } from "./schemas.ts";
@@ -23,10 +24,28 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
-/** Returns the statuses that a text of `summarizeRun` counts. The history stores only that text. */
-export function statusesInSummary(summary: string): string[] {
+/** Returns the counts by status in a text of `summarizeRun`. The history stores only that text. */
+export function countsInSummary(summary: string): Map<string, number> {
   const [counts = ""] = summary.split(". ");
-  return counts.split(", ").flatMap((part) => /^[\d,]+ (\S+)$/.exec(part)?.[1] ?? []);
+  const parts = [...counts.matchAll(/(?:^|, )([\d,]+) (\w+)(?=, |$)/g)];
+  return new Map(parts.map(([, size, status]) => [status!, Number(size!.replaceAll(",", ""))]));
+}
+
+/**
+ * Gives a finished run its result from the history, if that covers more targets. The members' records lack the result
+ * of each member that is down. `events` has the newest first.
+ */
+export function withFinalResult<T extends Pick<RunEntry, "id" | "state" | "summary">>(
+  run: T,
+  events: readonly ClusterEvent[],
+): T {
+  const end = events.find((event) => event.kind === "run" && event.id === run.id);
+  if (run.state === "running" || end?.kind !== "run" || countResults(end) <= countResults(run)) return run;
+  return { ...run, state: end.state, summary: end.summary, reason: end.reason };
+}
+
+function countResults({ summary }: Pick<RunEntry, "summary">): number {
+  return [...countsInSummary(summary)].reduce((sum, [status, size]) => (status === "unknown" ? sum : sum + size), 0);
 }
 
 /** A failure's reason is cut to this length, because it comes from a member and can be very long. */

@@ -55,3 +55,20 @@ test("a deploy stays listed after its only member has failed", { timeout: 60_000
   await expect.poll(() => askJson(`${url}/v1/runs`), soon).toMatchObject({ runs: [] });
   expect(await deploys()).toMatchObject([{ state: "ok", deploy: { version: "1.7" } }]);
 });
+
+test("each list keeps a result after a member has failed, and names a missed member", {
+  timeout: 120_000,
+}, async () => {
+  const { agents, client, url } = await start("true");
+  const summaries = () =>
+    Promise.all(
+      ["runs", "deploys", "deploys/shop"].map(async (path) => (await askJson(`${url}/v1/${path}`)).runs[0].summary),
+    );
+  await client.deploy("shop", "1", quick);
+  await expect.poll(async () => (await askJson(`${url}/v1/history?text=ended`)).entries.length, soon).toBe(1);
+  await agents[1]!.shutdown();
+  await expect.poll(() => askJson(`${url}/v1/runs`), soon).toMatchObject({ unanswered: ["web-2"] });
+  expect.soft(await summaries()).toEqual(["2 ok", "2 ok", "2 ok"]);
+  await client.deploy("shop", "2", { ...quick, minAvailable: 0 });
+  await expect.poll(summaries, soon).toEqual(Array(3).fill(expect.stringContaining("1 ok. The run has missed web-2.")));
+});

@@ -2,13 +2,13 @@ import type { JSX } from "preact";
 import { listServices } from "../../../services/instances.ts";
 import { asSentence, fullTime } from "../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
-import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
+import { type Run, type RunRow, runStates, summarizeRun, titleOf, withFinalResult } from "../../shared/run.ts";
 import { deployOf, runCommand } from "../command-line.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
-import { type AgentInfo, stopRun } from "./api.ts";
+import { type AgentInfo, type HistoryPage, stopRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
@@ -34,7 +34,9 @@ export function RunPage({ agent, id, members }: ClusterProps & { readonly id: st
 }
 
 function RunResults({ agent, members = [], run }: ClusterProps & { readonly run: Run }): JSX.Element {
-  const { by, deploy, dryRun, id, notes = [], results, startedMs, state, stoppable } = run;
+  const { by, deploy, dryRun, id, notes = [], results, startedMs, stoppable } = run;
+  const events = useAnswer<HistoryPage>("/v1/history?topic=runs&limit=200").value?.entries.map(({ event }) => event);
+  const { state, summary } = withFinalResult({ ...run, summary: summarizeRun(run) }, events ?? []);
   const { note, steps: rollback } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
@@ -47,7 +49,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
       <Headline
         state={dryRun && state === "ok" ? "left" : runStates[state]}
         text={reword(text)}
-        more={reword(summarizeRun(run))}
+        more={reword(summary)}
       />
       {run.waiting && <p class="warning text">Waiting: {run.waiting}</p>}
       {startedMs !== undefined && (

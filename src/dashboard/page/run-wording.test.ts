@@ -3,8 +3,8 @@ import type { RunEntry } from "../shared/run.ts";
 import { describeDeploy, reword } from "./run-wording.ts";
 
 test.each([
-  ["claimed:root@lb-1", "root on lb-1 (unsigned)"],
-  ["cancelled by claimed:lb-1", "cancelled by lb-1 (unsigned)"],
+  ["claimed:root@lb-1", "root on lb-1"],
+  ["cancelled by claimed:lb-1", "cancelled by lb-1"],
   ["2 ok. The run has missed web-1. The run had 3 targets. Only 2 reported it.", "2 ok, web-1 was down"],
   ["2 unknown, 1 ok. The run has missed a, b. The run had 3 targets. Only 1 reported it.", "1 ok, a, b were down"],
   ["1 ok, 1 skipped. The run has missed web-2.", "1 ok, 1 skipped. The run has missed web-2."],
@@ -16,6 +16,7 @@ test.each([
   expect(reword(text)).toBe(wanted);
 });
 
+const restart = { service: "shop", version: "1.3", restart: true } as const;
 const progress = { targets: 2, done: 0, phases: [] };
 
 test.each<[Partial<RunEntry>, string]>([
@@ -25,6 +26,8 @@ test.each<[Partial<RunEntry>, string]>([
   ],
   [{ summary: "2 refused", reason: "web-1: busy" }, "The deploy of 1.3 was refused: web-1: busy."],
   [{ state: "unknown", reason: "no result from web-2" }, "The deploy of 1.3 is not confirmed: no result from web-2."],
+  [{ deploy: restart, summary: "1 failed" }, "The restart of 1.3 has failed: 1 failed."],
+  [{ deploy: restart, progress: { ...progress, done: 2 } }, "Restarting 1.3: 2 of 2 members done."],
   [{ progress }, "Deploying 1.3: 0 of 2 members done. It pauses, or waits for healthy instances."],
 ])("a deploy with %j is described as %j", (run, wanted) => {
   const deploy = { service: "shop", version: "1.3" };

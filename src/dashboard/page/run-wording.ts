@@ -2,15 +2,15 @@
 
 import { missedIn, rewordProblem } from "../../base/cluster/run-problem.ts";
 import { count, shortVersion } from "../shared/format.ts";
-import type { RunEntry } from "../shared/run.ts";
+import { kindOf, type RunEntry } from "../shared/run.ts";
 
 const installed = "The version is installed, but ";
 
-/** Rewords a run's title, caller, summary or reason. */
-export function reword(text: string): string {
+/** Rewords a run's title, caller, summary or reason. `unsigned` follows each caller without a signature. */
+export function reword(text: string, unsigned = ""): string {
   return nameAbsent(rewordProblem(shortVersion(text), installed)).replace(
     /\bclaimed:(?:([^\s@]+)@)?([^\s,)]+)/g,
-    (_, user, node) => `${user ? `${user} on ` : ""}${node} (unsigned)`,
+    (_, user, node) => `${user ? `${user} on ` : ""}${node}${unsigned}`,
   );
 }
 
@@ -30,13 +30,17 @@ export function describeDeploy({ deploy, name, progress, reason, state, summary 
   const version = shortVersion(deploy.version);
   if (progress) {
     const { done, targets } = progress;
-    return `Deploying ${version}: ${done} of ${count(targets, "member")} done.${describeWait(progress)}`;
+    return `${describeActivity(deploy)}: ${done} of ${count(targets, "member")} done.${describeWait(progress)}`;
   }
   const why = reword(reason ?? summary).replace(/\.$/, "");
   const [, flaw] = why.split(installed);
   if (flaw !== undefined) return `Version ${version} is installed, but ${flaw}.`;
   const failure = /^\d+ refused/.test(summary) ? "was refused" : "has failed";
-  return `The deploy of ${version} ${state === "failed" ? failure : "is not confirmed"}: ${why}.`;
+  return `The ${kindOf({ deploy })} of ${version} ${state === "failed" ? failure : "is not confirmed"}: ${why}.`;
+}
+
+export function describeActivity({ restart, version }: NonNullable<RunEntry["deploy"]>): string {
+  return `${restart ? "Restarting" : "Deploying"} ${shortVersion(version)}`;
 }
 
 /** Only the caller of a deploy knows why it waits. */

@@ -66,7 +66,7 @@ export const listBalancers = defineRoute({
 function deploysSince(history: History, since: number) {
   const found = new Map<string, Map<string, ServicePast["deploys"][number]>>();
   for (const event of history.events({ topic: ["runs"], since, text: "deploy" }).toReversed()) {
-    if (event.kind !== "run" || event.deploy === undefined) continue;
+    if (event.kind !== "run" || event.deploy === undefined || event.deploy.restart) continue;
     const { deploy, id, state } = event;
     const ofService = found.get(deploy.service) ?? new Map();
     ofService.set(id, { timeMs: ofService.get(id)?.timeMs ?? event.timeMs, id, version: deploy.version, state });

@@ -193,7 +193,8 @@ function withUnlisted(
 export function runEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent {
   const { by, deploy, id, name, state } = run;
   const summary = state === "running" ? "" : summarizeRun(run);
-  const what = deploy && { deploy: { service: deploy.service, version: deploy.version } };
+  const restart = deploy?.restart && { restart: deploy.restart };
+  const what = deploy && { deploy: { service: deploy.service, version: deploy.version, ...restart } };
   const why = state !== "running" && explainFailure(run);
   return { timeMs, kind: "run", name, id, state, summary, ...why, ...what, ...(by !== undefined && { by }) };
 }

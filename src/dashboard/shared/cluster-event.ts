@@ -1,7 +1,7 @@
 import type { MemberFailure } from "../../base/cluster/member-failure.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { Member } from "./member.ts";
-import { type Run, titleOf } from "./run.ts";
+import { kindOf, type Run, titleOf } from "./run.ts";
 import { agree, explainTagChanges, type Statement, type TagChange } from "./tag-changes.ts";
 
 /** What `GET /v1/events` sends. Only the history has the kinds "failure" and "run". */
@@ -112,8 +112,8 @@ export function describeEvent(event: ClusterEvent): EventText {
     case "failure":
       return { names: [event.name], text: describeFailure(event.failure) };
     case "run": {
-      const { by, deploy, reason, state, summary } = event;
-      const text = `${deploy ? "deploy" : "run"} ${state === "running" ? "started" : `ended: ${summary}`}`;
+      const { by, reason, state, summary } = event;
+      const text = `${kindOf(event)} ${state === "running" ? "started" : `ended: ${summary}`}`;
       const payload = reason !== undefined && { payload: reason };
       return { names: [titleOf(event)], text: by === undefined ? text : `${text} (by ${by})`, ...payload };
     }

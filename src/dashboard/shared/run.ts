@@ -16,6 +16,11 @@ export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name"
   return deploy ? `${deploy.service} ${deploy.version}` : name || id;
 }
 
+export function kindOf({ deploy }: Pick<Run, "deploy">): "run" | "deploy" | "restart" {
+  if (deploy === undefined) return "run";
+  return deploy.restart ? "restart" : "deploy";
+}
+
 /** "2 ok, 1 failed" */
 export function summarizeRun({ problem, results }: Pick<Run, "problem" | "results">): string {
   const counts = new Map<string, number>();

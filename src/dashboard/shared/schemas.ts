@@ -123,6 +123,8 @@ export const failure = v.object({
 
 export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
 
+const restart = v.exactOptional(v.literal(true));
+
 const failureOfRun = v.pipe(
   v.exactOptional(v.string()),
   v.description("The first member that has failed or has not run it, and why."),
@@ -140,7 +142,7 @@ export const historyEvent = v.union([
     state: runState,
     summary: v.string(),
     reason: failureOfRun,
-    deploy: v.exactOptional(v.object({ service: v.string(), version: v.string() })),
+    deploy: v.exactOptional(v.object({ service: v.string(), version: v.string(), restart })),
     by: v.exactOptional(v.string()),
   }),
 ]);
@@ -169,7 +171,7 @@ const deploy = v.optional(
     service: v.string(),
     version: v.string(),
     former: v.exactOptional(v.record(v.string(), v.string())),
-    restart: v.exactOptional(v.literal(true)),
+    restart,
   }),
 );
 

@@ -4,6 +4,7 @@ import { gzipSync } from "node:zlib";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
+import { runEvent } from "../../../src/dashboard/runs/served-runs.ts";
 import type { Member } from "../../../src/dashboard/shared/member.ts";
 import { siteAdvice } from "../../../src/services/view/site-remarks.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
@@ -230,6 +231,7 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
   const shop = { service: "shop", id: "shop", port: 80, verdict: "up" } as const;
   const withShop = (more: object) => [madeUpMember(0, { instances: [{ ...shop, ...more }] })];
   const textOf = (page: Page) => page.getByRole("main").innerText();
+  const expectText = (page: Page, text: RegExp) => expect.poll(() => textOf(page), { timeout: 30_000 }).toMatch(text);
 
   test("without a connection, a service's page keeps what it knew, and does not call the service up", async () => {
     const { page, server } = await open(withShop({}), "services/shop");
@@ -288,6 +290,38 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     const { page } = await open([madeUpMember(0, { tags: { role: "web", "serf.instances": "9l8JgC" } })], "members");
     await page.getByRole("button", { name: "Alive 1" }).waitFor();
     expect(await textOf(page)).not.toMatch(/Failed|9l8JgC/);
+  });
+
+  test("a failed restart shows its last line of output as text, wherever it is listed", async () => {
+    const { page, server } = await open([{ ...withShop({})[0]!, tags: { "serf.instances": "a" } }], "log");
+    const results = [
+      {
+        node: "web-1",
+        status: "failed",
+        reason: "exit status 1",
+        output: "one\n<b>no database\n\n",
+        outputCut: false,
+        durationMs: 1,
+      },
+    ];
+    const deploy = { service: "shop", version: "2", restart: true } as const;
+    const run = { id: "a", name: "deploy", state: "failed", deploy, problem: "", by: "claimed:lb", results } as const;
+    const event = runEvent(run, 1);
+    server.report(event);
+    server.answers.set("/v1/runs/a", run);
+    for (const path of ["deploys", "deploys/shop", "runs"])
+      server.answers.set(`/v1/${path}`, { runs: [{ ...event, startedMs: 1 }], unanswered: [] });
+    for (const view of ["", "services/shop", "runs", "events"]) {
+      await page.goto(`${server.url}#/${view}`);
+      await expectText(page, /restart.*web-1: exit status 1: <b>no database/s);
+      expect(await textOf(page)).not.toMatch(/unsigned|exit status 1[^:]/);
+    }
+  });
+
+  test("the page of runs does not deny runs that it cannot read", async () => {
+    const { page, server } = await open(withShop({}), "runs");
+    server.answers.set("/v1/runs", { runs: [], unanswered: ["web-1"] });
+    await expectText(page, /deploys\s+Cannot read the runs of web-1\./);
   });
 
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {

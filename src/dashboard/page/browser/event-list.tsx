@@ -13,6 +13,7 @@ import { stateOf } from "../../shared/member.ts";
 import { runStates } from "../../shared/run.ts";
 import { siteMarks } from "../../shared/services.ts";
 import { reword } from "../run-wording.ts";
+import { useFailureOutput } from "./failure-output.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { Output } from "./output-view.tsx";
@@ -31,21 +32,21 @@ interface EventListProps {
 
 /** Events, the newest first. */
 export function EventList({ entries, hasAges = false, isFiltered = false }: EventListProps): JSX.Element {
+  const withOutput = useFailureOutput(entries.flatMap(({ event }) => (event.kind === "run" ? event : [])));
   if (entries.length === 0) {
     const text = isFiltered ? "No event matches the filter." : "No events yet. They appear here when they happen.";
     return <p class="muted">{text}</p>;
   }
   return (
     <ol class="events">
-      {entries.map((entry) => (
-        <EventRow key={entry.number} entry={entry} hasAge={hasAges} />
+      {entries.map(({ event, number }) => (
+        <EventRow key={number} event={event.kind === "run" ? withOutput(event) : event} hasAge={hasAges} />
       ))}
     </ol>
   );
 }
 
-function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge: boolean }): JSX.Element {
-  const { event } = entry;
+function EventRow({ event, hasAge }: { readonly event: ClusterEvent; readonly hasAge: boolean }): JSX.Element {
   const { lead, names, payload, text } = describeForPage(event);
   const rest = names.length - namesMax;
   return (
@@ -85,7 +86,11 @@ function describeForPage(event: ClusterEvent): EventText {
   }
   const { by, ...run } = event;
   const { names, payload = "", text } = describeEvent(run);
-  return { names: names.map(reword), text: reword(by ? `${text}, by ${by}` : text), payload: reword(payload) };
+  return {
+    names: names.map((name) => reword(name)),
+    text: reword(by ? `${text}, by ${by}` : text),
+    payload: reword(payload),
+  };
 }
 
 function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {

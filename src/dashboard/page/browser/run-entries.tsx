@@ -6,6 +6,7 @@ import type { Member } from "../../shared/member.ts";
 import { type RunEntry, runStates, titleOf } from "../../shared/run.ts";
 import { reword } from "../run-wording.ts";
 import { useAnswer } from "./answer.tsx";
+import { useFailureOutput } from "./failure-output.ts";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
 import { StateMark } from "./state-mark.tsx";
@@ -16,13 +17,15 @@ export interface ListedRuns {
 }
 
 export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
+  const withOutput = useFailureOutput(runs);
   return (
     <ul class="rows">
-      {runs.map((run) => (
+      {runs.map(withOutput).map((run) => (
         <li key={run.id}>
           <StateMark state={runStates[run.state]} label={run.state} />
           <span class="text">
-            <a href={linkTo(["runs", run.id])}>{reword(titleOf(run))}</a> by {reword(run.by)}: {reword(run.summary)}
+            <a href={linkTo(["runs", run.id])}>{reword(titleOf(run))}</a>
+            {run.deploy?.restart && " restart"} by {reword(run.by)}: {reword(run.summary)}
           </span>
           <Moment timeMs={run.startedMs} isAge />
           {run.reason && <span class="muted text details">{reword(withoutColours(run.reason))}</span>}

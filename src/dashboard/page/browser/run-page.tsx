@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { listServices } from "../../../services/instances.ts";
 import { asSentence, fullTime } from "../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
-import { type Run, type RunRow, runStates, summarizeRun, titleOf, withFinalResult } from "../../shared/run.ts";
+import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf, withFinalResult } from "../../shared/run.ts";
 import { deployOf, runCommand } from "../command-line.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { reword } from "../run-wording.ts";
@@ -16,6 +16,7 @@ import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
+const unsigned = " (unsigned)";
 const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed", unknown: "is not confirmed" };
 
 interface ClusterProps {
@@ -43,7 +44,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
+  const text = `${dryRun ? "The dry run" : deploy ? `The ${kindOf(run)} of` : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
       <Headline
@@ -54,7 +55,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
       {run.waiting && <p class="warning text">Waiting: {run.waiting}</p>}
       {startedMs !== undefined && (
         <p class="muted text">
-          Started {fullTime(startedMs)} by {reword(by ?? "")}
+          Started {fullTime(startedMs)} by {reword(by ?? "", unsigned)}
         </p>
       )}
       {run.warnings?.map((warning) => (
@@ -84,7 +85,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
           <li key={row.node}>
             <StateMark state={stateOfRow(row)} label={row.status} />
             <span class="text">
-              <MemberLink name={row.node} /> {reword(reasonOf(row))}
+              <MemberLink name={row.node} /> {reword(reasonOf(row), unsigned)}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
             {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { listAbridged } from "../../../base/text/abridge.ts";
 import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import type { AgentInfo } from "./api.ts";
 import { EventList } from "./event-list.tsx";
@@ -67,8 +68,8 @@ function RunEntries({ list: { runs, unanswered } }: { readonly list: ListedRuns 
     <>
       <RunRows runs={rows} />
       <p class="muted">
-        {more} {runs.length === 0 && "None."}{" "}
-        {unanswered.length > 0 && `No list from ${unanswered.length} of the members.`}
+        {more} {runs.length + unanswered.length === 0 && "No member remembers a run."}{" "}
+        {unanswered.length > 0 && `Cannot read the runs of ${listAbridged(unanswered, 3)}.`}
       </p>
     </>
   );

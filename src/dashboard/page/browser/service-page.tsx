@@ -16,6 +16,7 @@ import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
 import { usePools } from "./balancers-page.tsx";
 import type { Connection } from "./connection.ts";
+import { useFailureOutput } from "./failure-output.ts";
 import { InstanceTable } from "./instances.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
@@ -141,12 +142,13 @@ function DeployState({
   readonly note?: string | undefined;
 }): JSX.Element | null {
   const { deploy, id, progress, state } = run;
+  const withOutput = useFailureOutput([run]);
   if (deploy && state === "ok") return null;
   return (
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {describeDeploy(run)} {note && `${note} `}
+        {describeDeploy(withOutput(run))} {note && `${note} `}
         <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>

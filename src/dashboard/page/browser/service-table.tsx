@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { failingStage, statuses } from "../../../services/status/status.ts";
-import { count, shortVersion } from "../../shared/format.ts";
+import { count } from "../../shared/format.ts";
 import type { RunEntry } from "../../shared/run.ts";
 import { groupServices, versionsOf } from "../../shared/services.ts";
 import type { Past } from "../../shared/strip.ts";
 import { siteStops, worstFirst } from "../request-path.ts";
+import { describeActivity } from "../run-wording.ts";
 import { type ShownService, showService } from "../shown-service.ts";
 import type { Connection } from "./connection.ts";
 import { ServiceLink, SiteLink } from "./member-link.tsx";
@@ -89,7 +90,7 @@ function ServiceRow({ past, running, service }: ServiceRowProps): JSX.Element {
       <span class="version cut">
         {running ? (
           <a class="sent" href={linkTo(["runs", running.id])}>
-            Deploying {shortVersion(running.deploy!.version)}
+            {describeActivity(running.deploy!)}
           </a>
         ) : (
           versions && (

@@ -18,7 +18,7 @@ test.each([
   [[up, maintenance], "alive", "The service api is up"],
   [[up, down], "suspected", "Checks fail on 1 of 2 members"],
   [[{}, { check: "down" }], "suspected", "Checks fail on 1 of 2 members"],
-  [[down, down], "failed", "The service api is unavailable"],
+  [[down, down], "failed", "The service api is down"],
   [[{}, maintenance], "suspected", "The service api is in maintenance"],
   [[up, { "svc.api": "9000:starting" }], "suspected", "1 service instance is starting"],
   [[{ "serf.maint": "" }], "suspected", "No member is in service"],
@@ -31,9 +31,9 @@ test("the dashboard headline warns if members are missing or the member list is 
   expect(headlineOf([alive(up)], 0, "not joined")).toMatchObject({ state: "suspected", more: "not joined" });
 });
 
-test("a service is unavailable if all its members have left, but not if one remains", () => {
+test("a service is down if all its members have left, but not if one remains", () => {
   const left = { ...alive(up), name: "b", status: "left" };
-  expect(headlineOf([alive({}), left], 0)).toMatchObject({ state: "failed", text: "The service api is unavailable" });
+  expect(headlineOf([alive({}), left], 0)).toMatchObject({ state: "failed", text: "The service api is down" });
   expect(headlineOf([alive(up), left], 0).state).toBe("alive");
 });
 
@@ -44,7 +44,7 @@ test("the headline counts all services that are down, whatever the cause", () =>
     code,
     cause: "",
   }));
-  expect(clusterHeadline({ members: [alive({})], statuses }).text).toBe("3 services are unavailable");
+  expect(clusterHeadline({ members: [alive({})], statuses }).text).toBe("3 services are down");
 });
 
 function headlineSince(members: Member[], start: object) {
@@ -69,7 +69,7 @@ test("the headline names a site that is down, even if another service's pool is 
   const statuses = [{ service: "shop", status: "down", code: "url-fails", cause: "it fails" } as const];
   const pools = { empty: [{ label: "api", reason: "", services: ["api"] }], unknown: [] };
   const verdict = clusterHeadline({ members: [alive({})], statuses, pools });
-  expect(verdict).toMatchObject({ text: "The service shop is unavailable", more: "It fails" });
+  expect(verdict).toMatchObject({ text: "The service shop is down", more: "It fails" });
 });
 
 test("an empty pool is not called an outage while its service serves", () => {

@@ -14,6 +14,7 @@ import { countStates, type Member } from "../shared/member.ts";
 import type { PoolTroubles } from "../shared/pool-rows.ts";
 import { describePause, groupServices, isUnchecked, siteRemarks } from "../shared/services.ts";
 import type { Outage } from "../shared/strip.ts";
+import { groupCauses } from "./cause-wording.ts";
 
 export type OutageStart = Pick<Outage, "fromMs" | "isPartial" | "isPlanned">;
 
@@ -64,7 +65,7 @@ export function clusterHeadline(facts: ClusterFacts): ClusterHeadline {
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
   const findings: readonly (readonly [size: number, state: ClusterHeadline["state"], text: string])[] = [
-    [service === undefined ? down.length : out.length, "failed", `${servicesAre(down)} unavailable`],
+    [service === undefined ? down.length : out.length, "failed", `${servicesAre(down)} down`],
     [
       empty.length,
       "failed",
@@ -118,7 +119,8 @@ export function explainStatus(
 ): string {
   const start = startOf(status, starts);
   const pause = describePause(instances);
-  const cause = status.code === "maintenance" || status.code === "none" ? pause || status.cause : status.cause;
+  const cause =
+    status.code === "maintenance" || status.code === "none" ? pause || status.cause : groupCauses(status.cause);
   return start ? `Since ${describeStart(start)}: ${cause}` : asSentence(cause);
 }
 
@@ -140,7 +142,12 @@ function describeHealth(alive: number, maintenance: number, facts: ClusterFacts,
   const troubled = services.find(({ status }) => status !== "up");
   if (troubled) {
     const { service, status } = troubled;
-    return { state: status === "down" ? "failed" : "suspected", text: describeStatus(troubled), more, service };
+    return {
+      state: status === "down" ? "failed" : "suspected",
+      text: groupCauses(describeStatus(troubled)),
+      more,
+      service,
+    };
   }
   const unchecked = new Set(groupServices(members).flatMap((one) => (isUnchecked(one.instances) ? one.name : [])));
   const up = services.filter(({ service }) => !unchecked.has(service));

@@ -121,7 +121,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   writeFileSync(path("down-shop-web-1"), "");
   await page.locator(".banner.suspected").getByText("Needs attention: Checks fail on 1 of 2 members").waitFor();
   writeFileSync(path("down-shop-web-2"), "");
-  const outage = page.locator(".banner.failed").getByText("Outage: The service shop is unavailable");
+  const outage = page.locator(".banner.failed").getByText("The service shop is down");
   for (const view of ["services", "balancers", "members", "members/web-1", "events", "doctor", "log", "map", "runs"]) {
     await go(view);
     await outage.waitFor();

@@ -324,6 +324,14 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     await expectText(page, /deploys\s+Cannot read the runs of web-1\./);
   });
 
+  test("the overview explains an outage once, and does not blame the agent that sees it", async () => {
+    const { page, server } = await open([{ ...withShop({})[0]!, status: "failed" }]);
+    server.stats["serf"] = { health_score: "3" };
+    await page.reload();
+    await expectText(page, /agent failed/);
+    expect((await textOf(page)).match(/agent failed|overloaded/g)).toEqual(["agent failed"]);
+  });
+
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {
     const { page, server } = await open(withShop({}), "balancers");
     server.answers.set("/v1/balancers", { pools: [] });

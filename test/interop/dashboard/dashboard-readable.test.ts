@@ -101,7 +101,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
   }
 
   test.each([
-    ["the overview", "", "The service db is unavailable"],
+    ["the overview", "", "The service db is down"],
     ["the table of members", "members", "web-3"],
     ["the tiles of members", "members?view=tiles", "members"],
     ["a member with a failing check", "members/web-2", "since"],

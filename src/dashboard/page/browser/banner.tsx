@@ -13,7 +13,7 @@ export function Banner({
   return (
     <a class={`banner ${state}`} href={linkTo(service === undefined ? [] : ["services", service])} aria-live="polite">
       <StateShape state={state} />
-      <span class="text">{`${isOutage ? "Outage" : "Needs attention"}: ${text}`}</span>
+      <span class="text">{isOutage ? text : `Needs attention: ${text}`}</span>
     </a>
   );
 }

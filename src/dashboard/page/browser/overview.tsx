@@ -36,10 +36,10 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
   const deploys = useOpenDeploys(members);
   const isCurrent = connection.doubt === undefined;
   const isLarge = members.length > namedMembersMax;
-  const score = agent?.stats["serf"]?.["health_score"] ?? "0";
+  const isExplainedBelow = services[0]?.explanation === headline.more;
   return (
     <div class="overview">
-      <Headline {...headline} />
+      <Headline {...headline} more={isExplainedBelow ? "" : headline.more} />
       {services.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={servicesMax} />}
       {isLarge && <Counts members={members} isSmall={services.length > 0} />}
       <div class="columns">
@@ -67,11 +67,6 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
           <MemberSummary members={members} />
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
           {isLarge && <TagTable members={members} wanted={parts.get("by") ?? ""} />}
-          {isCurrent && score !== "0" && (
-            <p class="more muted text">
-              {agent?.name} gets answers late (health score {score}, 0 is best). It or its network may be overloaded.
-            </p>
-          )}
         </div>
       </div>
     </div>

@@ -35,8 +35,8 @@ function RetireLeft({ agent, all, service: { left, name } }: RetireServiceProps)
       <p>All its members have left:</p>
       <MemberLinks names={left.map((member) => member.name)} />
       <p>
-        It is unavailable until they are forgotten, after 24 hours by default. To retire it now, remove them from the
-        member list.{others.length > 0 && ` That also retires ${others.join(", ")}, which only they provided.`}
+        It is down until they are forgotten, after 24 hours by default. To retire it now, remove them from the member
+        list.{others.length > 0 && ` That also retires ${others.join(", ")}, which only they provided.`}
       </p>
       {agent?.readOnly === false && (
         <Action label={`Retire ${[name, ...others].join(", ")}`} done="Sent." act={retire} />

@@ -8,6 +8,7 @@ import { asSentence, clockTime, length, shortVersion } from "../../shared/format
 import type { RollbackStep, RunEntry } from "../../shared/run.ts";
 import { siteRemarks } from "../../shared/services.ts";
 import type { Outage, Past } from "../../shared/strip.ts";
+import { groupCauses } from "../cause-wording.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-path.ts";
 import { findStranded, offerRollback } from "../rollback-offer.ts";
 import { describeDeploy } from "../run-wording.ts";
@@ -219,7 +220,7 @@ function Outages({ isChecked, past }: { readonly past: Past; readonly isChecked:
         {outages.map((outage) => (
           <li key={outage.fromMs}>
             <StateMark state={outage.isPlanned ? "maintenance" : "failed"} label={lengthOf(outage, past.nowMs)} />
-            <span class="text">{asSentence(outage.cause)}</span>
+            <span class="text">{asSentence(groupCauses(outage.cause))}</span>
             <Moment timeMs={outage.fromMs} />
           </li>
         ))}

@@ -1,7 +1,7 @@
 /** The path of a request to one service, as three columns of boxes ("stops"): site, balancers and instances. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { BalancerView } from "../../services/consumers/balancer-view.ts";
@@ -11,14 +11,13 @@ import { isPlaceholder } from "../../services/own/deployed.ts";
 import { siteStatus } from "../../services/view/site-remarks.ts";
 import { describeProbes, type Site, sitesOf } from "../../services/view/sites.ts";
 import { withoutColours } from "../shared/disturbing.ts";
-import { count, shortVersion } from "../shared/format.ts";
+import { count } from "../shared/format.ts";
 import { type MemberState, memberStates } from "../shared/member.ts";
 import type { PoolRow } from "../shared/pool-rows.ts";
 import type { RunEntry } from "../shared/run.ts";
 import { markOf, siteMarks, versionOf } from "../shared/services.ts";
 
-/** Up to this many instances get a stop each. More are grouped by version and state. */
-const singleInstancesMax = 8;
+const namedMembersMax = 3;
 const dayMs = 86_400_000;
 
 /** An instance as `/v1/service-details` sends it. */
@@ -127,8 +126,8 @@ function poolStop({ balancer, member, name, ports, reason, servers, state }: Poo
 }
 
 /**
- * Returns the stops of the instances. `details` are a few seconds older than `instances`. `deploy` is the deploy that
- * is under way, if any.
+ * Returns a stop for each version and state of the instances. `details` are a few seconds older than `instances`.
+ * `deploy` is the deploy that is under way, if any.
  */
 export function instanceStops(
   instances: readonly ListedInstance[],
@@ -137,17 +136,13 @@ export function instanceStops(
 ): Stop[] {
   const known = new Map(details.map((one) => [`${one.node} ${one.id}`, one]));
   const phases = new Map(deploy?.progress?.phases.map(({ node, phase }) => [node, phase]));
-  const stops = instances.map((one): Stop => {
-    const phase = phases.get(one.node);
-    const isChanging = phase !== undefined && one.tags[versionTag] === unknownVersion;
-    return {
-      title: one.id === one.service || isPlaceholder(one) ? one.node : `${one.node} · ${one.id}`,
-      label: isChanging ? `→ ${shortVersion(deploy!.deploy!.version)}` : versionOf(one),
-      ...instanceMark(one, known.get(`${one.node} ${one.id}`), phase),
-      member: one.node,
-    };
-  });
-  return stops.length <= singleInstancesMax ? stops : group(stops).sort(worstFirst);
+  const stops = instances.map((one) => ({
+    title: one.node,
+    label: versionOf(one),
+    ...instanceMark(one, known.get(`${one.node} ${one.id}`), phases.get(one.node)),
+    member: one.node,
+  }));
+  return group(stops).sort(worstFirst);
 }
 
 const phaseTexts: Readonly<Record<string, string>> = {
@@ -191,17 +186,12 @@ function instanceMark(
 }
 
 function group(stops: readonly Stop[]): Stop[] {
-  const groups = new Map<string, Stop[]>();
-  for (const stop of stops) {
-    const key = JSON.stringify([stop.label, stop.text]);
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)!.push(stop);
-  }
+  const groups = groupBy(stops, ({ label, text }) => JSON.stringify([label, text]));
   return [...groups.values()].map((alike) => {
     const { member, ...first } = alike[0]!;
     if (alike.length === 1) return alike[0]!;
     const members = new Set(alike.map((one) => one.member));
-    const where = members.size <= 2 ? [...members].join(" and ") : count(members.size, "member");
+    const where = members.size <= namedMembersMax ? [...members].join(", ") : count(members.size, "member");
     return { ...first, title: `${count(alike.length, "instance")} on ${where}` };
   });
 }

@@ -46,7 +46,7 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   await expect
     .poll(() => stops.allTextContents(), { timeout: 30_000 })
     .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
-  await page.getByRole("row", { name: /^drained web-1 \S+ No requests version unknown/ }).waitFor();
+  await page.getByRole("row", { name: /^drained web-1 \S+ No requests → 1\.2/ }).waitFor();
   expect(await page.getByText("Versions:").count()).toBe(0);
   await page.getByRole("link", { name: "Show or stop it" }).click();
   await click("Start no more scripts");

@@ -3,6 +3,7 @@
 import { gzipSync } from "node:zlib";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { unknownVersion } from "../../../src/base/cluster/services.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
 import { runEvent } from "../../../src/dashboard/runs/served-runs.ts";
 import type { Member } from "../../../src/dashboard/shared/member.ts";
@@ -330,6 +331,22 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     await page.reload();
     await expectText(page, /agent failed/);
     expect((await textOf(page)).match(/agent failed|overloaded/g)).toEqual(["agent failed"]);
+  });
+
+  test("a service's page calls a new instance starting, lists each instance once, and has labels on a phone", async () => {
+    const old = { ...shop, id: "old", tags: { version: "1" } };
+    const fresh = { ...shop, id: "new", maintenance: "serf deploy", tags: { version: unknownVersion } };
+    const members = [madeUpMember(0, { instances: [old, fresh], outdated: "" }), madeUpMember(1, { instances: [old] })];
+    const { page, server } = await open(members, "services/shop");
+    const progress = { targets: 2, done: 0, phases: [{ node: "web-1", phase: "running" }] };
+    const run = { id: "a", state: "running", by: "", summary: "", startedMs: 1, progress };
+    server.answers.set("/v1/deploys/shop", { runs: [{ ...run, deploy: { service: "shop", version: "2" } }] });
+    await expectText(page, /Deploying 2/);
+    const stops = page.getByRole("list", { name: "Instances" }).getByRole("listitem");
+    expect.soft(await stops.allTextContents()).toEqual(["web-1→ 2starting", "2 instances on web-1, web-21up"]);
+    expect.soft(await textOf(page)).not.toMatch(/drained|version unknown|outdated|web-2 · old/);
+    await page.setViewportSize({ width: 390, height: 800 });
+    expect(await page.getByRole("row", { name: /^starting web-1 · new .* Version ?→ 2/ }).count()).toBe(1);
   });
 
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {

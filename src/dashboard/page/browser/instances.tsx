@@ -77,6 +77,7 @@ export function InstanceTable({
           {shown.map((one) => {
             const detailed = known.get(`${one.node} ${one.id}`);
             const { [versionTag]: _, ...tags } = one.tags;
+            const hasSiblings = instances.some((other) => other !== one && other.node === one.node);
             return (
               <tr key={`${one.node} ${one.id}`}>
                 <td>
@@ -84,14 +85,15 @@ export function InstanceTable({
                 </td>
                 <th scope="row" class="text">
                   <MemberLink name={one.node} />
-                  {one.id !== one.service && ` · ${one.id}`} <span class="muted">{showAddress(one)}</span>
+                  {hasSiblings && one.id !== one.service && ` · ${one.id}`}{" "}
+                  <span class="muted">{showAddress(one)}</span>
                   <Settings instance={one} tags={tags} />
                 </th>
-                <td class="text" title={one.tags[versionTag]}>
+                <td class="text" data-label="Version" title={one.tags[versionTag]}>
                   {versionOf(one)}
                 </td>
-                <td>{detailed && <CheckResults checks={detailed.checks} />}</td>
-                <td>{detailed && <Routes instance={detailed} isComplete={isComplete} />}</td>
+                <td data-label="Health check">{detailed && <CheckResults checks={detailed.checks} />}</td>
+                <td data-label="Balancers">{detailed && <Routes instance={detailed} isComplete={isComplete} />}</td>
               </tr>
             );
           })}

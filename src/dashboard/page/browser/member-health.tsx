@@ -6,6 +6,7 @@ import { healthTag, maintenanceOf } from "../../../base/cluster/services.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
 import { instanceKey, servicesOf } from "../../../services/instances.ts";
 import type { Member, MemberState } from "../../shared/member.ts";
+import { omitIds } from "../shown-instances.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
 import { InstancesOfMember } from "./instances.tsx";
@@ -37,7 +38,7 @@ export function MemberHealth({ member }: { readonly member: Member }): JSX.Eleme
           <p class="text">{maintenance || "No reason was given."}</p>
         </section>
       )}
-      {member.status === "alive" && hasChecks && <Checks name={member.name} />}
+      {member.status === "alive" && hasChecks && <Checks member={member} />}
       {member.outdated && <p class="problem text">Cannot fetch its instances: {member.outdated}</p>}
       {services.length > 0 && (
         <section>
@@ -99,7 +100,8 @@ function Evidence({
   );
 }
 
-function Checks({ name }: { readonly name: string }): JSX.Element {
+function Checks({ member }: { readonly member: Member }): JSX.Element {
+  const { name } = member;
   const answer = useAnswer<{ readonly checks: readonly CheckView[] }>(`/v1/checks/${encodeURIComponent(name)}`, {
     againMs: (last) => (last === undefined ? 30_000 : Math.max(3_000, 10 * last.checks.length)),
   });
@@ -108,7 +110,11 @@ function Checks({ name }: { readonly name: string }): JSX.Element {
       <h2 id="checks">Health checks</h2>
       <Shown answer={answer}>
         {({ checks }) =>
-          checks.length === 0 ? <p class="muted">Its agent runs no health checks.</p> : <CheckRows checks={checks} />
+          checks.length === 0 ? (
+            <p class="muted">Its agent runs no health checks.</p>
+          ) : (
+            <CheckRows checks={checks} member={member} />
+          )
         }
       </Shown>
     </section>
@@ -116,7 +122,14 @@ function Checks({ name }: { readonly name: string }): JSX.Element {
 }
 
 /** In a long list, the checks that do not pass come first. */
-function CheckRows({ checks }: { readonly checks: readonly CheckView[] }): JSX.Element {
+function CheckRows({
+  checks,
+  member,
+}: {
+  readonly checks: readonly CheckView[];
+  readonly member: Member;
+}): JSX.Element {
+  const instances = servicesOf(member);
   const rankOf = ({ state }: CheckView) => ["down", "warning", "starting", "up"].indexOf(state);
   const sorted = checks.length > checksAtFirst ? checks.toSorted((a, b) => rankOf(a) - rankOf(b)) : checks;
   const [shown, more] = useRows(sorted, checksAtFirst);
@@ -126,7 +139,7 @@ function CheckRows({ checks }: { readonly checks: readonly CheckView[] }): JSX.E
         {shown.map((check, i) => (
           <li key={`${i} ${check.name}`}>
             <StateMark state={checkStates[check.state] ?? "suspected"} label={check.state} />
-            <span class="text">{titleOf(check)}</span>
+            <span class="text">{omitIds(titleOf(check), instances)}</span>
             <span class="muted">
               {check.sinceMs > 0 && (
                 <>

@@ -5,8 +5,10 @@ import { abridge } from "../../../base/text/abridge.ts";
 import { servicesOf } from "../../../services/instances.ts";
 import { failureTimes } from "../../shared/cluster-event.ts";
 import { commonTags, describeFailing, type Member, stateOf, troubleStates } from "../../shared/member.ts";
+import type { RunEntry } from "../../shared/run.ts";
 import { versionOf } from "../../shared/services.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";
+import { duringDeploy, omitIds } from "../shown-instances.ts";
 import { useHistory } from "./answer.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
@@ -16,8 +18,13 @@ import { StateShape, stateLabels } from "./state-mark.tsx";
 /** A cluster with more members gets rows only for those in trouble. */
 export const namedMembersMax = 12;
 
+interface MemberSummaryProps {
+  readonly members: readonly Member[];
+  readonly deploys: readonly RunEntry[];
+}
+
 /** Lists the members, the latest trouble first, with the start of each trouble and the tags that the troubled share. */
-export function MemberSummary({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
+export function MemberSummary({ deploys, members }: MemberSummaryProps): JSX.Element | null {
   const hasAll = members.length <= namedMembersMax;
   const { common, listed } = useMemo(() => {
     const found = members.filter((member) => troubleStates.includes(stateOf(member)));
@@ -51,7 +58,7 @@ export function MemberSummary({ members }: { readonly members: readonly Member[]
             <span class="cut">
               <StateShape state={stateOf(member)} /> <MemberLink name={member.name} />
             </span>
-            <span class="text muted about">{describe(member)}</span>
+            <span class="text muted about">{describe(member, deploys)}</span>
             {sinceMs !== undefined && <Moment timeMs={sinceMs} isAge />}
           </li>
         ))}
@@ -67,20 +74,22 @@ export function MemberSummary({ members }: { readonly members: readonly Member[]
   );
 }
 
-function describe(member: Member): string {
+function describe(member: Member, deploys: readonly RunEntry[]): string {
   const state = stateOf(member);
-  if (state === "unhealthy") return describeFailing(member);
+  if (state === "unhealthy") return omitIds(describeFailing(member), servicesOf(member));
   if (state === "suspected") {
     const [first, ...others] = member.suspicion?.accusers ?? [];
     return `Suspected by ${first?.name ?? "another member"}${others.length === 0 ? "" : ` and ${others.length} more`}`;
   }
-  const detail =
-    state === "maintenance" ? maintenanceOf(member) : state === "alive" ? describeServices(member) : member.address;
+  const about = state === "alive" ? describeServices(member, deploys) : member.address;
+  const detail = state === "maintenance" ? maintenanceOf(member) : about;
   return [stateLabels[state], detail].filter(Boolean).join(" · ");
 }
 
 /** "shop 1.2, blog" */
-function describeServices(member: Member): string {
-  const names = servicesOf(member).map((one) => `${one.service} ${versionOf(one)}`.trim());
+function describeServices(member: Member, deploys: readonly RunEntry[]): string {
+  const names = deploys
+    .reduce(duringDeploy, servicesOf(member))
+    .map((one) => `${one.service} ${versionOf(one)}`.trim());
   return abridge([...new Set(names)], 4).join(", ");
 }

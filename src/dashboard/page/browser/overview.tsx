@@ -64,7 +64,7 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
               <RunRows runs={deploys} />
             </section>
           )}
-          <MemberSummary members={members} />
+          <MemberSummary members={members} deploys={deploys} />
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
           {isLarge && <TagTable members={members} wanted={parts.get("by") ?? ""} />}
         </div>

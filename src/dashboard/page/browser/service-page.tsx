@@ -12,6 +12,7 @@ import { groupCauses } from "../cause-wording.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-path.ts";
 import { findStranded, offerRollback } from "../rollback-offer.ts";
 import { describeDeploy } from "../run-wording.ts";
+import { duringDeploy } from "../shown-instances.ts";
 import type { ShownService } from "../shown-service.ts";
 import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
@@ -161,7 +162,9 @@ function DeployState({
  * members, so a larger cluster is polled less often.
  */
 function Present({ connection: { doubt, view }, deploys, service }: PartProps): JSX.Element {
-  const { instances, name } = service;
+  const { name } = service;
+  const running = findRunning(deploys);
+  const instances = useMemo(() => duringDeploy(service.instances, running), [service, running]);
   const stage = failingStage(service);
   const { problem, value: details } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
     againMs: () => Math.max(2_000, 100 * view.members.length),
@@ -174,7 +177,6 @@ function Present({ connection: { doubt, view }, deploys, service }: PartProps): 
         ?.filter(([version]) => version !== unknownVersion),
     [view.members, name],
   );
-  const running = findRunning(deploys);
   const stops = {
     site: siteStops(instances, Date.now(), service.isInterrupted),
     balancers: pools && balancerStops(name, pools, details?.services ?? []),

@@ -1,0 +1,33 @@
+/** How the page presents instances. No I/O. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
+import type { RunEntry } from "../shared/run.ts";
+
+/** Turns "shop/ID" into "shop", unless the member has several instances of it. Those that a deploy drains do not count. */
+export function omitIds(text: string, ofMember: readonly ListedInstance[]): string {
+  return text.replace(/([\w-]+)\/[^\s,:]+/g, (key, name) => {
+    const own = ofMember.filter(({ service }) => service === name);
+    return own.length === 1 || own.filter(({ reason }) => !isServiceDrain(reason)).length === 1 ? name : key;
+  });
+}
+
+/**
+ * Gives the instances that a running deploy changes their coming version. Members announce a new instance as drained
+ * while the old one serves, and the page calls that "starting".
+ */
+export function duringDeploy(
+  instances: readonly ListedInstance[],
+  run: RunEntry | undefined,
+): readonly ListedInstance[] {
+  const atWork = new Set(run?.progress?.phases.map(({ node }) => node));
+  return instances.map((given) => {
+    if (given.service !== run?.deploy?.service || !atWork.has(given.node)) return given;
+    const { outdated: _, ...one } = given;
+    if (one.tags[versionTag] !== unknownVersion) return one;
+    const tags = { ...one.tags, [versionTag]: `→ ${run.deploy.version}` };
+    const isNew = isServiceDrain(one.reason) && instances.some(({ node, serving }) => node === one.node && serving);
+    return isNew ? { ...one, tags, health: "starting", why: "starting" } : { ...one, tags };
+  });
+}

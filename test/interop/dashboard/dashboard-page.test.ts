@@ -349,6 +349,25 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await page.getByRole("row", { name: /^starting web-1 · new .* Version ?→ 2/ }).count()).toBe(1);
   });
 
+  test("events show a join in green, a short start as no failure, and a replaced instance as no loss", async () => {
+    const withVerdict = (verdict: "up" | "down") => [
+      madeUpMember(0, { instances: [{ ...shop, id: "4deb", verdict }] }),
+    ];
+    const { page, server } = await open(withVerdict("up"));
+    const update = { kind: "member-update", members: withVerdict("up") } as const;
+    server.report({ timeMs: 0, kind: "member-join", members: withVerdict("down") });
+    for (const timeMs of [1_000, 60_000]) {
+      server.report({ ...update, timeMs, instances: { down: ["shop/4deb"], up: [] } });
+      server.report({ ...update, timeMs: timeMs + 1_000, instances: { down: [], up: ["shop/4deb"] } });
+    }
+    server.report({ ...update, timeMs: 70_000, changes: [{ services: ["shop"], text: "was removed" }] });
+    await expectText(page, /was removed/);
+    const texts = (shape: string) => page.locator(`.events .${shape} + .what`).allTextContents();
+    expect.soft(await texts("alive")).toEqual(["shop on web-1 is up", "shop on web-1 is up", "web-1 joined"]);
+    expect.soft(await texts("unhealthy")).toEqual(["shop on web-1 is down"]);
+    expect(await texts("left")).toEqual(["An instance of shop on web-1 was removed, and another one runs"]);
+  });
+
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {
     const { page, server } = await open(withShop({}), "balancers");
     server.answers.set("/v1/balancers", { pools: [] });

@@ -1,18 +1,17 @@
 import type { JSX } from "preact";
-import { siteAdvice } from "../../../services/view/site-remarks.ts";
+import { servicesOf } from "../../../services/instances.ts";
 import {
   type ClusterEvent,
-  describeEvent,
-  type EventText,
   type FailedCheck,
   isMemberEvent,
   type LogEntry,
+  membersIn,
 } from "../../shared/cluster-event.ts";
 import { escapeDisturbing } from "../../shared/disturbing.ts";
-import { stateOf } from "../../shared/member.ts";
 import { runStates } from "../../shared/run.ts";
-import { siteMarks } from "../../shared/services.ts";
-import { reword } from "../run-wording.ts";
+import type { ClusterView } from "../cluster-view.ts";
+import { describeForPage, shapeOf } from "../shown-events.ts";
+import { omitIds } from "../shown-instances.ts";
 import { useFailureOutput } from "./failure-output.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
@@ -24,6 +23,8 @@ const namesMax = 3;
 
 interface EventListProps {
   readonly entries: readonly LogEntry[];
+  /** Without it, events name each instance by its ID. */
+  readonly view?: ClusterView | undefined;
   /** True if a filter is set. An empty list then does not mean that there are no events. */
   readonly isFiltered?: boolean;
   /** Show how long ago each event was. */
@@ -31,7 +32,7 @@ interface EventListProps {
 }
 
 /** Events, the newest first. */
-export function EventList({ entries, hasAges = false, isFiltered = false }: EventListProps): JSX.Element {
+export function EventList({ entries, hasAges = false, isFiltered = false, view }: EventListProps): JSX.Element {
   const withOutput = useFailureOutput(entries.flatMap(({ event }) => (event.kind === "run" ? event : [])));
   if (entries.length === 0) {
     const text = isFiltered ? "No event matches the filter." : "No events yet. They appear here when they happen.";
@@ -40,14 +41,18 @@ export function EventList({ entries, hasAges = false, isFiltered = false }: Even
   return (
     <ol class="events">
       {entries.map(({ event, number }) => (
-        <EventRow key={number} event={event.kind === "run" ? withOutput(event) : event} hasAge={hasAges} />
+        <EventRow key={number} event={event.kind === "run" ? withOutput(event) : event} hasAge={hasAges} view={view} />
       ))}
     </ol>
   );
 }
 
-function EventRow({ event, hasAge }: { readonly event: ClusterEvent; readonly hasAge: boolean }): JSX.Element {
-  const { lead, names, payload, text } = describeForPage(event);
+type EventRowProps = Pick<EventListProps, "view"> & { readonly event: ClusterEvent; readonly hasAge: boolean };
+
+function EventRow({ event, hasAge, view }: EventRowProps): JSX.Element {
+  const member = view?.get(membersIn(event)[0] ?? "");
+  const instances = member ? servicesOf(member) : [];
+  const { lead, names, payload, text } = describeForPage(event, instances);
   const rest = names.length - namesMax;
   return (
     <li>
@@ -72,25 +77,11 @@ function EventRow({ event, hasAge }: { readonly event: ClusterEvent; readonly ha
         {isMemberEvent(event) &&
           event.checks
             ?.slice(0, namesMax)
+            .map((check) => ({ ...check, name: omitIds(check.name, instances) }))
             .map((check, i) => <Output key={i} as="code" text={describeCheck(check, names.length > 1)} />)}
       </span>
     </li>
   );
-}
-
-/** Omits the advice on a URL that fails, because the cause often lies with the instances. The service's page knows. */
-function describeForPage(event: ClusterEvent): EventText {
-  if (event.kind !== "run") {
-    const described = describeEvent(event);
-    return { ...described, text: described.text.replace(siteAdvice.down, "") };
-  }
-  const { by, ...run } = event;
-  const { names, payload = "", text } = describeEvent(run);
-  return {
-    names: names.map((name) => reword(name)),
-    text: reword(by ? `${text}, by ${by}` : text),
-    payload: reword(payload),
-  };
 }
 
 function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {
@@ -99,13 +90,7 @@ function describeCheck({ member, name, output = "", result }: FailedCheck, names
 }
 
 function EventShape({ event, text }: { readonly event: ClusterEvent; readonly text: string }): JSX.Element {
-  if (isMemberEvent(event)) {
-    const subject = event.site ?? event.outage;
-    if (subject) return <StateShape state={siteMarks[subject.change].state} />;
-    const [first] = event.members;
-    const isRemoved = event.kind === "member-reap" || /^(was|were) removed/.test(text) || first === undefined;
-    return <StateShape state={isRemoved ? "left" : stateOf(first)} />;
-  }
+  if (isMemberEvent(event)) return <StateShape state={shapeOf(event, text)} />;
   if (event.kind === "failure") return <StateShape state="failed" />;
   if (event.kind === "run") return <StateShape state={runStates[event.state]} />;
   const isTrouble = event.kind === "missed" || (event.kind === "agent" && !event.connected);

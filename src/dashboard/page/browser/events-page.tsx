@@ -29,7 +29,7 @@ interface EventsPageProps {
 }
 
 /** The timeline of the cluster, and a form that sends events and queries. */
-export function EventsPage({ connection: { agent }, parts }: EventsPageProps): JSX.Element {
+export function EventsPage({ connection: { agent, view }, parts }: EventsPageProps): JSX.Element {
   const [paused, setPaused] = useState<{ readonly query: string; readonly shown: Answer<HistoryPage> }>();
   const [rowsMax, setRowsMax] = useState(rowsAtOnce);
   const [problem, setProblem] = useState("");
@@ -73,7 +73,9 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
         <p class="found" role="status">
           {problem || (isPaused && `Paused. ${current.problem ?? describeNewEvents(history, current)}`)}
         </p>
-        <Shown answer={history}>{({ entries }) => <EventList entries={entries} isFiltered={parts.size > 0} />}</Shown>
+        <Shown answer={history}>
+          {({ entries }) => <EventList entries={entries} view={view} isFiltered={parts.size > 0} />}
+        </Shown>
         {more && (
           <button type="button" onClick={() => setRowsMax(rowsMax + rowsAtOnce)}>
             Show older events

@@ -53,7 +53,9 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
         <div>
           <section aria-labelledby="history">
             <h2 id="history">History</h2>
-            <Shown answer={history}>{({ entries }) => <EventList entries={historyOf(entries, name)} />}</Shown>
+            <Shown answer={history}>
+              {({ entries }) => <EventList entries={historyOf(entries, name)} view={view} />}
+            </Shown>
             <p class="more inline">
               {history.value?.more && <a href={linkTo(["events"], search)}>Older events</a>}
               <a href={linkTo(["log"], search)}>Search the agent's log</a>

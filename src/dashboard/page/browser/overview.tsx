@@ -3,6 +3,7 @@ import { useMemo } from "preact/hooks";
 import { countStates, type Member, memberStates } from "../../shared/member.ts";
 import type { ClusterHeadline } from "../headline.ts";
 import { writeFilter } from "../member-filter.ts";
+import { withoutStarts } from "../shown-events.ts";
 import { Action } from "./action.tsx";
 import { Shown, useHistory } from "./answer.tsx";
 import { forgetMissing } from "./api.ts";
@@ -32,6 +33,7 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
   const { agent, view } = connection;
   const { members } = view;
   const history = useHistory(`${eventTopics}&limit=${4 * eventsMax}`);
+  const latest = withoutStarts(history.value?.entries ?? []).filter(({ event }) => event.kind !== "failure");
   const services = useServices(connection);
   const deploys = useOpenDeploys(members);
   const isCurrent = connection.doubt === undefined;
@@ -45,14 +47,7 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
       <div class="columns">
         <section aria-labelledby="latest">
           <h2 id="latest">Latest events</h2>
-          <Shown answer={history}>
-            {({ entries }) => (
-              <EventList
-                entries={entries.filter(({ event }) => event.kind !== "failure").slice(0, eventsMax)}
-                hasAges
-              />
-            )}
-          </Shown>
+          <Shown answer={history}>{() => <EventList entries={latest.slice(0, eventsMax)} view={view} hasAges />}</Shown>
           <p class="more">
             <a href={linkTo(["events"])}>Show all events</a>
           </p>

@@ -1,0 +1,71 @@
+/** How the page presents the events of the history. No I/O. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { isAvailable, servicesOf } from "../../services/instances.ts";
+import { siteAdvice } from "../../services/view/site-remarks.ts";
+import {
+  type ClusterEvent,
+  describeEvent,
+  type EventText,
+  isMemberEvent,
+  type LogEntry,
+  type MemberEvent,
+  membersIn,
+} from "../shared/cluster-event.ts";
+import { type MemberState, stateOf } from "../shared/member.ts";
+import { siteMarks } from "../shared/services.ts";
+import { groupCauses } from "./cause-wording.ts";
+import { reword } from "./run-wording.ts";
+import { omitIds } from "./shown-instances.ts";
+
+/** An instance that is up this soon after its member's join was only starting. */
+const startMsMax = 10_000;
+
+/** `instances` are those that the event's member has now. */
+export function describeForPage(event: ClusterEvent, instances: readonly ListedInstance[]): EventText {
+  if (event.kind === "run") {
+    const { by, ...run } = event;
+    const { names, payload = "", text } = describeEvent({ ...run, summary: reword(run.summary) });
+    return {
+      names: names.map((name) => reword(name)),
+      text: by ? `${text}, by ${reword(by)}` : text,
+      payload: reword(payload),
+    };
+  }
+  const described = describeEvent(event);
+  if (!isMemberEvent(event)) return described;
+  const { names, text } = described;
+  const lead = omitIds(described.lead ?? "", instances);
+  // The cause of a failing URL often lies with the instances, so only the service's page gives advice.
+  if (names.length === 0) return { names, text: groupCauses(text.replace(siteAdvice.down, "")) };
+  if (!event.changes || !/^was (added|removed)/.test(text) || lead.includes("/")) return { lead, names, text };
+  const [service] = lead.split(" ");
+  const remains =
+    text === "was removed" && servicesOf(event.members[0]!).some((one) => one.service === service && isAvailable(one));
+  return { lead: `An instance of ${lead}`, names, text: remains ? `${text}, and another one runs` : text };
+}
+
+/** Returns the shape for what has happened. The member's state counts only if the event reports no more than that. */
+export function shapeOf(event: MemberEvent, text: string): MemberState {
+  const { instances, kind, members, outage, site } = event;
+  const subject = site ?? outage;
+  const [first] = members;
+  if (subject) return siteMarks[subject.change].state;
+  if (kind === "member-reap" || /^(was|were) removed/.test(text) || first === undefined) return "left";
+  if (kind === "member-suspicion") return first.suspicion ? "suspected" : "alive";
+  if (instances?.down.length) return "unhealthy";
+  if (kind === "member-join" || /^(is|are|was|were) (up|added|out of maintenance)/.test(text)) return "alive";
+  return /^(is|are) in maintenance/.test(text) ? "maintenance" : stateOf(first);
+}
+
+/** Omits the failed checks of instances that were only starting. After a reboot, the agent runs before its services. */
+export function withoutStarts(entries: readonly LogEntry[]): LogEntry[] {
+  const events = entries.map(({ event }) => event).filter(isMemberEvent);
+  return entries.filter(({ event }) => {
+    if (!isMemberEvent(event) || !event.instances?.down.length) return true;
+    const own = events.filter((one) => membersIn(one).includes(membersIn(event)[0]!));
+    const join = own.find(({ kind, timeMs }) => kind === "member-join" && timeMs <= event.timeMs);
+    const soon = own.filter(({ timeMs }) => join && timeMs > event.timeMs && timeMs < join.timeMs + startMsMax);
+    return !event.instances.down.every((key) => soon.some(({ instances }) => instances?.up.includes(key)));
+  });
+}

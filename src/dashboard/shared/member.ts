@@ -1,6 +1,7 @@
 import {
   balancerTag,
   healthTag,
+  instancesInTags,
   isCutOff,
   isNodeHealthy,
   listTag,
@@ -88,17 +89,22 @@ export function groupByTag(members: readonly Member[], tag: string): readonly Ta
     .sort((one, other) => troubled(other) - troubled(one) || other.size - one.size);
 }
 
+/** Returns the tags without those that only encode instances and pools. The page shows those in words. */
+export function shownTags({ tags }: Pick<Member, "tags">): [tag: string, value: string][] {
+  return Object.entries(tags).filter(
+    ([tag, value]) => tag !== listTag && tag !== balancerTag && instancesInTags({ [tag]: value }).length === 0,
+  );
+}
+
 /** The tags that all of `some` share and most members lack, as a hint at a common cause. Empty for a single member. */
 export function commonTags(
   some: readonly Member[],
   members: readonly Member[],
 ): readonly (readonly [tag: string, value: string])[] {
   if (some.length < 2) return [];
-  return Object.entries(some[0]!.tags).filter(([tag, value]) => {
+  return shownTags(some[0]!).filter(([tag, value]) => {
     const hasTag = ({ tags }: Member): boolean => Object.hasOwn(tags, tag) && tags[tag] === value;
-    return (
-      tag !== listTag && tag !== balancerTag && some.every(hasTag) && 2 * members.filter(hasTag).length < members.length
-    );
+    return some.every(hasTag) && 2 * members.filter(hasTag).length < members.length;
   });
 }
 

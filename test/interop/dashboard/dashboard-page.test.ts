@@ -287,10 +287,14 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await textOf(page)).not.toContain("Check DNS");
   });
 
-  test("the list of members has no count of 0, and no hash of instances", async () => {
-    const { page } = await open([madeUpMember(0, { tags: { role: "web", "serf.instances": "9l8JgC" } })], "members");
-    await page.getByRole("button", { name: "Alive 1" }).waitFor();
-    expect(await textOf(page)).not.toMatch(/Failed|9l8JgC/);
+  test("the pages of members have no count of 0, and no tags that encode instances", async () => {
+    const tags = { role: "web", "serf.instances": "9l8JgC", "svc.shop": "80:up", "svc.typo": "http" };
+    const { page, server } = await open([madeUpMember(0, { tags })], "members");
+    for (const view of ["members", "members/web-1"]) {
+      await page.goto(`${server.url}#/${view}`);
+      await expectText(page, /svc\.typo/);
+      expect(await textOf(page)).not.toMatch(/Failed|9l8JgC|80:up/);
+    }
   });
 
   test("a failed restart shows its last line of output as text, wherever it is listed", async () => {
@@ -366,6 +370,30 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect.soft(await texts("alive")).toEqual(["shop on web-1 is up", "shop on web-1 is up", "web-1 joined"]);
     expect.soft(await texts("unhealthy")).toEqual(["shop on web-1 is down"]);
     expect(await texts("left")).toEqual(["An instance of shop on web-1 was removed, and another one runs"]);
+  });
+
+  test("the tabs fit one row of a phone, and lead to the balancers and to a map that names failed members", async () => {
+    const { page, server } = await open([...withShop({}), madeUpMember(1, { status: "failed" })], "services");
+    server.answers.set("/v1/outages", { nowMs: 1e6, watched: [], services: [] });
+    await page.setViewportSize({ width: 360, height: 800 });
+    expect.soft((await page.getByRole("navigation").boundingBox())!.height).toBeLessThan(50);
+    await expectText(page, /▾\sfailed\sdeploy/);
+    await page.getByRole("link", { name: "load balancers" }).click();
+    expect(page.url()).toContain("#/balancers");
+    await page.getByRole("link", { name: "Members", exact: true }).click();
+    await page.getByRole("button", { name: "Map" }).click();
+    await expectText(page, /not measured: web-2/);
+  });
+
+  test.each([
+    [4, /problem\.\s+Seen/],
+    [3, /in full: 3 of 4/],
+  ])("the doctor counts the examined members only if some are missing: %i of 4", async (examined, wanted) => {
+    const { page, server } = await open(hundred);
+    const summary = `Found no problem. Members examined in full: ${examined} of 4.`;
+    server.answers.set("/v1/doctor", { agent: "lb", verdict: "healthy", findings: [], summary });
+    await page.getByRole("link", { name: "Doctor" }).click();
+    await expectText(page, wanted);
   });
 
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {

@@ -135,6 +135,13 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     expect(await findFlaws()).toEqual([]);
   });
 
+  test("the log shows accepted clients only among all lines", async () => {
+    await show("log", "EventMemberJoin");
+    expect(await page.getByText("Accepted client").count()).toBe(0);
+    await page.getByLabel("Level").selectOption("All lines");
+    await page.getByText("Accepted client").first().waitFor();
+  });
+
   test("red output is red in the history, and its colour ends with it", async () => {
     await show("members/web-2", "api on web-2 is down");
     const history = page.getByRole("region", { name: "History" });

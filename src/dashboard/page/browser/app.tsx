@@ -18,23 +18,26 @@ import { RunsPage } from "./runs-page.tsx";
 import { ServicePage } from "./service-page.tsx";
 import { ServicesPage } from "./services-page.tsx";
 
+/** A view with a `parent` has no tab. Its parent links to it. */
 const views = [
   { path: "", title: "Overview" },
   { path: "services", title: "Services" },
-  { path: "balancers", title: "Balancers" },
+  { path: "balancers", title: "Balancers", parent: "services" },
   { path: "members", title: "Members" },
   { path: "events", title: "Events" },
   { path: "runs", title: "Runs" },
   { path: "doctor", title: "Doctor" },
   { path: "log", title: "Log" },
-  { path: "map", title: "Map" },
+  { path: "map", title: "Map", parent: "members" },
 ] as const;
+const tabs = views.filter((one) => !("parent" in one));
 
 /** The whole page: navigation, state of the connection, and the view that the address names. */
 export function App({ connection }: { readonly connection: Connection }): JSX.Element {
   const { path, parts } = readPlace(location.hash);
   const [first = "", name] = path;
   const view = views.find((one) => one.path === first) ?? views[0];
+  const tab = "parent" in view ? view.parent : view.path;
   const title = name ?? view.title;
   const main = useRef<HTMLElement>(null);
   const isStart = useRef(true);
@@ -69,8 +72,8 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
           Serf {connection.agent && <span class="text muted">seen by {connection.agent.name}</span>}
         </a>
         <nav aria-label="Views">
-          {views.map((one) => (
-            <a key={one.path} href={linkTo([one.path])} aria-current={one === view ? "page" : undefined}>
+          {tabs.map((one) => (
+            <a key={one.path} href={linkTo([one.path])} aria-current={one.path === tab ? "page" : undefined}>
               {one.title}
             </a>
           ))}

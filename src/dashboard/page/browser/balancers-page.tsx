@@ -106,12 +106,14 @@ function PoolView({ pool }: { readonly pool: PoolRow }): JSX.Element {
         {services.length === 1 && name !== "" ? <ServiceLink name={services[0]!} /> : name}
         {services.length === 1 && name !== "" && name !== services[0] && <span class="muted"> pool {name}</span>}
       </th>
-      <td class="text">
+      <td class="text" data-label="Balancer">
         {balancer && `${balancer} on `}
         <MemberLink name={member} />
       </td>
-      <td class="text">{[...hosts, ...ports.map((port) => `port ${port}`)].join(", ")}</td>
-      <td>
+      <td class="text" data-label="Clients">
+        {[...hosts, ...ports.map((port) => `port ${port}`)].join(", ")}
+      </td>
+      <td data-label="Servers">
         {reason !== "" && <div class={`text ${poolMarks[state]}`}>{asSentence(reason)}</div>}
         {servers.map(({ endpoint, node, use }) => (
           <div key={endpoint} class="text">

@@ -8,6 +8,7 @@ import { MemberLinks } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
+const allExamined = / Members examined in full: (\d+) of \1\.$/;
 const verdictStates = { healthy: "alive", incomplete: "suspected", problems: "failed" } as const;
 const severityStates = { problem: "failed", unexamined: "suspected", note: "left" } as const;
 
@@ -35,7 +36,11 @@ function Examination(): JSX.Element {
     <Shown answer={answer} waiting="Examining the cluster …">
       {({ agent, findings, summary, verdict }) => (
         <>
-          <Headline state={verdictStates[verdict]} text={summary} more={`Seen by ${agent} at ${clockTime(startMs)}`} />
+          <Headline
+            state={verdictStates[verdict]}
+            text={summary.replace(allExamined, "")}
+            more={`Seen by ${agent} at ${clockTime(startMs)}`}
+          />
           {findings.map((finding) => (
             <FindingView key={finding.id + finding.title} finding={finding} />
           ))}

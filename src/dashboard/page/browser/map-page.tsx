@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
+import { listAbridged } from "../../../base/text/abridge.ts";
 import { count } from "../../shared/format.ts";
 import { groupingTags, type Member } from "../../shared/member.ts";
 import { groupCoordinates, type NamedCoordinate } from "../network-map.ts";
@@ -31,6 +32,7 @@ export function MapPage({ members, parts }: MapPageProps): JSX.Element {
   // `members` is left out of the dependencies, because redrawing a large cluster takes a tenth of a second.
   const groups = useMemo(() => groupCoordinates(coordinates ?? [], members, tag), [coordinates, tag]);
   const living = members.filter(({ status }) => status === "alive").length;
+  const failed = members.flatMap(({ name, status }) => (status === "failed" ? name : []));
   const known = coordinates?.length ?? 0;
   return (
     <div class="map-page">
@@ -65,6 +67,7 @@ export function MapPage({ members, parts }: MapPageProps): JSX.Element {
               </label>
             )}
           </p>
+          {failed.length > 0 && <p class="problem text">Failed, and so not measured: {listAbridged(failed, 5)}</p>}
           <NetworkMap groups={groups} members={members} />
           <TimeTable groups={groups} />
         </>

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { historyOf } from "../../shared/cluster-event.ts";
 import { clockTime } from "../../shared/format.ts";
-import { type Member, stateOf } from "../../shared/member.ts";
+import { type Member, shownTags, stateOf } from "../../shared/member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
@@ -69,8 +69,8 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
 }
 
 function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
-  const { address, port, suspicion, tags, versions } = member;
-  const pairs = Object.entries(tags);
+  const { address, port, suspicion, versions } = member;
+  const pairs = shownTags(member);
   return (
     <>
       {suspicion && (

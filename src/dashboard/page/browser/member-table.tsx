@@ -1,6 +1,5 @@
 import type { JSX, TargetedKeyboardEvent } from "preact";
-import { listTag } from "../../../base/cluster/services.ts";
-import { type Member, stateOf } from "../../shared/member.ts";
+import { type Member, shownTags, stateOf } from "../../shared/member.ts";
 import type { SortColumn } from "../member-filter.ts";
 import { MemberLink } from "./member-link.tsx";
 import { useScrollArea, visibleRows } from "./scroll-area.ts";
@@ -86,11 +85,10 @@ function MemberRow({ index, member }: { readonly index: number; readonly member:
   );
 }
 
-/** Omits the hash of the list of instances, which means nothing to a reader. */
-function Tags({ tags: { [listTag]: _, ...tags } }: Pick<Member, "tags">): JSX.Element {
+function Tags({ tags }: Pick<Member, "tags">): JSX.Element {
   return (
     <>
-      {Object.entries(tags).map(([tag, value]) => (
+      {shownTags({ tags }).map(([tag, value]) => (
         <span key={tag} class="tag">
           <span class="muted">{tag}=</span>
           {value}

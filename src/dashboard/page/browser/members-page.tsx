@@ -65,6 +65,9 @@ export function MembersPage({ members, parts }: MembersPageProps): JSX.Element {
               </button>
             );
           })}
+          <button type="button" onClick={() => location.assign(linkTo(["map"]))}>
+            Map
+          </button>
         </fieldset>
       </div>
       {isTiled ? (

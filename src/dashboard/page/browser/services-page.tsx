@@ -5,6 +5,7 @@ import { type AgentInfo, isHashiCorp } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import type { Connection } from "./connection.ts";
 import { Field } from "./field.tsx";
+import { linkTo } from "./place.ts";
 import { useOpenDeploys } from "./run-entries.tsx";
 import { ServiceTable, useServices } from "./service-table.tsx";
 
@@ -27,6 +28,7 @@ export function ServicesPage({ connection }: { readonly connection: Connection }
       {all.length === 0 && <NoService name="a service" agent={connection.agent} />}
       {all.length >= searchedMin && <Field label="Search" hint="a name or a URL" value={text} set={setText} />}
       {all.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={rowsAtFirst} />}
+      <a href={linkTo(["balancers"])}>Show the load balancers</a>
     </div>
   );
 }

@@ -50,6 +50,7 @@ const step = "test/interop/differential/differential.test.ts > the differential 
 const agentCommand = "test/e2e/agent-command.test.ts";
 const mistake = `${agentCommand} > a mistake is one line that says what and where, with exit code 1`;
 const readable = "test/interop/dashboard-readable.test.ts > with members in trouble > the view of";
+const downForUnavailable = 'The dashboard calls a service "down", and not "unavailable".';
 const pages = "test/interop/runnable-pages.test.ts > the commands in";
 const plugins = "test/e2e/plugins.test.ts";
 const urls = "test/interop/site-url.test.ts > deploys with a URL >";
@@ -65,6 +66,38 @@ const onlyHintOfEncryption =
   /^(?![\s\S]*\n[-+] (?!Expected|Received|This cluster is not encrypted| +"stderr"))[\s\S]*\n\+ This cluster is not encrypted/;
 
 export const differences: readonly Difference[] = [
+  {
+    versions: between("0.4.0", "0.8.0"),
+    reason: "wording",
+    what: downForUnavailable,
+    failures: [[`${readable} the overview`, "getByText('The service db is unavailable')"]],
+  },
+  {
+    versions: ["0.9.0"],
+    reason: "wording",
+    what: downForUnavailable,
+    failures: [
+      [
+        "test/interop/dashboard/dashboard-readable.test.ts > with members in trouble > the view of the overview",
+        "getByText('The service db is unavailable')",
+      ],
+      [
+        "test/interop/dashboard/dashboard-deploy.test.ts > each page shows an outage",
+        "getByText('Outage: The service shop is unavailable')",
+      ],
+    ],
+  },
+  {
+    versions: ["0.9.0"],
+    reason: "wording",
+    what: "During a deploy, the dashboard's table shows the coming version, as its diagram does.",
+    failures: [
+      [
+        "test/interop/dashboard/dashboard-deploy.test.ts > a service's page follows a deploy",
+        "No requests version unknown",
+      ],
+    ],
+  },
   {
     versions: between("0.5.0", "0.8.0"),
     reason: "wording",

@@ -177,7 +177,7 @@ function instanceMark(
     const requests = balancers.reduce((sum, one) => sum + (one.requests ?? 0), 0);
     return out("leaving", requests > 0 ? `draining, ${count(requests, "request")}` : (phaseTexts[phase] ?? "drained"));
   }
-  if (health === "failed") return out("failed", "its member has failed");
+  if (health === "failed") return out("failed", "agent failed");
   if (health === "maintenance") return out("maintenance", reason === "" ? "maintenance" : `maintenance: ${reason}`);
   if (health !== "down") return out(health === "starting" ? "suspected" : "leaving", why);
   if (isPlaceholder(instance)) return out("unhealthy", "none runs");

@@ -40,9 +40,11 @@ export function describeForPage(event: ClusterEvent, instances: readonly ListedI
   if (names.length === 0) return { names, text: groupCauses(text.replace(siteAdvice.down, "")) };
   if (!event.changes || !/^was (added|removed)/.test(text) || lead.includes("/")) return { lead, names, text };
   const [service] = lead.split(" ");
+  const subject = { lead: `An instance of ${lead}`, names };
+  if (omitIds(text, instances) === `was added; ${service} was removed`) return { ...subject, text: "was replaced" };
   const remains =
     text === "was removed" && servicesOf(event.members[0]!).some((one) => one.service === service && isAvailable(one));
-  return { lead: `An instance of ${lead}`, names, text: remains ? `${text}, and another one runs` : text };
+  return { ...subject, text: remains ? `${text}, and another one runs` : text };
 }
 
 /** Returns the shape for what has happened. The member's state counts only if the event reports no more than that. */
@@ -54,7 +56,7 @@ export function shapeOf(event: MemberEvent, text: string): MemberState {
   if (kind === "member-reap" || /^(was|were) removed/.test(text) || first === undefined) return "left";
   if (kind === "member-suspicion") return first.suspicion ? "suspected" : "alive";
   if (instances?.down.length) return "unhealthy";
-  if (kind === "member-join" || /^(is|are|was|were) (up|added|out of maintenance)/.test(text)) return "alive";
+  if (kind === "member-join" || /^(is|are|was|were) (up|added|replaced|out of maintenance)/.test(text)) return "alive";
   return /^(is|are) in maintenance/.test(text) ? "maintenance" : stateOf(first);
 }
 

@@ -7,7 +7,7 @@ import type { RunEntry } from "../shared/run.ts";
 
 /** Turns "shop/ID" into "shop", unless the member has several instances of it. Those that a deploy drains do not count. */
 export function omitIds(text: string, ofMember: readonly ListedInstance[]): string {
-  return text.replace(/([\w-]+)\/[^\s,:]+/g, (key, name) => {
+  return text.replace(/(?<!\S)([\w-]+)\/[^\s,:]+/g, (key, name) => {
     const own = ofMember.filter(({ service }) => service === name);
     return own.length === 1 || own.filter(({ reason }) => !isServiceDrain(reason)).length === 1 ? name : key;
   });

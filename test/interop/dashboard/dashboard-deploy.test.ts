@@ -133,6 +133,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
 
   await outage.click();
   await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
+  expect(await outage.count()).toBe(0);
   await stops.getByText("its check fails: exit code 1").first().waitFor();
   await see(/^Since [\d:]+: no instance works/);
   expect((await page.getByRole("heading", { level: 2 }).allTextContents()).slice(-2)).toEqual(["Outages", "Deploys"]);

@@ -318,8 +318,8 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
       server.answers.set(`/v1/${path}`, { runs: [{ ...event, startedMs: 1 }], unanswered: [] });
     for (const view of ["", "services/shop", "runs", "events"]) {
       await page.goto(`${server.url}#/${view}`);
-      await expectText(page, /restart.*web-1: exit status 1: <b>no database/s);
-      expect(await textOf(page)).not.toMatch(/unsigned|exit status 1[^:]/);
+      await expectText(page, /restart.*web-1: <b>no database/s);
+      expect(await textOf(page)).not.toMatch(/unsigned|exit status/);
     }
   });
 
@@ -370,6 +370,12 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect.soft(await texts("alive")).toEqual(["shop on web-1 is up", "shop on web-1 is up", "web-1 joined"]);
     expect.soft(await texts("unhealthy")).toEqual(["shop on web-1 is down"]);
     expect(await texts("left")).toEqual(["An instance of shop on web-1 was removed, and another one runs"]);
+    const changes = [
+      { services: ["shop/4deb"], text: "was added" },
+      { services: ["shop"], text: "was removed" },
+    ];
+    server.report({ ...update, timeMs: 80_000, changes });
+    await expectText(page, /An instance of shop on web-1 was replaced/);
   });
 
   test("the tabs fit one row of a phone, and lead to the balancers and to a map that names failed members", async () => {

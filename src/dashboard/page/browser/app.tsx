@@ -51,6 +51,7 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
     () => clusterHeadline({ members, statuses, starts, missing, doubt: hasOutage ? undefined : doubt, pools }),
     [members, statuses, starts, missing, doubt, hasOutage, pools],
   );
+  const hasHeadline = view.path === "" || (headline.isOutage && path.join("/") === `services/${headline.service}`);
   const alarm = headline.state === "alive" || state === "starting" ? "" : `(${headline.text}) `;
   // Green marks turn grey while the cluster's state is unknown. In the runs view they also turn grey during an outage,
   // because a script that has succeeded may have caused that outage.
@@ -81,7 +82,7 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
         <ConnectionState connection={connection} />
       </header>
       <main ref={main} tabIndex={-1} aria-label={title} class={hasNoGreen ? "stale" : undefined}>
-        {view.path !== "" && state !== "starting" && <Banner headline={headline} />}
+        {!hasHeadline && state !== "starting" && <Banner headline={headline} />}
         {agent?.history?.problem && <p class="warning text">History is not being saved: {agent.history.problem}</p>}
         {connection.state === "starting" ? (
           <p class="notice">Reading the members …</p>

@@ -1,4 +1,4 @@
-/** Adds a script's last line of output to a reason such as "web-1: exit status 1". Lists of runs have no output. */
+/** Replaces a reason such as "exit status 1" by the script's last line of output. Lists of runs have no output. */
 
 import { withoutColours } from "../../shared/disturbing.ts";
 import type { Run, RunEntry } from "../../shared/run.ts";
@@ -16,10 +16,10 @@ export function useFailureOutput(runs: readonly Failure[]): <T extends Failure>(
   const { value } = useAnswer(first && `/v1/runs/${encodeURIComponent(first.id)}`, { read: readOnce });
   return (run) => {
     if (run.id !== value?.id) return run;
-    const { output = "" } = value.results.find(({ node, reason }) => `${node}: ${reason}` === run.reason) ?? {};
+    const { node, output = "" } = value.results.find((row) => `${row.node}: ${row.reason}` === run.reason) ?? {};
     const lines = withoutColours(output).split(/[\r\n]/);
     const last = lines.findLast((line) => line.trim() !== "");
-    return last ? { ...run, reason: `${run.reason}: ${last.slice(0, lineLengthMax)}` } : run;
+    return last ? { ...run, reason: `${node}: ${last.slice(0, lineLengthMax)}` } : run;
   };
 }
 

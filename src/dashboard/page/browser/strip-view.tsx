@@ -52,7 +52,10 @@ export function StripScale({ past }: { readonly past: Past }): JSX.Element {
       <span>{length(stripMs(past))} ago</span>
       <span class="legend">
         <span class="cell-down" /> outage <span class="cell-maintenance" /> maintenance <span class="cell-unknown" />{" "}
-        not watched <span class="deploy-mark">▾</span> deploy <span class="suspected">▾</span>&nbsp;failed&nbsp;deploy
+        not watched <span class="deploy-mark">▾</span> deploy{" "}
+        <span>
+          <span class="suspected">▾</span> failed deploy
+        </span>
       </span>
       <span>now</span>
     </span>

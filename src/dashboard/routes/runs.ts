@@ -11,7 +11,8 @@ import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
 import { knownDeploys } from "../runs/known-deploys.ts";
 import { rowOf } from "../runs/served-runs.ts";
-import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun, withFinalResult } from "../shared/run.ts";
+import { withFinalResult } from "../shared/final-result.ts";
+import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
 import { runEntry as runEntrySchema, run as runSchema } from "../shared/schemas.ts";
 
 const results = [

@@ -1,5 +1,4 @@
 import type { InferOutput } from "valibot";
-import type { ClusterEvent } from "./cluster-event.ts";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
 import type { run, runEntry, runRow } from "./schemas.ts";
@@ -34,23 +33,6 @@ export function countsInSummary(summary: string): Map<string, number> {
   const [counts = ""] = summary.split(". ");
   const parts = [...counts.matchAll(/(?:^|, )([\d,]+) (\w+)(?=, |$)/g)];
   return new Map(parts.map(([, size, status]) => [status!, Number(size!.replaceAll(",", ""))]));
-}
-
-/**
- * Gives a finished run its result from the history, if that covers more targets. The members' records lack the result
- * of each member that is down. `events` has the newest first.
- */
-export function withFinalResult<T extends Pick<RunEntry, "id" | "state" | "summary">>(
-  run: T,
-  events: readonly ClusterEvent[],
-): T {
-  const end = events.find((event) => event.kind === "run" && event.id === run.id);
-  if (run.state === "running" || end?.kind !== "run" || countResults(end) <= countResults(run)) return run;
-  return { ...run, state: end.state, summary: end.summary, reason: end.reason };
-}
-
-function countResults({ summary }: Pick<RunEntry, "summary">): number {
-  return [...countsInSummary(summary)].reduce((sum, [status, size]) => (status === "unknown" ? sum : sum + size), 0);
 }
 
 /** A failure's reason is cut to this length, because it comes from a member and can be very long. */

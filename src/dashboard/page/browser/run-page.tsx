@@ -1,8 +1,9 @@
 import type { JSX } from "preact";
 import { listServices } from "../../../services/instances.ts";
+import { withFinalResult } from "../../shared/final-result.ts";
 import { asSentence, fullTime } from "../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
-import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf, withFinalResult } from "../../shared/run.ts";
+import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
 import { deployOf, runCommand } from "../command-line.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { reword } from "../run-wording.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withFinalResult } from "./run.ts";
+import { withFinalResult } from "./final-result.ts";
 
 test.each([
   ["999 ok", "1,000 ok", "1,000 ok"],

@@ -9,7 +9,7 @@ import type { RunEntry } from "../shared/run.ts";
 export function omitIds(text: string, ofMember: readonly ListedInstance[]): string {
   return text.replace(/(?<!\S)([\w-]+)\/[^\s,:]+/g, (key, name) => {
     const own = ofMember.filter(({ service }) => service === name);
-    return own.length === 1 || own.filter(({ reason }) => !isServiceDrain(reason)).length === 1 ? name : key;
+    return own.length === 1 || own.filter((one) => !isDrained(one)).length === 1 ? name : key;
   });
 }
 
@@ -27,7 +27,12 @@ export function duringDeploy(
     const { outdated: _, ...one } = given;
     if (one.tags[versionTag] !== unknownVersion) return one;
     const tags = { ...one.tags, [versionTag]: `→ ${run.deploy.version}` };
-    const isNew = isServiceDrain(one.reason) && instances.some(({ node, serving }) => node === one.node && serving);
+    const siblings = instances.filter(({ node, service }) => node === one.node && service === one.service);
+    const isNew = isDrained(one) && !siblings.every(isDrained);
     return isNew ? { ...one, tags, health: "starting", why: "starting" } : { ...one, tags };
   });
+}
+
+function isDrained({ reason }: ListedInstance): boolean {
+  return isServiceDrain(reason);
 }

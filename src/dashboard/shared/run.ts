@@ -15,6 +15,11 @@ export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name"
   return deploy ? `${deploy.service} ${deploy.version}` : name || id;
 }
 
+export function kindOf({ deploy }: Pick<Run, "deploy">): "run" | "deploy" | "restart" {
+  if (deploy === undefined) return "run";
+  return deploy.restart ? "restart" : "deploy";
+}
+
 /** "2 ok, 1 failed" */
 export function summarizeRun({ problem, results }: Pick<Run, "problem" | "results">): string {
   const counts = new Map<string, number>();
@@ -23,10 +28,11 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
-/** Returns the statuses that a text of `summarizeRun` counts. The history stores only that text. */
-export function statusesInSummary(summary: string): string[] {
+/** Returns the counts by status in a text of `summarizeRun`. The history stores only that text. */
+export function countsInSummary(summary: string): Map<string, number> {
   const [counts = ""] = summary.split(". ");
-  return counts.split(", ").flatMap((part) => /^[\d,]+ (\S+)$/.exec(part)?.[1] ?? []);
+  const parts = [...counts.matchAll(/(?:^|, )([\d,]+) (\w+)(?=, |$)/g)];
+  return new Map(parts.map(([, size, status]) => [status!, Number(size!.replaceAll(",", ""))]));
 }
 
 /** A failure's reason is cut to this length, because it comes from a member and can be very long. */

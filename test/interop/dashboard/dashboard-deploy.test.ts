@@ -46,7 +46,7 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   await expect
     .poll(() => stops.allTextContents(), { timeout: 30_000 })
     .toEqual(["web-1→ 1.2drained while the script runs", "web-2up"]);
-  await page.getByRole("row", { name: /^drained web-1 \S+ No requests version unknown/ }).waitFor();
+  await page.getByRole("row", { name: /^drained web-1 \S+ No requests → 1\.2/ }).waitFor();
   expect(await page.getByText("Versions:").count()).toBe(0);
   await page.getByRole("link", { name: "Show or stop it" }).click();
   await click("Start no more scripts");
@@ -121,7 +121,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   writeFileSync(path("down-shop-web-1"), "");
   await page.locator(".banner.suspected").getByText("Needs attention: Checks fail on 1 of 2 members").waitFor();
   writeFileSync(path("down-shop-web-2"), "");
-  const outage = page.locator(".banner.failed").getByText("Outage: The service shop is unavailable");
+  const outage = page.locator(".banner.failed").getByText("The service shop is down");
   for (const view of ["services", "balancers", "members", "members/web-1", "events", "doctor", "log", "map", "runs"]) {
     await go(view);
     await outage.waitFor();
@@ -133,6 +133,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
 
   await outage.click();
   await page.getByRole("heading", { name: "Instances The outage lies here" }).waitFor();
+  expect(await outage.count()).toBe(0);
   await stops.getByText("its check fails: exit code 1").first().waitFor();
   await see(/^Since [\d:]+: no instance works/);
   expect((await page.getByRole("heading", { level: 2 }).allTextContents()).slice(-2)).toEqual(["Outages", "Deploys"]);

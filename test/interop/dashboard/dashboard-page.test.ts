@@ -3,7 +3,9 @@
 import { gzipSync } from "node:zlib";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { unknownVersion } from "../../../src/base/cluster/services.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
+import { runEvent } from "../../../src/dashboard/runs/served-runs.ts";
 import type { Member } from "../../../src/dashboard/shared/member.ts";
 import { siteAdvice } from "../../../src/services/view/site-remarks.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
@@ -230,6 +232,7 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
   const shop = { service: "shop", id: "shop", port: 80, verdict: "up" } as const;
   const withShop = (more: object) => [madeUpMember(0, { instances: [{ ...shop, ...more }] })];
   const textOf = (page: Page) => page.getByRole("main").innerText();
+  const expectText = (page: Page, text: RegExp) => expect.poll(() => textOf(page), { timeout: 30_000 }).toMatch(text);
 
   test("without a connection, a service's page keeps what it knew, and does not call the service up", async () => {
     const { page, server } = await open(withShop({}), "services/shop");
@@ -284,10 +287,119 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await textOf(page)).not.toContain("Check DNS");
   });
 
-  test("the list of members has no count of 0, and no hash of instances", async () => {
-    const { page } = await open([madeUpMember(0, { tags: { role: "web", "serf.instances": "9l8JgC" } })], "members");
-    await page.getByRole("button", { name: "Alive 1" }).waitFor();
-    expect(await textOf(page)).not.toMatch(/Failed|9l8JgC/);
+  test("the pages of members have no count of 0, and no tags that encode instances", async () => {
+    const tags = { role: "web", "serf.instances": "9l8JgC", "svc.shop": "80:up", "svc.typo": "http" };
+    const { page, server } = await open([madeUpMember(0, { tags })], "members");
+    for (const view of ["members", "members/web-1"]) {
+      await page.goto(`${server.url}#/${view}`);
+      await expectText(page, /svc\.typo/);
+      expect(await textOf(page)).not.toMatch(/Failed|9l8JgC|80:up/);
+    }
+  });
+
+  test("a failed restart shows its last line of output as text, wherever it is listed", async () => {
+    const { page, server } = await open([{ ...withShop({})[0]!, tags: { "serf.instances": "a" } }], "log");
+    const results = [
+      {
+        node: "web-1",
+        status: "failed",
+        reason: "exit status 1",
+        output: "one\n<b>no database\n\n",
+        outputCut: false,
+        durationMs: 1,
+      },
+    ];
+    const deploy = { service: "shop", version: "2", restart: true } as const;
+    const run = { id: "a", name: "deploy", state: "failed", deploy, problem: "", by: "claimed:lb", results } as const;
+    const event = runEvent(run, 1);
+    server.report(event);
+    server.answers.set("/v1/runs/a", run);
+    for (const path of ["deploys", "deploys/shop", "runs"])
+      server.answers.set(`/v1/${path}`, { runs: [{ ...event, startedMs: 1 }], unanswered: [] });
+    for (const view of ["", "services/shop", "runs", "events"]) {
+      await page.goto(`${server.url}#/${view}`);
+      await expectText(page, /restart.*web-1: <b>no database/s);
+      expect(await textOf(page)).not.toMatch(/unsigned|exit status/);
+    }
+  });
+
+  test("the page of runs does not deny runs that it cannot read", async () => {
+    const { page, server } = await open(withShop({}), "runs");
+    server.answers.set("/v1/runs", { runs: [], unanswered: ["web-1"] });
+    await expectText(page, /deploys\s+Cannot read the runs of web-1\./);
+  });
+
+  test("the overview explains an outage once, and does not blame the agent that sees it", async () => {
+    const { page, server } = await open([{ ...withShop({})[0]!, status: "failed" }]);
+    server.stats["serf"] = { health_score: "3" };
+    await page.reload();
+    await expectText(page, /agent failed/);
+    expect((await textOf(page)).match(/agent failed|overloaded/g)).toEqual(["agent failed"]);
+  });
+
+  test("a service's page calls a new instance starting, lists each instance once, and has labels on a phone", async () => {
+    const old = { ...shop, id: "old", tags: { version: "1" } };
+    const fresh = { ...shop, id: "new", maintenance: "serf deploy", tags: { version: unknownVersion } };
+    const members = [madeUpMember(0, { instances: [old, fresh], outdated: "" }), madeUpMember(1, { instances: [old] })];
+    const { page, server } = await open(members, "services/shop");
+    const progress = { targets: 2, done: 0, phases: [{ node: "web-1", phase: "running" }] };
+    const run = { id: "a", state: "running", by: "", summary: "", startedMs: 1, progress };
+    server.answers.set("/v1/deploys/shop", { runs: [{ ...run, deploy: { service: "shop", version: "2" } }] });
+    await expectText(page, /Deploying 2/);
+    const stops = page.getByRole("list", { name: "Instances" }).getByRole("listitem");
+    expect.soft(await stops.allTextContents()).toEqual(["web-1→ 2starting", "2 instances on web-1, web-21up"]);
+    expect.soft(await textOf(page)).not.toMatch(/drained|version unknown|outdated|web-2 · old/);
+    await page.setViewportSize({ width: 390, height: 800 });
+    expect(await page.getByRole("row", { name: /^starting web-1 · new .* Version ?→ 2/ }).count()).toBe(1);
+  });
+
+  test("events show a join in green, a short start as no failure, and a replaced instance as no loss", async () => {
+    const withVerdict = (verdict: "up" | "down") => [
+      madeUpMember(0, { instances: [{ ...shop, id: "4deb", verdict }] }),
+    ];
+    const { page, server } = await open(withVerdict("up"));
+    const update = { kind: "member-update", members: withVerdict("up") } as const;
+    server.report({ timeMs: 0, kind: "member-join", members: withVerdict("down") });
+    for (const timeMs of [1_000, 60_000]) {
+      server.report({ ...update, timeMs, instances: { down: ["shop/4deb"], up: [] } });
+      server.report({ ...update, timeMs: timeMs + 1_000, instances: { down: [], up: ["shop/4deb"] } });
+    }
+    server.report({ ...update, timeMs: 70_000, changes: [{ services: ["shop"], text: "was removed" }] });
+    await expectText(page, /was removed/);
+    const texts = (shape: string) => page.locator(`.events .${shape} + .what`).allTextContents();
+    expect.soft(await texts("alive")).toEqual(["shop on web-1 is up", "shop on web-1 is up", "web-1 joined"]);
+    expect.soft(await texts("unhealthy")).toEqual(["shop on web-1 is down"]);
+    expect(await texts("left")).toEqual(["An instance of shop on web-1 was removed, and another one runs"]);
+    const changes = [
+      { services: ["shop/4deb"], text: "was added" },
+      { services: ["shop"], text: "was removed" },
+    ];
+    server.report({ ...update, timeMs: 80_000, changes });
+    await expectText(page, /An instance of shop on web-1 was replaced/);
+  });
+
+  test("the tabs fit one row of a phone, and lead to the balancers and to a map that names failed members", async () => {
+    const { page, server } = await open([...withShop({}), madeUpMember(1, { status: "failed" })], "services");
+    server.answers.set("/v1/outages", { nowMs: 1e6, watched: [], services: [] });
+    await page.setViewportSize({ width: 360, height: 800 });
+    expect.soft((await page.getByRole("navigation").boundingBox())!.height).toBeLessThan(50);
+    await expectText(page, /▾\sfailed\sdeploy/);
+    await page.getByRole("link", { name: "load balancers" }).click();
+    expect(page.url()).toContain("#/balancers");
+    await page.getByRole("link", { name: "Members", exact: true }).click();
+    await page.getByRole("button", { name: "Map" }).click();
+    await expectText(page, /not measured: web-2/);
+  });
+
+  test.each([
+    [4, /problem\.\s+Seen/],
+    [3, /in full: 3 of 4/],
+  ])("the doctor counts the examined members only if some are missing: %i of 4", async (examined, wanted) => {
+    const { page, server } = await open(hundred);
+    const summary = `Found no problem. Members examined in full: ${examined} of 4.`;
+    server.answers.set("/v1/doctor", { agent: "lb", verdict: "healthy", findings: [], summary });
+    await page.getByRole("link", { name: "Doctor" }).click();
+    await expectText(page, wanted);
   });
 
   test("the empty page of balancers suggests a plugin only if the agent can run one", async () => {

@@ -101,7 +101,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
   }
 
   test.each([
-    ["the overview", "", "The service db is unavailable"],
+    ["the overview", "", "The service db is down"],
     ["the table of members", "members", "web-3"],
     ["the tiles of members", "members?view=tiles", "members"],
     ["a member with a failing check", "members/web-2", "since"],
@@ -133,6 +133,13 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     expect(await findFlaws()).toEqual([]);
     await page.goto(loginUrl);
     expect(await findFlaws()).toEqual([]);
+  });
+
+  test("the log shows accepted clients only among all lines", async () => {
+    await show("log", "EventMemberJoin");
+    expect(await page.getByText("Accepted client").count()).toBe(0);
+    await page.getByLabel("Level").selectOption("All lines");
+    await page.getByText("Accepted client").first().waitFor();
   });
 
   test("red output is red in the history, and its colour ends with it", async () => {

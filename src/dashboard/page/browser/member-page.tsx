@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { historyOf } from "../../shared/cluster-event.ts";
 import { clockTime } from "../../shared/format.ts";
-import { type Member, stateOf } from "../../shared/member.ts";
+import { type Member, shownTags, stateOf } from "../../shared/member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
@@ -53,7 +53,9 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
         <div>
           <section aria-labelledby="history">
             <h2 id="history">History</h2>
-            <Shown answer={history}>{({ entries }) => <EventList entries={historyOf(entries, name)} />}</Shown>
+            <Shown answer={history}>
+              {({ entries }) => <EventList entries={historyOf(entries, name)} view={view} />}
+            </Shown>
             <p class="more inline">
               {history.value?.more && <a href={linkTo(["events"], search)}>Older events</a>}
               <a href={linkTo(["log"], search)}>Search the agent's log</a>
@@ -67,8 +69,8 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
 }
 
 function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
-  const { address, port, suspicion, tags, versions } = member;
-  const pairs = Object.entries(tags);
+  const { address, port, suspicion, versions } = member;
+  const pairs = shownTags(member);
   return (
     <>
       {suspicion && (

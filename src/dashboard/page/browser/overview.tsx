@@ -3,6 +3,7 @@ import { useMemo } from "preact/hooks";
 import { countStates, type Member, memberStates } from "../../shared/member.ts";
 import type { ClusterHeadline } from "../headline.ts";
 import { writeFilter } from "../member-filter.ts";
+import { withoutStarts } from "../shown-events.ts";
 import { Action } from "./action.tsx";
 import { Shown, useHistory } from "./answer.tsx";
 import { forgetMissing } from "./api.ts";
@@ -32,27 +33,21 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
   const { agent, view } = connection;
   const { members } = view;
   const history = useHistory(`${eventTopics}&limit=${4 * eventsMax}`);
+  const latest = withoutStarts(history.value?.entries ?? []).filter(({ event }) => event.kind !== "failure");
   const services = useServices(connection);
   const deploys = useOpenDeploys(members);
   const isCurrent = connection.doubt === undefined;
   const isLarge = members.length > namedMembersMax;
-  const score = agent?.stats["serf"]?.["health_score"] ?? "0";
+  const isExplainedBelow = services[0]?.explanation === headline.more;
   return (
     <div class="overview">
-      <Headline {...headline} />
+      <Headline {...headline} more={isExplainedBelow ? "" : headline.more} />
       {services.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={servicesMax} />}
       {isLarge && <Counts members={members} isSmall={services.length > 0} />}
       <div class="columns">
         <section aria-labelledby="latest">
           <h2 id="latest">Latest events</h2>
-          <Shown answer={history}>
-            {({ entries }) => (
-              <EventList
-                entries={entries.filter(({ event }) => event.kind !== "failure").slice(0, eventsMax)}
-                hasAges
-              />
-            )}
-          </Shown>
+          <Shown answer={history}>{() => <EventList entries={latest.slice(0, eventsMax)} view={view} hasAges />}</Shown>
           <p class="more">
             <a href={linkTo(["events"])}>Show all events</a>
           </p>
@@ -64,14 +59,9 @@ export function Overview({ connection, parts, headline }: OverviewProps): JSX.El
               <RunRows runs={deploys} />
             </section>
           )}
-          <MemberSummary members={members} />
+          <MemberSummary members={members} deploys={deploys} />
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
           {isLarge && <TagTable members={members} wanted={parts.get("by") ?? ""} />}
-          {isCurrent && score !== "0" && (
-            <p class="more muted text">
-              {agent?.name} gets answers late (health score {score}, 0 is best). It or its network may be overloaded.
-            </p>
-          )}
         </div>
       </div>
     </div>

@@ -1,14 +1,15 @@
 import type { JSX } from "preact";
 import { listServices } from "../../../services/instances.ts";
+import { withFinalResult } from "../../shared/final-result.ts";
 import { asSentence, fullTime } from "../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../shared/member.ts";
-import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
+import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../shared/run.ts";
 import { deployOf, runCommand } from "../command-line.ts";
 import { offerRollback } from "../rollback-offer.ts";
 import { reword } from "../run-wording.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
-import { type AgentInfo, stopRun } from "./api.ts";
+import { type AgentInfo, type HistoryPage, stopRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
@@ -16,6 +17,7 @@ import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
+const unsigned = " (unsigned)";
 const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed", unknown: "is not confirmed" };
 
 interface ClusterProps {
@@ -34,25 +36,27 @@ export function RunPage({ agent, id, members }: ClusterProps & { readonly id: st
 }
 
 function RunResults({ agent, members = [], run }: ClusterProps & { readonly run: Run }): JSX.Element {
-  const { by, deploy, dryRun, id, notes = [], results, startedMs, state, stoppable } = run;
+  const { by, deploy, dryRun, id, notes = [], results, startedMs, stoppable } = run;
+  const events = useAnswer<HistoryPage>("/v1/history?topic=runs&limit=200").value?.entries.map(({ event }) => event);
+  const { state, summary } = withFinalResult({ ...run, summary: summarizeRun(run) }, events ?? []);
   const { note, steps: rollback } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
+  const text = `${dryRun ? "The dry run" : deploy ? `The ${kindOf(run)} of` : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
       <Headline
         state={dryRun && state === "ok" ? "left" : runStates[state]}
         text={reword(text)}
-        more={reword(summarizeRun(run))}
+        more={reword(summary)}
       />
       {run.waiting && <p class="warning text">Waiting: {run.waiting}</p>}
       {startedMs !== undefined && (
         <p class="muted text">
-          Started {fullTime(startedMs)} by {reword(by ?? "")}
+          Started {fullTime(startedMs)} by {reword(by ?? "", unsigned)}
         </p>
       )}
       {run.warnings?.map((warning) => (
@@ -82,7 +86,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
           <li key={row.node}>
             <StateMark state={stateOfRow(row)} label={row.status} />
             <span class="text">
-              <MemberLink name={row.node} /> {reword(reasonOf(row))}
+              <MemberLink name={row.node} /> {reword(reasonOf(row), unsigned)}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
             {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}

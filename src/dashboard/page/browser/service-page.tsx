@@ -8,14 +8,17 @@ import { asSentence, clockTime, length, shortVersion } from "../../shared/format
 import type { RollbackStep, RunEntry } from "../../shared/run.ts";
 import { siteRemarks } from "../../shared/services.ts";
 import type { Outage, Past } from "../../shared/strip.ts";
+import { groupCauses } from "../cause-wording.ts";
 import { balancerStops, instanceStops, siteStops } from "../request-path.ts";
 import { findStranded, offerRollback } from "../rollback-offer.ts";
 import { describeDeploy } from "../run-wording.ts";
+import { duringDeploy } from "../shown-instances.ts";
 import type { ShownService } from "../shown-service.ts";
 import { useAnswer } from "./answer.tsx";
 import { isHashiCorp, type ServiceDetails } from "./api.ts";
 import { usePools } from "./balancers-page.tsx";
 import type { Connection } from "./connection.ts";
+import { useFailureOutput } from "./failure-output.ts";
 import { InstanceTable } from "./instances.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
@@ -141,12 +144,13 @@ function DeployState({
   readonly note?: string | undefined;
 }): JSX.Element | null {
   const { deploy, id, progress, state } = run;
+  const withOutput = useFailureOutput([run]);
   if (deploy && state === "ok") return null;
   return (
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {describeDeploy(run)} {note && `${note} `}
+        {describeDeploy(withOutput(run))} {note && `${note} `}
         <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>
@@ -158,7 +162,9 @@ function DeployState({
  * members, so a larger cluster is polled less often.
  */
 function Present({ connection: { doubt, view }, deploys, service }: PartProps): JSX.Element {
-  const { instances, name } = service;
+  const { name } = service;
+  const running = findRunning(deploys);
+  const instances = useMemo(() => duringDeploy(service.instances, running), [service, running]);
   const stage = failingStage(service);
   const { problem, value: details } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
     againMs: () => Math.max(2_000, 100 * view.members.length),
@@ -171,7 +177,6 @@ function Present({ connection: { doubt, view }, deploys, service }: PartProps): 
         ?.filter(([version]) => version !== unknownVersion),
     [view.members, name],
   );
-  const running = findRunning(deploys);
   const stops = {
     site: siteStops(instances, Date.now(), service.isInterrupted),
     balancers: pools && balancerStops(name, pools, details?.services ?? []),
@@ -217,7 +222,7 @@ function Outages({ isChecked, past }: { readonly past: Past; readonly isChecked:
         {outages.map((outage) => (
           <li key={outage.fromMs}>
             <StateMark state={outage.isPlanned ? "maintenance" : "failed"} label={lengthOf(outage, past.nowMs)} />
-            <span class="text">{asSentence(outage.cause)}</span>
+            <span class="text">{asSentence(groupCauses(outage.cause))}</span>
             <Moment timeMs={outage.fromMs} />
           </li>
         ))}

@@ -192,6 +192,19 @@ test("Teams gets a few events without delay, and at most 25 posts in five minute
   expect(received.at(-1)!.text).toContain("m150");
 });
 
+test("an event outlasts a long pause of Discord", async () => {
+  const { chat, received, start } = await setUp({ name: "chat", format: "discord", retry_max: "2s", attempts_max: 2 });
+  Object.assign(chat, { status: 429, headers: { "Retry-After": "25" } });
+  const bench = await start(web("up"));
+  bench.setMember({ name: "late" });
+  await pass(bench, 24);
+  chat.status = 204;
+  const refused = received.length;
+  await pass(bench, 10);
+  expect([received.length > refused, bench.problem]).toEqual([true, undefined]);
+  await bench.stop();
+});
+
 test("a damaged state file and a failed save are logged once each, and the save is repeated", async () => {
   const { folder, start } = await setUp(outages);
   const path = join(folder, "outages.json");

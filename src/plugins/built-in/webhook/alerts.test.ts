@@ -4,6 +4,7 @@ import type { AnnouncedInstance, UrlResult } from "../../../base/cluster/service
 import { maintenanceTag } from "../../../base/cluster/services.ts";
 import { markInstance } from "../../../services/drain-marks.ts";
 import type { ServiceProvider } from "../../../services/instances.ts";
+import type { PoolHealth } from "../../../services/status/pool-survey.ts";
 import { Alerts, memorySchema } from "./alerts.ts";
 import { renderSentence } from "./notices.ts";
 import { Outbox } from "./outbox.ts";
@@ -30,6 +31,7 @@ const empty = member("web-1");
 class Observer {
   outages = new Alerts();
   repeatMs = 0;
+  pools: PoolHealth[] = [];
   isReceiverAway = false;
   private readonly posts: string[] = [];
   private readonly send: WebhookTarget["send"] = (notice, _, kept) => {
@@ -50,7 +52,7 @@ class Observer {
     vi.spyOn(Date, "now").mockImplementation(() => this.nowMs);
     for (const endMs = this.nowMs + seconds * 1000; this.nowMs < endMs; this.skip(10)) {
       const { nowMs, outages, outbox } = this;
-      const review = { pools: [], nowMs, isOnHold: nowMs - this.startedMs < 60_000 };
+      const review = { pools: this.pools, nowMs, isOnHold: nowMs - this.startedMs < 60_000 };
       outbox.update(outages.review(outages.tracker.observe(members), review), this.repeatMs, nowMs);
       outbox.send(nowMs, () => undefined);
     }
@@ -112,6 +114,27 @@ describe("outages", () => {
     expect([...observer.watch(600, ...members), ...observer.watch(600, sees(works))]).toEqual([]);
   });
 
+  test("the outage of an empty pool does not end when the balancer's agent stops", () => {
+    const observer = havingSeen(web());
+    const pool = { service: "shop", reason: "empty", wasServed: true, hasSilentServer: false };
+    observer.pools = [{ ...pool, state: "down", isEmpty: true }];
+    expect(observer.watch(60, web())).toEqual(["shop is down: empty"]);
+    observer.pools = [{ ...pool, state: "unknown", runsWithout: "agent" }];
+    expect(observer.watch(600, web())).toEqual([]);
+  });
+
+  test("a first start raises no alert across a restart", () => {
+    const observer = havingSeen(web({ verdict: "starting" }));
+    observer.restart();
+    expect(observer.watch(900, web({ verdict: "starting" }))).toEqual([]);
+  });
+
+  test("the loss of the last instance beside a spare is not repeated", () => {
+    const spare = member("web-2", shop({ maintenance: "" }));
+    const observer = Object.assign(havingSeen(web(), spare), { repeatMs: 60_000 });
+    expect(observer.watch(600, empty, spare)).toHaveLength(1);
+  });
+
   test("short failures do not add up across a recovery or a drain", () => {
     const observer = havingSeen(web());
     const blip = () => observer.watch(20, web({ verdict: "starting" }));
@@ -160,14 +183,18 @@ describe("outages", () => {
   });
 
   test.each([
-    [10, []],
-    [60, ["shop is down: no instance works (check fails on web-1)"]],
-  ])("a service that was retired in an outage returns, fails for %d seconds, and recovers", (seconds, posts) => {
-    const observer = havingSeen(sees(fails));
-    for (const state of [web({ maintenance: "" }), empty]) observer.watch(60, state);
-    expect(observer.watch(seconds, web({ verdict: "down" }))).toEqual(posts);
-    expect(observer.watch(60, web())).toEqual([expect.stringContaining("up again")]);
-  });
+    [600, 10, []],
+    [60, 60, []],
+    [600, 60, ["shop is down: no instance works (check fails on web-1)"]],
+  ])(
+    "a service that was retired in an outage returns after %d seconds, fails for %d, and recovers",
+    (away, seconds, posts) => {
+      const observer = havingSeen(sees(fails));
+      for (const state of [web({ maintenance: "" }), empty]) observer.watch(away, state);
+      expect(observer.watch(seconds, web({ verdict: "down" }))).toEqual(posts);
+      expect(observer.watch(60, web())).toEqual([expect.stringContaining("up again")]);
+    },
+  );
 
   test("a clock that is set back delays no alert, and does not change the length of the outage", () => {
     const observer = havingSeen(web());

@@ -71,7 +71,9 @@ export class Alerts {
 
   /** The state to save, and to pass to the constructor after a restart. */
   get memory(): Memory {
-    const services = [...this.tracker.services.values()].map(({ goneSinceMs, name, outage, previous }) => ({
+    // A saved service is expected to serve soon, but a first start has no time limit.
+    const known = [...this.tracker.services.values()].filter((one) => one.hasServed || one.previous !== "unknown");
+    const services = known.map(({ goneSinceMs, name, outage, previous }) => ({
       name,
       inMaintenance: isWithdrawn(previous),
       goneSinceMs,
@@ -103,7 +105,8 @@ export class Alerts {
       if (status?.status !== "down") return { subject: service, isRetired: status === undefined };
       const notice = { kind: "service-down", service, cause: status.cause } as const;
       const mayRecover = status.code === "starting" || review.isOnHold;
-      return { subject: service, notice, isNew: begun.has(service), repeats: !hasNoInstance(status) && !mayRecover };
+      const isGone = hasNoInstance(status) || this.tracker.services.get(service)!.previous === "lost";
+      return { subject: service, notice, isNew: begun.has(service), repeats: !isGone && !mayRecover };
     });
     const sites = services.flatMap(({ instances }) => sitesOf(instances, review.nowMs));
     return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };

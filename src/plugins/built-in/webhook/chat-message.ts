@@ -29,7 +29,7 @@ export const chats: Readonly<Record<ChatFormat, Chat>> = {
     pauseMs: 2000,
     message: (text) => ({ content: escapeMarkdown(text), allowed_mentions: { parse: [] } }),
   },
-  teams: { lengthMax: 2000, pauseMs: 500, quota: { burst: 9, perSecond: 15 / 300 }, message: adaptiveCard },
+  teams: { lengthMax: 2000, pauseMs: 500, quota: { burst: 14, perSecond: 10 / 300 }, message: adaptiveCard },
   // ntfy turns more than 4,096 bytes into an attachment, and permits bursts. The text needs no escaping, because ntfy
   // interprets markup only if a header asks for it.
   ntfy: { lengthMax: 1000, pauseMs: 1000, message: (text) => text },

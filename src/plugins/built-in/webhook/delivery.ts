@@ -41,6 +41,8 @@ interface Waiting {
   readonly kind: string;
   readonly body: string;
   attempts: number;
+  /** The attempts within a pause that `pauseMsMax` has shortened. They do not count towards `attempts_max`. */
+  earlyAttempts: number;
   /** One entry for each merged post. It is undefined if no sender keeps that post. */
   readonly parts: (KeptPost | undefined)[];
 }
@@ -75,6 +77,7 @@ export class Delivery {
   /** The pause that the server wants after the last attempt, and when that attempt ended. */
   private pause = { ms: 0, sinceMs: 0 };
   private readonly quota: TokenBucket | undefined;
+  private hasWaitedForQuota = false;
   private closing = false;
   private readonly ended = new AbortController();
 
@@ -105,7 +108,7 @@ export class Delivery {
         why: `more than ${this.target.queueMax} wait, the oldest is dropped`,
       });
     const { attempts = 0, id = randomUUID() } = kept ?? {};
-    this.queue.push({ id, kind, body: render(id), attempts, parts: [kept] });
+    this.queue.push({ id, kind, body: render(id), attempts, earlyAttempts: 0, parts: [kept] });
     if (this.working === undefined && this.cancelWait === undefined) this.workAfter(0);
   }
 
@@ -134,7 +137,9 @@ export class Delivery {
       if (this.current === undefined) return;
       const result = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
       this.settle(result);
-      const waitMs = Math.max(this.pause.ms, this.quota?.waitMs() ?? 0, result.kind === "again" ? result.afterMs : 0);
+      const quotaMs = this.quota?.waitMs() ?? 0;
+      this.hasWaitedForQuota = quotaMs > 0;
+      const waitMs = Math.max(this.pause.ms, quotaMs, result.kind === "again" ? result.afterMs : 0);
       if (waitMs > 0 && !this.closing) return this.workAfter(waitMs);
     }
   }
@@ -144,7 +149,8 @@ export class Delivery {
     const first = this.queue.shift();
     if (first === undefined || format === "json") return first;
     let text = first.body;
-    const merges = chats[format].pauseMs > 0 && (this.closing || this.queue.length >= unmergedMax);
+    const merges =
+      chats[format].pauseMs > 0 && (this.closing || this.hasWaitedForQuota || this.queue.length >= unmergedMax);
     while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax) {
       const next = this.queue.shift()!;
       text += `\n${next.body}`;
@@ -204,7 +210,7 @@ export class Delivery {
         (error: unknown): AttemptResult => ({ kind: "again", why: messageOf(error), afterMs: this.backOffMs(post) }),
       );
     if (result.kind !== "taken") for (const kept of post.parts) kept?.failed?.(result.kind === "denied");
-    if (result.kind === "again" && post.attempts >= attemptsMax)
+    if (result.kind === "again" && post.attempts - post.earlyAttempts >= attemptsMax)
       return { kind: "exhausted", why: `${result.why}, after ${post.attempts} attempts` };
     return result;
   }
@@ -213,6 +219,7 @@ export class Delivery {
     const { format } = this.target;
     const isTaken = status >= 200 && status < 300;
     const retryAfterMs = Math.min(wantedMs, this.pauseMsMax);
+    if (wantedMs > retryAfterMs) post.earlyAttempts += 1;
     this.quota?.take(1);
     const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
     this.pause = { ms, sinceMs: this.deps.wallClockMs() };

@@ -62,7 +62,7 @@ export interface Choice {
 const lossPatienceMs = 10_000;
 
 /** The usual names of bridges to containers and virtual machines, on Linux, macOS and Windows. */
-const bridgeNames =
+export const bridgeNames =
   /^(docker|podman|cni|br-[\da-f]{12}|virbr|lx[cd]br|vboxnet|vmnet|bridge1\d\d|vEthernet|VirtualBox|VMware)/;
 /** Every guest of VirtualBox and QEMU has this address behind its own NAT. */
 const guestAddress = "10.0.2.15";

@@ -9,11 +9,17 @@ const bridgeName = /^(docker\d+|docker_gwbridge|br-[\da-f]{12}|(cni-)?podman\d+)
 export class ContainerNetworks {
   /** The networks seen so far, by CIDR. None is removed, because Node does not list a bridge without containers. */
   private readonly networks = new Map<string, Networks>();
+  private readonly bridges: RegExp;
+
+  constructor(bridges = bridgeName) {
+    this.bridges = bridges;
+  }
 
   /** Reads the networks of the machine's container bridges again. Returns true if it found a new network. */
   refresh(): boolean {
     const { size } = this.networks;
-    for (const { cidr } of listBridgeAddresses()) if (cidr !== null) this.networks.set(cidr, new Networks([cidr]));
+    for (const { cidr } of listBridgeAddresses(this.bridges))
+      if (cidr !== null) this.networks.set(cidr, new Networks([cidr]));
     return this.networks.size > size;
   }
 
@@ -30,9 +36,9 @@ export class ContainerNetworks {
   }
 }
 
-function listBridgeAddresses() {
+function listBridgeAddresses(bridges: RegExp) {
   try {
-    return Object.entries(networkInterfaces()).flatMap(([name, all]) => (bridgeName.test(name) && all) || []);
+    return Object.entries(networkInterfaces()).flatMap(([name, all]) => (bridges.test(name) && all) || []);
   } catch {
     // A sandbox can forbid listing the network interfaces.
     return [];

@@ -35,7 +35,7 @@ test("names that are answered in time start no process", async () => {
 
 test("silent names take only one thread, and other names pass them until that thread is free again", async () => {
   const { askedOf, foundWithin } = setUp();
-  expect(await foundWithin(700, "silent-1", "silent-2", "silent-3", "a")).toEqual(["a"]);
+  expect(await foundWithin(100, "silent-1", "silent-2", "silent-3", "a")).toEqual(["a"]);
   expect(await foundWithin(0, "b")).toEqual(["b"]);
   await vi.advanceTimersByTimeAsync(10_000);
   expect([await foundWithin(0, "c"), askedOf("inThread")]).toEqual([["c"], ["silent-1", "c"]]);
@@ -61,8 +61,8 @@ test("with an agent's threads, 60 names at once start no process if each takes 1
 });
 
 test("a name leaves a long queue for a process after 1.5 seconds", async () => {
-  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(600) });
-  expect([await foundWithin(1_500, ..."abcde"), askedOf("inProcess")]).toEqual([[..."abde"], [..."de"]]);
+  const { askedOf, foundWithin } = setUp({ inThread: answerAfter(600) }, 2);
+  expect([await foundWithin(1_500, ..."abcdefgh"), askedOf("inProcess")]).toEqual([[..."abcdgh"], [..."gh"]]);
 });
 
 test("beside a silent name, other names use the remaining threads", async () => {

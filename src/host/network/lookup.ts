@@ -24,11 +24,14 @@ export interface LookupSources {
 const threadMsMax = 700;
 /** The longest wait in a queue that moves. It leaves a process half of a health check's default time. */
 const queueMsMax = 1_500;
+/** Replaces both limits if there is one thread, as in a program. There, a single slow name holds up all others. */
+const oneThreadMsMax = 100;
 
 /** Returns a function that asks a few threads for one name each, and a process for each name that is overdue. */
 export function queueLookups({ inProcess, inThread }: LookupSources, threadsMax = countLookupThreads): FindAddresses {
   const waiting = new Set<(hasThread: boolean) => void>();
   const running = new Set<{ isOverdue: boolean }>();
+  const limitOf = (ms: number) => (threadsMax() > 1 ? ms : oneThreadMsMax);
   const proceed = (): void => {
     for (const leaveQueue of waiting) {
       const hasThread = running.size < threadsMax();
@@ -47,7 +50,7 @@ export function queueLookups({ inProcess, inThread }: LookupSources, threadsMax 
           // This lookup may wait behind those of other code. A process can answer it, but only the thread can fail it.
           const found = await inProcess(name).catch(() => undefined);
           if (found !== undefined) resolve(found);
-        }, threadMsMax);
+        }, limitOf(threadMsMax));
         running.add(turn);
         await askThread();
         clearTimeout(limit);
@@ -60,7 +63,7 @@ export function queueLookups({ inProcess, inThread }: LookupSources, threadsMax 
         if (hasThread) void takeTurn();
         else inProcess(name).then((found) => (found ? resolve(found) : askThread()), reject);
       };
-      const queueLimit = setTimeLimit(() => leaveQueue(false), queueMsMax);
+      const queueLimit = setTimeLimit(() => leaveQueue(false), limitOf(queueMsMax));
       waiting.add(leaveQueue);
       proceed();
     });

@@ -1,5 +1,6 @@
 import type { Socket } from "node:dgram";
 import type { Clock } from "../../base/host.ts";
+import { bridgeNames } from "./advertised-address.ts";
 import { ContainerNetworks } from "./container-networks.ts";
 import { isBlocked, SpareSocket, shrinkSendBuffer } from "./spare-socket.ts";
 
@@ -26,7 +27,7 @@ export class PacketOutlet {
   private readonly forAny: SpareSocket;
   /** The time of the last packet from each address. */
   private readonly senders = new Map<string, number>();
-  private readonly containers = new ContainerNetworks();
+  private readonly containers = new ContainerNetworks(bridgeNames);
   private containersReadMs = Number.NEGATIVE_INFINITY;
 
   constructor(main: Socket, clock: Clock) {

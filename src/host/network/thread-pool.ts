@@ -4,7 +4,8 @@ import { access, existsSync, readdirSync } from "node:fs";
 
 const variable = "UV_THREADPOOL_SIZE";
 const wideSize = 16;
-let poolSize = Number(process.env[variable]) || 4;
+/** A program may have set the variable after the pool's start, so only the agent command trusts it. */
+let poolSize = 4;
 
 /** Returns how many lookups serf-ts may run at a time. One thread is left to a program that embeds a node. */
 export function countLookupThreads(): number {
@@ -13,6 +14,7 @@ export function countLookupThreads(): number {
 
 /** Starts the pool with more threads, unless the user has set its size. Child processes do not inherit this. */
 export function startWideThreadPool(): void {
+  poolSize = Number(process.env[variable]) || poolSize;
   if (process.env[variable] !== undefined) return;
   const before = countThreads();
   process.env[variable] = String(wideSize);

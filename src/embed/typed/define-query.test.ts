@@ -1,9 +1,10 @@
 import * as v from "valibot";
-import { expect, test, vi } from "vitest";
+import { expect, expectTypeOf, test, vi } from "vitest";
 import { z } from "zod";
 import { recordWarnings } from "../../../test/support/runner/process-warnings.ts";
 import { createLogger, defineQuery, type TypedAnswer } from "../../index.ts";
 import { createFakeNode, createTestCluster } from "../../testing/index.ts";
+import type { QueryDefinition } from "./define-query.ts";
 
 const stock = defineQuery("stock", {
   request: z.object({ sku: z.string().transform((sku) => sku.toUpperCase()) }),
@@ -34,7 +35,7 @@ test("invalid answers to a query do not hide the valid ones", async () => {
 test("a query takes the options of ask, and an answer can be null but not undefined", async () => {
   await using cluster = await createTestCluster({ nodes: 3 });
   const [a, b, c] = cluster.nodes;
-  const ping = defineQuery<void, null>("ping");
+  const ping = defineQuery("ping");
   for (const node of [a, b]) ping.answer(node, () => null);
   ping.answer(c, () => undefined);
   expect(await collect(ping.ask(a, undefined, { filterNodes: ["node-2", "node-3"], requestAck: true }))).toEqual([
@@ -118,4 +119,9 @@ test("a handler that throws a value without text causes only a warning", async (
   echo.answer(cluster.nodes[0], (data) => Promise.reject(data));
   expect(await collect(echo.ask(cluster.nodes[0], { toString: 1 }))).toEqual([]);
   expect(warnings).toHaveLength(1);
+});
+
+test("a generic helper infers the declared type of the response", () => {
+  const responsesOf = <Request, Response>(_: QueryDefinition<Request, Response>): Response[] => [];
+  expectTypeOf(responsesOf(defineQuery("flush"))).items.toBeVoid();
 });

@@ -61,7 +61,8 @@ export interface QueryDefinition<
 export function defineQuery<Request = void, Response = void, ReceivedRequest = Request, ReceivedResponse = Response>(
   name: string,
   schemas: Schemas<Request, Response, ReceivedRequest, ReceivedResponse> = {},
-): QueryDefinition<Request, Response | NullIfVoid<Response>, ReceivedRequest, ReceivedResponse> {
+): Pick<QueryDefinition<Request, Response | NullIfVoid<Response>, ReceivedRequest>, "answer"> &
+  QueryDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
   expectText("the name of a query", name);
   expectSchemas(schemas);
   const subject = `the query "${name}"`;

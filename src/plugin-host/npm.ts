@@ -17,6 +17,7 @@ const keyword = "serf-ts-plugin";
 /** These versions crash on an override that is a folder. Debian 12 and 13 have 9.2.0. */
 const withoutOverrides = /^9\.[0-2]\./;
 const peerAdvice = "With npm 9.0 to 9.2, serf-ts must be an optional peer of a package. Ask its author, or upgrade npm";
+const conflictAdvice = "If the package needs a newer version of another plugin, upgrade that one first";
 /** npm only warns if it cannot write a file. -122 is EDQUOT, which Node 20 does not name. */
 const unwrittenFile = /TAR_ENTRY_ERROR ((ENOSPC|EDQUOT|EFBIG|EIO|Unknown system error -122).*)/;
 
@@ -52,17 +53,28 @@ export async function installPackage(spec: string, folder: string): Promise<stri
   pinInstalled(folder);
   // npm crashes if one run both adds that link and replaces a package that has serf-ts as its peer.
   if (canOverride && !isLinked && existsSync(join(folder, "node_modules"))) await npm(install, installTimeoutMs);
-  // npm's cache would hide a new release for five minutes.
-  const online = isTarball(spec) ? [] : ["--prefer-online"];
-  await npm([...install, ...online, "--", spec], installTimeoutMs).catch((error: Error) => {
-    if (!canOverride && /[/ ']serf-ts[@ ]/.test(error.message))
-      error.message = `${error.message.replace(/\.$/, "")}. ${peerAdvice}`;
+  await installFresh(install, spec).catch((error: Error) => {
+    const lacksSerf = !canOverride && /[/ ']serf-ts[@ ]/.test(error.message);
+    const advice = lacksSerf ? peerAdvice : error.message.includes("ERESOLVE") && conflictAdvice;
+    if (advice) error.message = `${error.message.replace(/\.$/, "")}. ${advice}`;
     throw error;
   });
   const name = isTarball(spec) ? findByTarball(folder, spec) : spec.replace(/(?<=.)@.*$/, "");
   if (name === undefined)
     throw new SerfError("PLUGIN_FAILED", `npm installed ${spec}, but its package name is unknown`);
   return name;
+}
+
+/**
+ * npm's cache hides a new release for five minutes. An exact version still comes from the cache if it can, so that a
+ * rollback works while the registry is away.
+ */
+async function installFresh(install: readonly string[], spec: string): Promise<ProcessResult> {
+  const run = (...flags: string[]) => npm([...install, ...flags, "--", spec], installTimeoutMs);
+  if (!isTarball(spec) && !/.@v?\d+\.\d+\.\d/.test(spec)) return run("--prefer-online");
+  return run().catch((error: Error) =>
+    error.message.includes("ETARGET") ? run("--prefer-online") : Promise.reject(error),
+  );
 }
 
 function checkReadable(path: string): void {

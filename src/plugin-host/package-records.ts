@@ -73,7 +73,7 @@ export function findByTarball(folder: string, tarball: string): string | undefin
 /** Whether package.json has a range of versions for the package. Paths, URLs and aliases have a colon or a slash. */
 export function isFromRegistry(folder: string, name: string): boolean {
   const from = readManifest(folder).dependencies?.[name];
-  return typeof from === "string" && /^[\^~=]?\d[^:/\\]*$/.test(from) && !/\.t(ar\.)?gz$/.test(from);
+  return typeof from === "string" && /^[\^~=]?v?\d[^:/\\]*$/.test(from) && !/\.t(ar\.)?gz$/.test(from);
 }
 
 /** Reads the lock file in node_modules, which npm writes even if package-lock.json is turned off. */

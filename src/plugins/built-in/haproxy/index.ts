@@ -62,8 +62,9 @@ export const plugin = definePlugin({
           process.isChild ? { mode: 0o600 } : rightsForService(text, context.options, () => program.findWorker()),
         declarations: haproxyOptions,
         model: (members, options, further) => {
-          // An operator's template can set IDs itself, or use a server's settings twice.
-          const ids = options.template === "" ? new ServerIds() : undefined;
+          // An operator's template can set IDs itself, or use a server's settings twice. Without a socket, each change
+          // is a reload, after which an instance's successor has the same position, and so the same clients.
+          const ids = options.template === "" && process.socket ? new ServerIds() : undefined;
           const pools = templatePools(options, instance);
           return modelOf(members, pools, (server, pool) => serverSettings(server, pool, ids), further);
         },

@@ -53,6 +53,18 @@ test.each([
     ["2 a:1", "3 a:2", "2 b:1"],
     /^Nothing.*a has version 3/,
   ],
+  [
+    "keeps the good version beside a failed canary",
+    "a:? b:2",
+    ["2 a:1", "3 a:2:failed", "2 b:1"],
+    /^Nothing.*a has version 3/,
+  ],
+  [
+    "does not guess if a deploy was a return for only some",
+    "a:2 b:2",
+    ["2 a:1", "1.1 a:2 b:1", "2 a:1.1 b:1.1"],
+    /^Nothing.*-node=a -node=b shop 1.1$/,
+  ],
   ["says that there was no deploy", "a:1", [], /^Nothing.*no member remembers/],
 ])("serf rollback %s", (_, shown, deploys, expected) => {
   expect(textOf(rollbackPlan(surveyOf(shown, ...deploys)))).toMatch(expected);

@@ -9,6 +9,7 @@ import {
   filterSteps,
   mergeSteps,
   planRollback,
+  rollbackCommand,
   stepsToUndo,
 } from "../../client/runs/rollback.ts";
 import type { ServiceSurvey } from "../../client/runs/survey.ts";
@@ -57,6 +58,8 @@ export function rollbackPlan(survey: ServiceSurvey): Plan {
   if (doubt) return nothing(doubt);
 
   const all = stepsToUndo(move, history);
+  if (history.disputed.has(undone) && all.length > 0)
+    return nothing(`the deploy of ${undone} may itself have been a rollback. To undo it, use: ${rollbackCommand(all)}`);
   const attempted = deploys[0]!.deploy!.version;
   const isUnrelated = attempted !== undone && all.length > 0 && all.every(({ version }) => version !== attempted);
   if (isUnrelated && planRollback(deploys[0]!, deploys).length === 0)
@@ -87,10 +90,15 @@ function whyNotNewest(undone: string, history: VersionHistory, survey: ServiceSu
     deploy!.version,
     ...Object.values(deploy!.former ?? {}),
   ]);
-  const notNewer = new Set([undefined, unknownVersion, ...mentioned.filter((one) => !history.precedes(undone, one))]);
-  const ahead = instances.find(({ node, tags }) => !notNewer.has(tags[versionTag]) && selected.nodes.includes(node));
+  const notNewer = new Set([undefined, ...mentioned.filter((one) => !history.precedes(undone, one))]);
+  const ahead = instances
+    .map(({ node, tags }) => ({
+      node,
+      version: tags[versionTag] === unknownVersion ? history.lastOf(node) : tags[versionTag],
+    }))
+    .find(({ node, version }) => !notNewer.has(version) && selected.nodes.includes(node));
   if (ahead)
-    return `${ahead.node} has version ${ahead.tags[versionTag]}, which may be newer than ${undone}. To undo ${undone}, choose other members with -node. Otherwise use: ${deployCommand(service, ahead.node)}`;
+    return `${ahead.node} has version ${ahead.version}, which may be newer than ${undone}. To undo ${undone}, choose other members with -node. Otherwise use: ${deployCommand(service, ahead.node)}`;
   const showing = instances.flatMap(({ node, tags }) =>
     (tags[versionTag] ?? unknownVersion) === unknownVersion ? [] : node,
   );

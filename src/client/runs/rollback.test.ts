@@ -1,6 +1,7 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { deployOf, historyOf } from "../../../test/support/fakes/past-deploys.ts";
-import { planRollback, rollbackCommand } from "./rollback.ts";
+import { adviseAfter, planRollback, rollbackCommand } from "./rollback.ts";
 
 function plan(history: ReturnType<typeof historyOf>, at = 0): string {
   const steps = planRollback(history[at]!, history);
@@ -14,6 +15,12 @@ test.each([
   ["the canary returns with the rest", ["2 a:1", "2 a::has b:1"], "a,b: 2 to 1"],
   ["the canary returns if the rest has failed", ["2 a:1", "2 b:1:failed"], "a,b: 2 to 1"],
   ["a member that caught up returns to its own version", ["2 a:1", "3 a:2", "3 b:1"], "a: 3 to 2; b: 3 to 1"],
+  [
+    "a replaced canary that fails later does not spread",
+    ["2 a:1", "1.1 a:2 b:1 c:1", "2 a:1.1 b:1.1:failed c:1.1:skipped"],
+    "a,b: 2 to 1.1",
+  ],
+  ["a catch-up beside a canary concerns only its member", ["2 a:1 c:1", "3 a:2", "2 b:1"], "b: 2 to 1"],
   ["a failed rollback is finished", ["2 a:1 b:1 c:1", "1 a:2 b:2:failed c:2:skipped"], "b,c: 2 to 1"],
   ["a second try after a hotfix returns to the hotfix", ["2 a:1", "1 a:2", "1.1 a:1", "2 a:1.1"], "a: 2 to 1.1"],
   ["a failed deploy of the same version offers no older one", ["2 a:1", "2 a::failed"], ""],
@@ -54,4 +61,29 @@ test("the command names its members exactly, and keeps their names as text", () 
 test("a rollback whose URL still fails does not offer the abandoned version", () => {
   const [back, bad] = historyOf("2 a:1", "1 a:2");
   expect(plan([{ ...back!, state: "failed" }, bad!])).toBe("");
+});
+
+test("the advice after a failed catch-up names only its member", () => {
+  const history = historyOf("2 a:1", "2 b:1:failed");
+  expect(adviseAfter(history[0]!, history).steps).toMatchObject([{ nodes: ["b"], version: "1" }]);
+});
+
+test("no plan gives a member a version that it has never run", () => {
+  const targets = fc.dictionary(fc.constantFrom(..."abc"), fc.constantFrom("ok", "ok", "failed", "skipped"));
+  const stories = fc.array(fc.tuple(fc.constantFrom(..."1234"), targets), { minLength: 1 });
+  const holds = fc.property(stories, (story) => {
+    const ran: Record<string, string[]> = { a: [], b: [], c: [] };
+    const deploys = story.map(([version, results]) => {
+      const members = Object.entries(results).map(([node, status]) => {
+        const previous = ran[node]!.at(-1) ?? "";
+        if (status === "ok") ran[node]!.push(version);
+        return `${node}:${previous === version ? "" : previous}:${status}`;
+      });
+      return [version, ...members].join(" ");
+    });
+    const history = historyOf(...deploys);
+    for (const { nodes, version } of planRollback(history[0]!, history))
+      for (const node of nodes) expect(ran[node]).toContain(version);
+  });
+  fc.assert(holds, { numRuns: 2_000, seed: 1 });
 });

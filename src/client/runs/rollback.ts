@@ -33,18 +33,24 @@ export function planRollback(run: PastRun, runs: readonly PastRun[] = []): Deplo
     deploys[0]?.state === "ok"
       ? history.moves.find(({ undone }) => history.membersWith(undone).length > 0)
       : history.moves.find((one) => failed.includes(one.run));
-  return move === undefined ? [] : stepsToUndo(move, history);
+  if (move === undefined) return [];
+  const steps = stepsToUndo(move, history);
+  // A deploy that only lets a member catch up must not take the good version off the others.
+  return history.isOvertaken(move.undone) ? keepTargets(steps, [move.run]) : steps;
 }
 
 /**
  * Returns the deploys that take a version off all members. Each member gets its own previous version, so a canary does
- * not spread. The targets of an unfinished rollback get the version of that rollback.
+ * not spread. The targets of an unfinished rollback get the version of that rollback, if they have run it before.
  */
 export function stepsToUndo({ run, undone }: Move, history: VersionHistory): DeployStep[] {
   const { service, version: deployed } = run.deploy!;
   const returning = new Set(deployed === undone ? [] : run.results.map(({ node }) => node));
   const steps = history.membersWith(undone).flatMap((node) => {
-    const origin = returning.has(node) ? { run, previous: deployed } : history.arrivalOf(node, undone);
+    const origin =
+      returning.has(node) && history.hasRun(node, deployed)
+        ? { run, previous: deployed }
+        : history.arrivalOf(node, undone);
     if (origin?.previous === undefined) return [];
     return { service, handler: origin.run.name ?? "deploy", from: undone, version: origin.previous, nodes: [node] };
   });
@@ -55,11 +61,14 @@ export function stepsToUndo({ run, undone }: Move, history: VersionHistory): Dep
  * Returns the deploys to advise after `run`, with the words that introduce them. The plan after a failed rollback only
  * repeats it. But the older version may no longer work, so the advice then restores the members on which it has failed.
  */
-export function adviseAfter(run: PastRun, runs?: readonly PastRun[]): { purpose: string; steps: DeployStep[] } {
+export function adviseAfter(run: PastRun, runs: readonly PastRun[] = []): { purpose: string; steps: DeployStep[] } {
   const { former = {}, restart, service, version: from } = run.deploy!;
   const steps = restart ? [] : planRollback(run, runs);
   const failed = failedIn(run);
-  if (failed.size === 0 || steps.every(({ version }) => version !== from)) return { purpose: "To go back", steps };
+  // The failure on one member is no reason to take the version off those that another deploy has given it to.
+  const attempts = deploysOf(service, runs).filter(({ deploy, state }) => deploy!.version === from && state !== "ok");
+  const back = { purpose: "To go back", steps: failed.size > 0 ? keepTargets(steps, [run, ...attempts]) : steps };
+  if (failed.size === 0 || steps.every(({ version }) => version !== from)) return back;
   const restoring = Object.entries(former)
     .filter(([node]) => failed.has(node))
     .map(([node, version]) => ({ service, handler: run.name ?? "deploy", from, version, nodes: [node] }));
@@ -85,6 +94,11 @@ export function filterSteps(
   return steps
     .map((step) => ({ ...step, nodes: step.nodes.filter((node) => keeps(node, step)) }))
     .filter(({ nodes }) => nodes.length > 0);
+}
+
+function keepTargets(steps: readonly DeployStep[], runs: readonly PastRun[]): DeployStep[] {
+  const targets = new Set(runs.flatMap(({ results }) => results.map(({ node }) => node)));
+  return filterSteps(steps, (node) => targets.has(node));
 }
 
 /** Returns the command line of a rollback, or "" if it has no step. */

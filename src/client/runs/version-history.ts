@@ -28,6 +28,11 @@ export interface Move {
 export class VersionHistory {
   /** The newest first. */
   readonly moves: Move[] = [];
+  /**
+   * The versions whose deploy was a return for some members, and a step forward for others. That happens after a hotfix
+   * has replaced a canary, but also in a rollback to a version that a member has missed. They count as a step forward.
+   */
+  readonly disputed = new Set<string>();
   /** For each version: the versions that it has replaced on any member, directly or not. */
   private readonly replaced = new Map<string, Set<string>>();
   /** By member, the oldest first. */
@@ -46,6 +51,20 @@ export class VersionHistory {
     });
   }
 
+  /** Returns the version that a member has last got, or failed to get. */
+  lastOf(node: string): string | undefined {
+    return this.changes.get(node)?.at(-1)?.version;
+  }
+
+  hasRun(node: string, version: string): boolean {
+    return this.changes.get(node)?.some((one) => one.previous === version) === true;
+  }
+
+  /** Whether any member is past this version, as a canary is. */
+  isOvertaken(version: string): boolean {
+    return [...this.changes.keys()].some((node) => this.precedes(version, this.lastOf(node)!));
+  }
+
   /** Returns the last change that has brought a member to this version from an earlier one. */
   arrivalOf(node: string, version: string): Change | undefined {
     return this.changes.get(node)?.findLast((one) => one.version === version && this.precedes(one.previous, version));
@@ -56,13 +75,26 @@ export class VersionHistory {
     return earlier !== undefined && this.replaced.get(later)?.has(earlier) === true;
   }
 
+  /** If the run is a rollback, returns the version that it leaves. Records a dispute. */
+  private findAbandoned(run: PastRun, changes: readonly Change[]): string | undefined {
+    const { version } = run.deploy!;
+    // After a failed attempt, a member still reports the version from before it. So the attempt is looked up here.
+    const left = changes.flatMap(({ node, previous }) => previous ?? this.lastOf(node) ?? []);
+    const abandoned = left.find((one) => this.precedes(version, one));
+    if (abandoned === undefined) return undefined;
+    this.disputed.delete(abandoned);
+    if (run.results.every(({ node }) => this.hasRun(node, version) || !this.arrivalOf(node, abandoned)))
+      return abandoned;
+    this.disputed.add(version);
+    this.replaced.get(abandoned)!.delete(version);
+    return undefined;
+  }
+
   private add(run: PastRun): void {
     const changes = changesOf(run);
     if (changes.length === 0) return;
     const { version } = run.deploy!;
-    // After a failed attempt, a member still reports the version from before it. So the attempt is looked up here.
-    const left = changes.flatMap(({ node, previous }) => previous ?? this.changes.get(node)?.at(-1)?.version ?? []);
-    const abandoned = left.find((one) => this.precedes(version, one));
+    const abandoned = this.findAbandoned(run, changes);
     const previous = new Set(changes.flatMap((one) => one.previous ?? []));
     if (abandoned !== undefined || previous.size > 0 || !this.replaced.has(version))
       this.moves.unshift({ run, undone: abandoned ?? version });

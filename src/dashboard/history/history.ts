@@ -35,6 +35,8 @@ export interface Entry {
   readonly kind: string;
   readonly members: readonly string[];
   readonly words: string;
+  /** Empty unless the event is of a run. */
+  readonly runId: string;
   /** The JSON of `{ number, event }`. */
   readonly json: string;
 }
@@ -150,8 +152,10 @@ export class History {
   }
 
   /** Like `find`, but returns the parsed events. */
-  events(choice: HistoryChoice): ClusterEvent[] {
-    return this.find(choice).map(({ json }) => JSON.parse(json).event);
+  events(choice: HistoryChoice, keeps: (entry: Entry) => boolean = () => true): ClusterEvent[] {
+    return this.find(choice)
+      .filter(keeps)
+      .map(({ json }) => JSON.parse(json).event);
   }
 
   /** The time up to which chosen events may have been dropped. Undefined if none were. */
@@ -167,7 +171,8 @@ export class History {
   private keep(log: TopicLog, number: number, event: ClusterEvent): Entry {
     const words = wordsOf(event).join("\n").toLowerCase();
     const { kind, timeMs } = event;
-    const entry = { number, timeMs, kind, members: membersIn(event), words, json: toJson({ number, event }) };
+    const runId = event.kind === "run" ? event.id : "";
+    const entry = { number, timeMs, kind, runId, members: membersIn(event), words, json: toJson({ number, event }) };
     this.lastNumber = Math.max(this.lastNumber, number);
     const place = log.entries.findLastIndex((one) => one.number < number) + 1;
     const [old] = log.entries.splice(place, Number(log.entries[place]?.number === number), entry);

@@ -179,7 +179,9 @@ function answerList({ runs, unanswered }: RunList, history: History, all = runs)
 }
 
 function entriesOf(runs: RunList["runs"], history: History, all = runs): RunEntry[] {
-  const events = history.events({ topic: ["runs"] });
+  // Pages poll this, and the history can have thousands of older runs.
+  const ids = new Set(runs.map(({ id }) => id));
+  const events = history.events({ topic: ["runs"] }, ({ runId }) => ids.has(runId));
   return runs.map((listed) => {
     const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = listed;
     const by = describeCaller({ From: from, Signer: signer, User: user });

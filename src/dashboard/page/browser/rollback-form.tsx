@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { shortVersion } from "../../shared/format.ts";
 import type { RollbackStep, Run } from "../../shared/run.ts";
 import { deployOf, runCommand } from "../command-line.ts";
@@ -18,6 +18,7 @@ interface RollbackFormProps {
 /** Shows the plan of a rollback. When the operator confirms it, starts its deploys one after the other. */
 export function RollbackForm({ agent, onClose, steps, stranded }: RollbackFormProps): JSX.Element {
   const [state, setState] = useState<{ dryRuns?: Run[]; isRunning?: true; problem?: string }>({});
+  const isClosed = useRef(false);
   const fail = (error: Error) => setState({ problem: error.message });
   const ask = async (): Promise<void> => {
     const dryRuns: Run[] = [];
@@ -27,12 +28,19 @@ export function RollbackForm({ agent, onClose, steps, stranded }: RollbackFormPr
   const perform = async (): Promise<void> => {
     setState({ isRunning: true });
     for (const step of steps) {
+      // The operator may have left the page to stop the rollback.
+      if (isClosed.current) return;
       const started = await startRun(deployOf(step), false);
       if (step === steps.at(-1) || (await awaitEnd(started)).results.some(({ status }) => status !== "ok")) break;
     }
     onClose();
   };
-  useEffect(() => void ask().catch(fail), []);
+  useEffect(() => {
+    void ask().catch(fail);
+    return () => {
+      isClosed.current = true;
+    };
+  }, []);
   const { from, service, version } = steps[0]!;
   const changes = steps.flatMap((step) => step.nodes.map((node) => `${node}: ${from} → ${step.version}`));
   return (

@@ -1,6 +1,6 @@
 #!/bin/bash
-# bench/deploy.sh: replaces one container under load, by `serf deploy` behind HAProxy and by `docker compose up -d` behind
-# Traefik, and prints the failed requests. Needs root, haproxy, apt and micromamba. Takes about 6 minutes.
+# bench/deploy.sh: replaces one container under load, by `serf deploy` behind HAProxy and by Compose in two ways behind
+# Traefik, and prints the failed requests. Needs root, haproxy, apt and micromamba. Takes about 10 minutes.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 
@@ -75,6 +75,30 @@ END
 }
 deploy_compose() { VERSION=$1 docker compose --project-directory plain up -d; }
 
+# The best that Compose and Traefik do with a script: Traefik uses only healthy containers, and /drain fails the check.
+start_script() {
+  cat >>plain/compose.yaml <<'END'
+    healthcheck:
+      test: [CMD, /bin/node, -e, "http.get('http://127.0.0.1:8000', (r) => process.exit(+(r.statusCode > 200 || fs.existsSync('/drain'))))"]
+      interval: 1s
+      start_period: 10s
+      retries: 1
+END
+  deploy_compose works-3 2>&1
+}
+deploy_script() {
+  local old compose=(env "VERSION=$1" docker compose --project-directory plain)
+  old=$("${compose[@]}" ps --quiet)
+  if ! "${compose[@]}" up --wait --no-recreate --scale shop=2; then
+    "${compose[@]}" ps --all --quiet | grep -v "$old" | xargs docker rm --force
+    return 1
+  fi
+  docker exec "$old" /bin/node -e "fs.writeFileSync('/drain', '')"
+  # The script cannot see in-flight requests, so it waits as long as the longest takes.
+  sleep 15
+  docker rm --force "$old"
+}
+
 # settle TOOL TAG: brings up a version that works, before a measurement.
 settle() {
   "deploy_$1" "$2" >settle.log 2>&1 || { cat settle.log >&2; exit 1; }
@@ -100,7 +124,7 @@ measure() {
 
 start_docker
 build_images >/dev/null
-for tool in serf compose; do
+for tool in serf compose script; do
   "start_$tool" >/dev/null
   settle $tool works-1
   measure $tool works-2

@@ -27,6 +27,7 @@ const titles = {
   kill: "`kill -9` of an agent",
   powerLoss: "a machine loses power",
 };
+type Profile = "lan" | "local";
 type Cause = keyof typeof titles;
 
 async function main(): Promise<void> {
@@ -36,26 +37,30 @@ async function main(): Promise<void> {
     throw new Error("HashiCorp Serf is missing, so there is nothing to compare with");
   const obstacle = await whyNoNetworks();
   if (obstacle !== undefined) console.error(`The loss of power is not measured: ${obstacle}`);
-  const ours = await measure("ours", obstacle === undefined);
-  const theirs = await measure("debian", obstacle === undefined);
-  const causes = (Object.keys(titles) as Cause[]).filter((cause) => ours[cause].length > 0);
-  const rows = causes.flatMap((cause) =>
-    Object.entries({ median, slowest }).map(
-      ([name, pick]): Row => ({
-        what: `${titles[cause]}, ${name} of ${ours[cause].length}`,
-        unit: "ms",
-        ours: pick(ours[cause]),
-        reference: pick(theirs[cause]),
-      }),
-    ),
-  );
+  const rows = [...(await compare("lan", obstacle === undefined)), ...(await compare("local", obstacle === undefined))];
   const report = `\`npm run bench -- handlers\`, ${describeRun()}:\n\n${formatTable(rows)}`;
   console.log(report);
   const page = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
   if (values.write) await writeFile(page, replaceSection(await readFile(page, "utf8"), "bench:handlers", report));
 }
 
-async function measure(kind: Kind, hasNetwork: boolean): Promise<Record<Cause, number[]>> {
+async function compare(profile: Profile, hasNetwork: boolean): Promise<Row[]> {
+  const ours = await measure("ours", profile, hasNetwork);
+  const theirs = await measure("debian", profile, hasNetwork);
+  const causes = (Object.keys(titles) as Cause[]).filter((cause) => ours[cause].length > 0);
+  return causes.flatMap((cause) =>
+    Object.entries({ median, slowest }).map(
+      ([name, pick]): Row => ({
+        what: `${profile}: ${titles[cause]}, ${name} of ${ours[cause].length}`,
+        unit: "ms",
+        ours: pick(ours[cause]),
+        reference: pick(theirs[cause]),
+      }),
+    ),
+  );
+}
+
+async function measure(kind: Kind, profile: Profile, hasNetwork: boolean): Promise<Record<Cause, number[]>> {
   const sandbox = new Sandbox();
   const delays: Record<Cause, number[]> = { event: [], kill: [], powerLoss: [] };
   const note = (cause: Cause, delayMs: number) => {
@@ -63,7 +68,12 @@ async function measure(kind: Kind, hasNetwork: boolean): Promise<Record<Cause, n
     console.error(`${kind}: ${titles[cause]}: ${Math.round(delayMs)} ms`);
   };
   try {
-    const cluster = await HandlerCluster.start(kind, sandbox, hasNetwork ? await sandbox.network() : undefined);
+    const cluster = await HandlerCluster.start(
+      kind,
+      profile,
+      sandbox,
+      hasNetwork ? await sandbox.network() : undefined,
+    );
     for (let count = 0; count < events; count++) note("event", await cluster.sendEvent());
     // Each once: an agent that was killed and is back at once is given more time before it counts as failed again.
     for (const name of names.slice(1)) note("kill", await cluster.fail(name, "kill"));
@@ -74,23 +84,36 @@ async function measure(kind: Kind, hasNetwork: boolean): Promise<Record<Cause, n
   }
 }
 
-/** Agents with the default options, whose handlers write down when they run. */
+/** Agents whose handlers write down when they run. */
 class HandlerCluster {
   private readonly agents = new Map<string, Agent>();
   private readonly kind: Kind;
+  private readonly profile: Profile;
   private readonly sandbox: Sandbox;
   private readonly folder: string;
   private readonly network: HostNetwork | undefined;
 
-  private constructor(kind: Kind, sandbox: Sandbox, folder: string, network: HostNetwork | undefined) {
+  private constructor(
+    kind: Kind,
+    profile: Profile,
+    sandbox: Sandbox,
+    folder: string,
+    network: HostNetwork | undefined,
+  ) {
     this.kind = kind;
+    this.profile = profile;
     this.sandbox = sandbox;
     this.folder = folder;
     this.network = network;
   }
 
-  static async start(kind: Kind, sandbox: Sandbox, network: HostNetwork | undefined): Promise<HandlerCluster> {
-    const cluster = new HandlerCluster(kind, sandbox, await sandbox.folder(), network);
+  static async start(
+    kind: Kind,
+    profile: Profile,
+    sandbox: Sandbox,
+    network: HostNetwork | undefined,
+  ): Promise<HandlerCluster> {
+    const cluster = new HandlerCluster(kind, profile, sandbox, await sandbox.folder(), network);
     await network?.addHosts(names.length);
     for (const name of names) await cluster.startAgent(name);
     await cluster.settle();
@@ -100,7 +123,7 @@ class HandlerCluster {
   /** Returns after how many milliseconds the last handler ran. */
   async sendEvent(): Promise<number> {
     const sentAtMs = Date.now();
-    await this.agents.get(names[0]!)!.command(["event", "deploy", "v1"], this.kind);
+    await this.agents.get(names[0]!)!.command(["event", "-coalesce=false", "deploy", "v1"], this.kind);
     const delayMs = (await this.lastRunAtMs("user", names, sentAtMs)) - sentAtMs;
     await sleep(quietMs);
     return delayMs;
@@ -126,7 +149,7 @@ class HandlerCluster {
     const agent = await this.sandbox.startAgent({
       kind: this.kind,
       name,
-      profile: "lan",
+      profile: this.profile,
       join: founder === undefined ? [] : [founder],
       args: [handler("user"), handler("member-failed")],
       ...(this.network && { host: this.network.hosts[names.indexOf(name)]! }),

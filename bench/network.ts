@@ -104,20 +104,17 @@ async function measureAgents(): Promise<Row[]> {
   const kinds = ["ours", "ours", "ours", "ours", "ours"] as const;
   const ours = await inSandbox(async (sandbox) => {
     const cluster = await HostedCluster.start(kinds, sandbox);
-    const idle = await cluster.measureIdle();
-    const events = distributionOf((await measureEvents(cluster, 100)).latenciesMs)!;
-    return { ...idle, ...events, burst: (await measureBurst(cluster, 5_000)).deliveredShare };
+    return { ...(await cluster.measureIdle()), ...(await measureSpread(cluster, 100)) };
   });
   progress("HashiCorp Serf");
+  const peers = kinds.map(() => "debian" as const);
   const theirs = await inSandbox(async (sandbox) => {
-    const cluster = await HostedCluster.start(
-      kinds.map(() => "debian"),
-      sandbox,
-    );
-    const idle = await cluster.measureIdle();
-    const events = distributionOf((await measureEvents(cluster, 20)).latenciesMs)!;
-    return { ...idle, ...events, burst: (await measureBurst(cluster, 5_000)).deliveredShare };
+    const cluster = await HostedCluster.start(peers, sandbox);
+    return { ...(await cluster.measureIdle()), ...(await measureSpread(cluster, 20)) };
   });
+  const fastest = await inSandbox(async (sandbox) =>
+    measureSpread(await HostedCluster.start(peers, sandbox, "local"), 20),
+  );
   progress("both kinds");
   const burst = await inSandbox(async (sandbox) =>
     measureBurst(await HostedCluster.start(["ours", "debian", "ours", "debian", "ours"], sandbox), 5_000),
@@ -130,13 +127,21 @@ async function measureAgents(): Promise<Row[]> {
     aim: atMost(own, reference, "HashiCorp Serf's"),
   });
   return [
-    { ...row("event to the last of 5 real agents, median", "ms", ours.median, 10), reference: theirs.median },
+    {
+      ...row("event to the last of 5 real agents, median", "ms", ours.median, 10),
+      reference: Math.min(theirs.median, fastest.median),
+    },
     idle("CPU", "ms/s", ours.cpuMsPerSecond, theirs.cpuMsPerSecond),
     idle("packets", "/s", ours.packetsPerSecond, theirs.packetsPerSecond),
     { what: "idle agent, memory", unit: "MB", ours: ours.residentMB, reference: theirs.residentMB },
-    { ...delivered("5 real agents", ours.burst), reference: 100 * theirs.burst },
+    { ...delivered("5 real agents", ours.burst), reference: 100 * Math.max(theirs.burst, fastest.burst) },
     delivered("3 real agents of serf-ts and 2 of HashiCorp Serf", burst.deliveredShare),
   ];
+}
+
+async function measureSpread(cluster: HostedCluster, events: number) {
+  const { median } = distributionOf((await measureEvents(cluster, events)).latenciesMs)!;
+  return { median, burst: (await measureBurst(cluster, 5_000)).deliveredShare };
 }
 
 function row(what: string, unit: string, value: number, bound: number): Row {

@@ -38,7 +38,11 @@ export class HostedCluster implements ConnectedCluster {
   private readonly sockets: string[] = [];
 
   /** An agent for each kind. */
-  static async start(kinds: readonly Kind[], sandbox: Sandbox): Promise<HostedCluster> {
+  static async start(
+    kinds: readonly Kind[],
+    sandbox: Sandbox,
+    profile: "lan" | "local" = "lan",
+  ): Promise<HostedCluster> {
     const cluster = new HostedCluster();
     const folder = await sandbox.folder();
     const network: HostNetwork = await sandbox.network();
@@ -48,7 +52,7 @@ export class HostedCluster implements ConnectedCluster {
         kind,
         host,
         name: `node-${index}`,
-        profile: "lan",
+        profile,
         join: cluster.agents.slice(0, 1),
         args: ["-log-level=warn"],
       });

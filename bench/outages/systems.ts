@@ -20,6 +20,8 @@ export interface System {
   start(sandbox: Sandbox): Promise<readonly Agent[]>;
 }
 
+// The peers' lists include failed members, and HAProxy's own checks decide. Otherwise blocked gossip would empty the pool.
+
 const backends = ["web-1", "web-2", "web-3"];
 
 const ours: System = {
@@ -38,9 +40,9 @@ const hashicorp: System = {
   isInstalled: requirePeer("serf") !== undefined,
   gossipPorts: "7946",
   start: (sandbox) =>
-    startPeer(sandbox, "SIGINT", (server, seed, key, script) => {
+    startPeer(sandbox, (server, seed, key, script) => {
       const serf = requirePeer("serf")!;
-      const list = `${serf} members -status=alive -tag role=web | awk -F '[ :]+' '{print $2}'`;
+      const list = `${serf} members -status='alive|failed' -tag role=web | awk -F '[ :]+' '{print $2}'`;
       const role =
         script === undefined
           ? "-tag=role=web"
@@ -60,10 +62,10 @@ const consul: System = {
   isInstalled: consulVersion !== undefined,
   gossipPorts: "8300-8302",
   start: (sandbox) =>
-    startPeer(sandbox, "SIGTERM", (server, seed, key, script) => {
+    startPeer(sandbox, (server, seed, key, script) => {
       const { address } = server.host;
       const list = `grep -o '"Address":"10[0-9.]*"' | cut -d '"' -f 4 | sort -u | sh ${script}`;
-      const watch = { type: "service", service: "web", passingonly: true, args: ["sh", "-c", list] };
+      const watch = { type: "service", service: "web", passingonly: false, args: ["sh", "-c", list] };
       const service = { name: "web", port: 8000, check: { http: `http://${address}:8000/health`, interval: "5s" } };
       const config = {
         ...{ node_name: server.name, bind_addr: address, data_dir: `${server.disk}/consul`, encrypt: key },
@@ -81,7 +83,7 @@ export const systems = [ours, hashicorp, consul];
 /** `script`, only for the balancer: it takes addresses as its input, and makes HAProxy use them. */
 type Command = (server: Server, seed: string, key: string, script: string | undefined) => readonly string[];
 
-async function startPeer(sandbox: Sandbox, restartSignal: NodeJS.Signals, commandOf: Command): Promise<Agent[]> {
+async function startPeer(sandbox: Sandbox, commandOf: Command): Promise<Agent[]> {
   const network = await sandbox.network();
   const balancer = await Server.add(sandbox, network, "lb");
   const script = balancer.write("update.sh", updateScript(await startHaproxy(balancer), balancer.programs[0]!.pid));
@@ -90,7 +92,8 @@ async function startPeer(sandbox: Sandbox, restartSignal: NodeJS.Signals, comman
     const command = commandOf(server, balancer.host.address, key, server === balancer ? script : undefined);
     let agent = server.start(command, consulEnv);
     const restart = async (): Promise<void> => {
-      agent.signal(restartSignal);
+      // After SIGINT, the agent would leave the cluster, and so its pool.
+      agent.signal("SIGTERM");
       await agent.exited;
       agent = server.start(command, consulEnv);
     };

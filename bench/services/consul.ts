@@ -28,6 +28,8 @@ async function start(sandbox: Sandbox, { name, join, dnsPort = -1, pool }: Role)
     ...{ node_name: name, data_dir: `${folder}/data`, bind_addr: loopback, encrypt: gossipKey },
     disable_update_check: true,
     ...(join ? { start_join: [join.address] } : { server: true, bootstrap: true, performance: { raft_multiplier: 1 } }),
+    // The cache saves CPU. The joined reader does without it, because it is measured by how soon it has a change.
+    dns_config: { use_cache: !join },
     ports: { dns: dnsPort, serf_wan: -1, server: await sandbox.port(), serf_lan: gossip, http },
     watches: pool ? [{ type: "service", service: "web", passingonly: true, ...(await startPool(sandbox, pool)) }] : [],
   };

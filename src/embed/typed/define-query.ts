@@ -27,9 +27,6 @@ export type TypedAnswer<Data> =
   | { readonly kind: "invalid"; readonly from: string; readonly error: InvalidDataError }
   | { readonly kind: "ack"; readonly from: string };
 
-/** Undefined sends no answer. So a query without a response type answers with `null`. */
-type NullIfVoid<Response> = Promise<Response> extends Promise<void> ? null : never;
-
 /** A query with types. The received types differ from the sent ones if a schema transforms the data. */
 export interface QueryDefinition<
   Request = void,
@@ -49,7 +46,10 @@ export interface QueryDefinition<
    */
   answer(
     node: NodeOrClient,
-    handler: (data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>,
+    // With `void` as the response type, only the second form lets a handler return `null`.
+    handler:
+      | ((data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>)
+      | ((data: ReceivedRequest) => Response),
     options?: InvalidOptions,
   ): () => void;
 }
@@ -61,8 +61,7 @@ export interface QueryDefinition<
 export function defineQuery<Request = void, Response = void, ReceivedRequest = Request, ReceivedResponse = Response>(
   name: string,
   schemas: Schemas<Request, Response, ReceivedRequest, ReceivedResponse> = {},
-): Pick<QueryDefinition<Request, Response | NullIfVoid<Response>, ReceivedRequest>, "answer"> &
-  QueryDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
+): QueryDefinition<Request, Response, ReceivedRequest, ReceivedResponse> {
   expectText("the name of a query", name);
   expectSchemas(schemas);
   const subject = `the query "${name}"`;

@@ -27,7 +27,7 @@ const folder = mkdtempSync(join(tmpdir(), "serf-ts-package-"));
 const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] };
 
 const expectedFiles =
-  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|Dockerfile|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
+  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|Dockerfile|README\.md|CHANGELOG\.md|CONTRIBUTING\.md|LICENSE|package\.json)$/;
 
 /** A sample program that uses each entry point as its documentation shows. */
 const sampleProgram = `
@@ -138,7 +138,7 @@ function checkFiles(files) {
 
   const has = (place) => paths.some((path) => path === place || path.startsWith(join(place, "/")));
   // The pages for contributors are about the clone.
-  for (const page of paths.filter((path) => path.endsWith(".md") && !path.startsWith("docs/dev/"))) {
+  for (const page of paths.filter((path) => path.endsWith(".md") && !/^(docs\/dev\/|CONTRIBUTING)/.test(path))) {
     const text = readFileSync(join(root, page), "utf8").replace(/^```.*?^```/gms, "");
     const targets = [...text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)].map(([, target]) => target);
     const dead = targets.filter((target) => !/^[a-z]+:/.test(target) && !has(join(dirname(page), target)));

@@ -485,4 +485,16 @@ export const differences: readonly Difference[] = [
       ],
     }),
   ),
+  {
+    versions: between("0.6.0", "0.8.0"),
+    reason: "an addition",
+    what: "`serf rollback` is a command. It was unknown, and exited with 127.",
+    failures: [["test/contracts/daily-operation.test.ts > serf rollback names", "127"]],
+  },
+  {
+    versions: ["0.9.0"],
+    reason: "an addition",
+    what: "`serf rollback` is a command. It was unknown, and exited with 127.",
+    failures: [["test/contracts/commands/daily-operation.test.ts > serf rollback names", "127"]],
+  },
 ];

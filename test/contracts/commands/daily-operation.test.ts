@@ -210,7 +210,6 @@ test.each([
   ["history", "serf run -list"],
   ["status", "serf services -detailed"],
   ["stop", "serf leave"],
-  ["rollback", "serf deploy SERVICE VERSION"],
 ])("serf %s names %s in one line", async (name, advice) => {
   const { code, stderr } = await commandHere([name]);
   expect([code, stderr.trimEnd().split("\n")]).toEqual([127, [expect.stringContaining(advice)]]);

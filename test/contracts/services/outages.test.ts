@@ -48,7 +48,7 @@ const unknown = {
 };
 const unserved = {
   metrics: "instances 0, pool 0",
-  headline: "failed: The service shop is unavailable",
+  headline: "failed: The service shop is down",
   maint: /shop has no instance left that gets requests\./,
 };
 

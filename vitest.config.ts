@@ -15,7 +15,7 @@ const quickContracts = [
   "test/contracts/{agent,host}/*.test.ts",
   "test/contracts/dashboard/{dashboard-http,dashboard-operation}.test.ts",
   "test/contracts/commands/demo-processes.test.ts",
-  "test/contracts/deploys/{deploy-command,drain-consumers}.test.ts",
+  "test/contracts/deploys/{deploy-command,drain-consumers,restart-rollback}.test.ts",
   "test/contracts/library/{embed,exports,service-fetch-body,vocabulary,wrong-options}.test.ts",
   "test/contracts/plugins/{check-plugin,dns-plugin,hosts-plugin,plugin-state,template-plugin,webhook,webhook-outages}.test.ts",
   "test/contracts/rpc/{hostile-bytes,rpc}.test.ts",

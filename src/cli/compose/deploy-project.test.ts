@@ -504,6 +504,14 @@ describe("a restart", () => {
     expect(engine.steps.filter((step) => /pull|build/.test(step))).toEqual([]);
   });
 
+  test("starts a stopped database in its own container", async () => {
+    const { deploy, engine } = startProject({ shop: { ...shop, ...needs("db") }, db: parts.db });
+    const { Id, State } = engine.find("shop-db-1");
+    Object.assign(State, ended(0));
+    expect(await deploy("1", { status })).toBe("ok");
+    expect(engine.find("shop-db-1")).toMatchObject({ Id, State: { Status: "running" } });
+  });
+
   test("names the deploy that fetches a new dependency", async () => {
     const { deploy, engine } = startProject({ shop });
     engine.parts = { shop: { ...shop, ...needs("cache") }, cache: { image: "redis" } };

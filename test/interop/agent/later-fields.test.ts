@@ -4,8 +4,13 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
 import { readSources } from "../../../src/agent/data-dir/instances-file.ts";
+import { readPrograms, savePrograms } from "../../../src/agent/data-dir/programs-file.ts";
 import { InstanceFiles } from "../../../src/plugin-host/instance-files.ts";
+import { findBlocked, recordRefusal } from "../../../src/plugins/balancer/blocked-binds.ts";
+import { saveRosterState, takeRosterState } from "../../../src/plugins/built-in/haproxy/roster-state.ts";
+import { MembersFile } from "../../../src/plugins/members/members-file.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { WebServer } from "../../support/network/web.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
@@ -16,8 +21,8 @@ const keyOf = (byte: number) => Buffer.alloc(16, byte).toString("base64");
 const maps = ["tags", "paths", "files", "receivers", "tag"];
 
 const stateFiles = [
-  ...["instances", "joined", "keyring", "maintenance", "paths", "record", "serf-hand-over", "served.json"],
-  ...["members.json", "outages.json", "pools.json", "processes.json", "workers.json"],
+  ...["balancers", "instances", "joined", "keyring", "maintenance", "paths", "record", "serf-hand-over", "served.json"],
+  ...["members.json", "orphan.json", "outages.json", "pools.json", "processes.json", "workers.json"],
   ...["history-runs.ndjson", "outages.ndjson", "roster.ndjson"],
 ];
 
@@ -31,7 +36,7 @@ export const plugin = { name: "source", description: "Declares an instance", opt
 } };`;
 
 /** Adds a field to each object in each JSON file that only the agent writes. Returns the names of these files. */
-function addFields(dataDir: string): string[] {
+function addFields(dataDir: string, except?: string): string[] {
   const extend = (text: string) =>
     JSON.stringify(JSON.parse(text), (key, value) =>
       value?.constructor === Object && !maps.includes(key) ? { ...value, later: [1] } : value,
@@ -39,7 +44,7 @@ function addFields(dataDir: string): string[] {
   return readdirSync(dataDir, { recursive: true, encoding: "utf8" }).flatMap((name) => {
     const path = join(dataDir, name);
     const isOfOperator = /^(tags|plugins\/\w+)\.json$|^tags$/.test(name);
-    const text = statSync(path).isFile() && !isOfOperator ? readFileSync(path, "utf8") : "";
+    const text = statSync(path).isFile() && !isOfOperator && name !== except ? readFileSync(path, "utf8") : "";
     if (!text.startsWith("{")) return [];
     writeFileSync(path, /\.(ndjson|jsonl)$/.test(name) ? text.replace(/.+/g, extend) : extend(text));
     return basename(name).replace(/^\w+\.record$/, "record");
@@ -91,6 +96,10 @@ test.skipIf(!balancers.every(requirePeer))(
 
     agent.process.signal("SIGTERM");
     await agent.process.exited;
+    // These two files come only from a crash, and from a balancer that outlives its agent. No process can have this ID.
+    writeFileSync(path("d1/plugins/data/haproxy/orphan.json"), JSON.stringify({ pid: 2 ** 30 }));
+    const members = [{ name: "d2", address: "127.0.0.1", port: other.place.bindPort, tags: {} }];
+    writeFileSync(path("d1/balancers"), JSON.stringify({ version: 1, members }));
     expect(addFields(path("d1"))).toEqual(expect.arrayContaining(stateFiles));
     const home = path("d1/plugins");
     expect.soft(new InstanceFiles({ all: [home], home }).readServed("haproxy")).toBeDefined();
@@ -110,3 +119,31 @@ test.skipIf(!balancers.every(requirePeer))(
     expect(() => readSources({ dataDir: path("d1"), services: [] })).toThrow("of version 1");
   },
 );
+
+test("the files that a plain stop does not leave open with unknown fields", async () => {
+  const [home, web] = [await sandbox.folder(), await WebServer.start("web")];
+  sandbox.onClose(() => web.close());
+  const context = { dataDirectory: async () => home, logger: console };
+  const [files, members] = [new InstanceFiles({ all: [home], home }), new MembersFile(home)];
+  const program = { service: "api", id: "1", port: 80, verdict: "up", program: "p" } as const;
+  const balancer = { frontend: "127.0.0.1:80", services: ["shop"] };
+  const member = { name: "a", address: "127.0.0.1", port: 1, status: "alive", tags: { role: "new" } } as const;
+  const roster = { drained: ["a"], settings: [["a", { admin: "drain", weight: 1 }]] };
+  const reload = { wanted: [{ address: `127.0.0.1:${web.port}`, settings: "" }], open: [] };
+  savePrograms(home, [program]);
+  files.dataFolder("caddy");
+  files.writeBalancer("caddy", balancer);
+  await members.write({ members: [{ ...member, tags: {} }], files: {} });
+  await members.appendTags([member]);
+  await saveRosterState(context, roster as never);
+  await recordRefusal(context, reload);
+
+  // The journal of tags has the digest of members.json.
+  const extended = addFields(home, "members.json").sort();
+  expect(extended).toEqual(["blocked.json", "programs", "roster.json", "serf-balancer", "tags.jsonl"]);
+  expect(readPrograms(home)).toEqual([program]);
+  expect(files.readBalancer("caddy")).toEqual(balancer);
+  expect((await members.read()).members).toEqual([member]);
+  expect(await takeRosterState(context)).toEqual(roster);
+  expect(await findBlocked(context, reload)).toContain(web.port);
+});

@@ -190,6 +190,33 @@ describeBalancer("haproxy", ({ program }) => {
     },
   );
 
+  test("with balance=source and no socket, a server's successor keeps its clients", async () => {
+    const [port, folder] = [await sandbox.port(), await sandbox.folder()];
+    const [config, pid] = [join(folder, "pools.cfg"), join(folder, "pid")];
+    await writeFile(config, "");
+    const baseConfig = await base(folder, `stats socket ${folder}/unused.sock`);
+    run(program, "-W", "-p", pid, "-f", baseConfig, "-f", config);
+    await waitFor(() => askSocket(`${folder}/unused.sock`, "show info"), { what: "HAProxy" });
+    const service = { run: "service", config, pid_file: pid, base_config: [baseConfig] };
+    const options = {
+      program,
+      balance: "source",
+      bind: [`127.0.0.1:${port}`],
+      server_options: "no-send-proxy",
+      drain: "1ms",
+      ...service,
+    };
+    const members = await Promise.all(["a1", "b1", "c1"].map(startWeb));
+    const bench = await startBench(haproxy, options, members);
+    await waitFor(() => ask(port), { what: "the pool" });
+    const askAll = () => askAsClients(port, (number) => ({ localAddress: `127.${number}.0.1` }));
+    const before = await askAll();
+    expect(before).toContain("b1");
+    bench.setMember(await startWeb("b2"));
+    bench.setMember({ ...members[1]!, status: "left" });
+    await expect.poll(askAll, { timeout: 20_000 }).toEqual(before.map((name) => name.replace("b1", "b2")));
+  });
+
   test("with trusted_proxies, balance=source chooses by the client, whatever X-Real-IP it sends", async () => {
     const port = await sandbox.port();
     const options = { program, balance: "source", bind: [`127.0.0.1:${port}`], trusted_proxies: ["127.0.0.1"] };

@@ -87,19 +87,39 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   expect(await page.getByRole("button").allTextContents()).toEqual([]);
 });
 
-withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
-  const { click, client, go, see, shown } = await openSites("true");
+/** Opens the plan of a rollback that has two deploys. */
+async function openPlan() {
+  const sites = await openSites(gate);
+  sites.openGate();
   for (const [version, node] of [
     ["1", "web-.*"],
     ["2", "web-1"],
     ["3", "web-.*"],
   ])
-    await client.deploy("shop", version!, { drainMs: quick.drainMs, nodes: [node!] });
-  await go("services/shop");
-  await click("Roll back");
-  await see("web-1: 3 → 2, web-2: 3 → 1");
+    await sites.client.deploy("shop", version!, { drainMs: quick.drainMs, nodes: [node!] });
+  await sites.go("services/shop");
+  // The plan would begin with a member that the page still shows as drained.
+  await sites.stops.getByText("2 instances on web-1, web-2").waitFor();
+  await sites.click("Roll back");
+  await sites.see("web-1: 3 → 2, web-2: 3 → 1");
+  return sites;
+}
+
+withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
+  const { click, shown } = await openPlan();
   await click("Yes, deploy it");
   await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 1");
+});
+
+withBrowser("a rollback starts no further deploy after its page is left", { timeout: 300_000 }, async () => {
+  const { click, openGate, page, path, shown } = await openPlan();
+  rmSync(path("go"));
+  await click("Yes, deploy it");
+  await page.getByRole("link", { name: "Show or stop it" }).click();
+  openGate();
+  await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 3");
+  await expect(page.waitForRequest(/dryRun=false/, { timeout: 5_000 })).rejects.toThrow("Timeout");
+  expect(await shown()).toBe("up 2, up 3");
 });
 
 withBrowser("each page shows an outage, and the history has its length", { timeout: 300_000 }, async () => {

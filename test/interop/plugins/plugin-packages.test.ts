@@ -136,6 +136,26 @@ describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) =>
     expect(await plugin("upgrade", "pool")).toMatch(/^0 Now at version 3\.0\.0.*$/);
     expect(await plugin("upgrade", "pool")).toMatch(/^0 .*has not changed/s);
   });
+
+  withNpm("an exact version comes from the registry if it is new, and otherwise from the cache", async () => {
+    const { plugin, registry } = await startPackageAgent(sandbox, PATH);
+    registry.publish(await packPool(sandbox, "1.0.0"));
+    await plugin("install", "serf-ts-plugin-pool");
+    registry.publish(await packPool(sandbox, "2.0.0"));
+    expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool@2.0.0")).toMatch(/^0 Now at version 2/);
+    registry.asked.length = 0;
+    expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool@1.0.0")).toMatch(/^0 Now at version 1/);
+    expect(registry.asked).toEqual([]);
+  });
+
+  withNpm("a package whose version begins with v is upgraded after the install of another", async () => {
+    const { plugin, registry } = await startPackageAgent(sandbox, PATH);
+    registry.publish(await packPool(sandbox, "v1.0.0"));
+    await plugin("install", "serf-ts-plugin-pool");
+    await plugin("install", await pack(sandbox, { name: "form", version: "1.0.0" }, { "index.js": cjs }));
+    registry.publish(await packPool(sandbox, "v1.1.0"));
+    expect(await plugin("upgrade", "pool")).toMatch(/^0 Now at version v?1\.1/);
+  });
 });
 
 const declared = '{ name: "form", description: "", options: {}, start: () => ({}) }';

@@ -55,13 +55,14 @@ export async function startRegistry(sandbox: Sandbox) {
   sandbox.onClose(async () => server.close().closeAllConnections());
   const publish = (tarball: string) => {
     const manifest: Manifest = JSON.parse(String(execFileSync("tar", ["-xzOf", tarball, "package/package.json"])));
-    const { name, version } = manifest;
+    // Like `npm publish`, this leaves a "v" only in the tarball.
+    const [name, version] = [manifest.name, manifest.version.replace(/^v/, "")];
     const [content, path] = [readFileSync(tarball), `/${name}/-/${name}-${version}.tgz`];
     const dist = {
       tarball: origin + path,
       integrity: `sha512-${createHash("sha512").update(content).digest("base64")}`,
     };
-    versions.set(name, { ...versions.get(name), [version]: { ...manifest, dist } });
+    versions.set(name, { ...versions.get(name), [version]: { ...manifest, version, dist } });
     served.set(path, content);
     served.set(`/${name}`, JSON.stringify({ name, "dist-tags": { latest: version }, versions: versions.get(name) }));
   };

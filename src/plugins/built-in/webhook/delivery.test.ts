@@ -62,6 +62,18 @@ describe("webhook delivery", () => {
     expect(new Set(seen.map(({ request }) => request.headers["Serf-Delivery"])).size).toBe(2);
   });
 
+  test("posts that have waited for the quota of Teams go out together", async () => {
+    const { delivery, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "teams" });
+    while (delivery.waiting === 0 && delivery.counts.sent < 25) {
+      push("event");
+      await advance(1_000);
+    }
+    push("event", "alert");
+    expect(delivery.waiting).toBe(3);
+    await advance(60_000);
+    expect([delivery.waiting, delivery.counts.dropped]).toEqual([0, 0]);
+  });
+
   test("a webhook retry waits as long as Retry-After asks", async () => {
     const { seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 20_000 }));
     push("a");

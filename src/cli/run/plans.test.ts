@@ -1,5 +1,6 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
-import { historyOf } from "../../../test/support/fakes/past-deploys.ts";
+import { historyOf, playStory, storiesOf } from "../../../test/support/fakes/past-deploys.ts";
 import type { ServiceSurvey } from "../../client/runs/survey.ts";
 import { type Plan, restartPlan, rollbackPlan } from "./plans.ts";
 
@@ -23,6 +24,7 @@ function surveyOf(shown: string, ...deploys: string[]) {
 
 const textOf = ({ problems, steps }: Plan) =>
   [...steps.map(({ nodes, version }) => `${nodes} to ${version}`), ...problems].join("; ");
+const isUnclear = /^Nothing.*may itself have been a rollback.*serf deploy shop VERSION$/;
 const isOver = /^Nothing was rolled back: version 3 serves on none.*serf deploy shop VERSION$/;
 
 test.each([
@@ -35,7 +37,12 @@ test.each([
   ["works with older members", "a:3:old", ["3 a:2"], /^a to 2$/],
   ["goes no further back", "a:2", ["2 a:1", "3 a:2", "2 a:3"], isOver],
   ["goes no further back after two steps", "a:2 b:1", ["2 a:1", "3 a:2 b:1", "2 a:3", "1 b:3"], isOver],
-  ["goes no further back after a new machine has followed", "a:2 b:2", ["2 a:1", "3 a:2 b", "2 a:3", "2 b:3"], isOver],
+  [
+    "goes no further back after a new machine has followed",
+    "a:2 b:2",
+    ["2 a:1", "3 a:2 b", "2 a:3", "2 b:3"],
+    isUnclear,
+  ],
   ["keeps a version that never stopped", "a:2", ["2 a:1", "3 a:2:failed"], isOver],
   [
     "keeps the version after a deploy that ran nowhere",
@@ -63,11 +70,22 @@ test.each([
     "does not guess if a deploy was a return for only some",
     "a:2 b:2",
     ["2 a:1", "1.1 a:2 b:1", "2 a:1.1 b:1.1"],
-    /^Nothing.*-node=a -node=b shop 1.1$/,
+    isUnclear,
   ],
+  ["undoes a second canary", "a:3 b:2", ["2 a:1", "3 a:2 b:1", "2 a:3 b:3", "3 a:2"], /^a to 2$/],
   ["says that there was no deploy", "a:1", [], /^Nothing.*no member remembers/],
 ])("serf rollback %s", (_, shown, deploys, expected) => {
   expect(textOf(rollbackPlan(surveyOf(shown, ...deploys)))).toMatch(expected);
+});
+
+test("serf rollback never deploys the newest version, however often that is tried and left", () => {
+  const holds = fc.property(storiesOf("2", "3"), (story) => {
+    const { deploys, ran } = playStory([["1", { a: "ok", b: "ok" }], ["2", { a: "ok" }], ...story]);
+    const shown = Object.entries(ran).map(([node, versions]) => `${node}:${versions.at(-1) ?? "?"}`);
+    const { steps } = rollbackPlan(surveyOf(shown.join(" "), ...deploys));
+    expect(steps.map(({ version }) => version)).not.toContain("3");
+  });
+  fc.assert(holds, { numRuns: 2_000, seed: 1 });
 });
 
 test.each([

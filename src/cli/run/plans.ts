@@ -9,7 +9,6 @@ import {
   filterSteps,
   mergeSteps,
   planRollback,
-  rollbackCommand,
   stepsToUndo,
 } from "../../client/runs/rollback.ts";
 import type { ServiceSurvey } from "../../client/runs/survey.ts";
@@ -49,17 +48,19 @@ export function rollbackPlan(survey: ServiceSurvey): Plan {
   const older = `For an older version, use: ${deployCommand(service)}`;
   const deploys = deploysOf(service, survey.runs);
   const history = new VersionHistory(deploys);
-  const [move] = history.moves;
+  const move = history.lastMove;
   const running = deploys.find(({ state }) => state === "running");
   if (running) return nothing(`a deploy is under way. To stop it, use: serf run -cancel ${shellQuote(running.id)}`);
   if (move === undefined) return nothing(`no member remembers a deploy of ${service}. ${older}`);
   const { undone } = move;
+  if (move.direction === "unclear")
+    return nothing(
+      `the deploy of ${undone} may itself have been a rollback. Name the version: ${deployCommand(service)}`,
+    );
   const doubt = whyNotNewest(undone, history, survey);
   if (doubt) return nothing(doubt);
 
   const all = stepsToUndo(move, history);
-  if (history.disputed.has(undone) && all.length > 0)
-    return nothing(`the deploy of ${undone} may itself have been a rollback. To undo it, use: ${rollbackCommand(all)}`);
   const attempted = deploys[0]!.deploy!.version;
   const isUnrelated = attempted !== undone && all.length > 0 && all.every(({ version }) => version !== attempted);
   if (isUnrelated && planRollback(deploys[0]!, deploys).length === 0)

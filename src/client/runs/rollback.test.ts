@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { deployOf, historyOf } from "../../../test/support/fakes/past-deploys.ts";
+import { deployOf, historyOf, playStory, storiesOf } from "../../../test/support/fakes/past-deploys.ts";
 import { adviseAfter, planRollback, rollbackCommand } from "./rollback.ts";
 
 function plan(history: ReturnType<typeof historyOf>, at = 0): string {
@@ -21,6 +21,15 @@ test.each([
     "a,b: 2 to 1.1",
   ],
   ["a catch-up beside a canary concerns only its member", ["2 a:1 c:1", "3 a:2", "2 b:1"], "b: 2 to 1"],
+  ["a return for only some does not offer what they left", ["2 a:1", "3 a:2 b:1:failed", "2 a:3 b:1"], "b: 2 to 1"],
+  ["a member that fails beside a repair returns", ["2 a:1", "3 a:2:failed", "2 a b:1:failed"], "b: 2 to 1"],
+  ["a return beside a canary keeps the canary's offer", ["2 a:1 b:1 c:1", "3 a:2", "1 b:2"], "a: 3 to 2"],
+  [
+    "a rollback from two versions is finished",
+    ["2 a:1 b:1", "3 a:2", "1 a:3:failed b:2:skipped"],
+    "a: 3 to 1; b: 2 to 1",
+  ],
+  ["a repeat settles an unknown result", ["2 a:1", "3 a:2:unknown", "3 a::has"], "a: 3 to 2"],
   ["a failed rollback is finished", ["2 a:1 b:1 c:1", "1 a:2 b:2:failed c:2:skipped"], "b,c: 2 to 1"],
   ["a second try after a hotfix returns to the hotfix", ["2 a:1", "1 a:2", "1.1 a:1", "2 a:1.1"], "a: 2 to 1.1"],
   ["a failed deploy of the same version offers no older one", ["2 a:1", "2 a::failed"], ""],
@@ -69,18 +78,8 @@ test("the advice after a failed catch-up names only its member", () => {
 });
 
 test("no plan gives a member a version that it has never run", () => {
-  const targets = fc.dictionary(fc.constantFrom(..."abc"), fc.constantFrom("ok", "ok", "failed", "skipped"));
-  const stories = fc.array(fc.tuple(fc.constantFrom(..."1234"), targets), { minLength: 1 });
-  const holds = fc.property(stories, (story) => {
-    const ran: Record<string, string[]> = { a: [], b: [], c: [] };
-    const deploys = story.map(([version, results]) => {
-      const members = Object.entries(results).map(([node, status]) => {
-        const previous = ran[node]!.at(-1) ?? "";
-        if (status === "ok") ran[node]!.push(version);
-        return `${node}:${previous === version ? "" : previous}:${status}`;
-      });
-      return [version, ...members].join(" ");
-    });
+  const holds = fc.property(storiesOf(..."1234"), (story) => {
+    const { deploys, ran } = playStory(story);
     const history = historyOf(...deploys);
     for (const { nodes, version } of planRollback(history[0]!, history))
       for (const node of nodes) expect(ran[node]).toContain(version);

@@ -3,7 +3,7 @@
 import { exactly } from "../../base/cluster/whole-expression.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
-import { type Move, type PastRun, VersionHistory } from "./version-history.ts";
+import { type Change, changesOf, type Move, type PastRun, VersionHistory } from "./version-history.ts";
 
 /** One deploy of a plan. It takes `nodes` from the version `from` to `version`. */
 export interface DeployStep {
@@ -21,7 +21,8 @@ export function deploysOf<Run extends PastRun>(service: string, runs: readonly R
 
 /**
  * Returns the rollback that is offered after `run`. `runs` has the runs that the members remember, the newest first.
- * Those after `run` do not count. After a finished rollback, the offer leads further back.
+ * Those after `run` do not count. The offer undoes the newest version, or finishes a failed rollback. In all other cases,
+ * it undoes only one deploy. After a finished rollback, that leads further back.
  */
 export function planRollback(run: PastRun, runs: readonly PastRun[] = []): DeployStep[] {
   if (run.deploy === undefined || run.state === "running") return [];
@@ -29,32 +30,53 @@ export function planRollback(run: PastRun, runs: readonly PastRun[] = []): Deplo
   const deploys = deploysOf(run.deploy.service, [run, ...earlier]);
   const history = new VersionHistory(deploys);
   const failed = takeWhile(deploys, ({ state }) => state !== "ok" && state !== "running");
-  const move =
-    deploys[0]?.state === "ok"
-      ? history.moves.find(({ undone }) => history.membersWith(undone).length > 0)
-      : history.moves.find((one) => failed.includes(one.run));
-  if (move === undefined) return [];
-  const steps = stepsToUndo(move, history);
-  // A deploy that only lets a member catch up must not take the good version off the others.
-  return history.isOvertaken(move.undone) ? keepTargets(steps, [move.run]) : steps;
+  const isOk = deploys[0]?.state === "ok";
+  const move = history.lastMove;
+  const hasFailed = move !== undefined && failed.includes(move.run);
+  // Beside a canary, a deploy that lets one member catch up must not take the good version off the others.
+  const isNewest = move !== undefined && !history.isOvertaken(move.undone);
+  if (move?.direction === "forward" && isNewest && (isOk || hasFailed)) return stepsToUndo(move, history);
+  if (move?.direction === "back" && hasFailed)
+    return isNewest ? stepsToUndo(move, history) : keepTargets(stepsToUndo(move, history), [move.run]);
+  return mergeSteps((isOk ? lastInEffect(deploys, history) : lastAttempt(failed)).flatMap(reversalOf));
 }
 
 /**
  * Returns the deploys that take a version off all members. Each member gets its own previous version, so a canary does
- * not spread. The targets of an unfinished rollback get the version of that rollback, if they have run it before.
+ * not spread. The targets of an unfinished rollback get the version of that rollback.
  */
-export function stepsToUndo({ run, undone }: Move, history: VersionHistory): DeployStep[] {
-  const { service, version: deployed } = run.deploy!;
-  const returning = new Set(deployed === undone ? [] : run.results.map(({ node }) => node));
-  const steps = history.membersWith(undone).flatMap((node) => {
-    const origin =
-      returning.has(node) && history.hasRun(node, deployed)
-        ? { run, previous: deployed }
-        : history.arrivalOf(node, undone);
-    if (origin?.previous === undefined) return [];
-    return { service, handler: origin.run.name ?? "deploy", from: undone, version: origin.previous, nodes: [node] };
+export function stepsToUndo({ direction, run, undone }: Move, history: VersionHistory): DeployStep[] {
+  const { version: deployed } = run.deploy!;
+  const returning = new Set(direction === "back" ? run.results.map(({ node }) => node) : []);
+  const unfinished = [...returning].flatMap((node) => {
+    const version = history.replacedOn(node, deployed);
+    return version === undefined ? [] : { run, node, previous: deployed, version };
   });
-  return mergeSteps(steps);
+  const others = history.membersWith(undone).filter((node) => !returning.has(node));
+  const arrivals = others.flatMap((node) => history.arrivalOf(node, undone) ?? []);
+  return mergeSteps([...unfinished, ...arrivals].flatMap(reversalOf));
+}
+
+function reversalOf({ node, previous, run, version: from }: Omit<Change, "isOk">): DeployStep[] {
+  if (previous === undefined) return [];
+  return [{ service: run.deploy!.service, handler: run.name ?? "deploy", from, version: previous, nodes: [node] }];
+}
+
+/** Returns the changes of the last deploy that is still in effect. */
+function lastInEffect(deploys: readonly PastRun[], { inEffect }: VersionHistory): Change[] {
+  const last = deploys.find((run) => inEffect.some((change) => change.run === run));
+  return inEffect.filter(({ run }) => run === last);
+}
+
+/**
+ * Returns the changes of the last of these deploys that has started a script. Repeats count as one deploy, because they
+ * skip the members that an earlier attempt has finished.
+ */
+function lastAttempt(failed: readonly PastRun[]): Change[] {
+  const changes = failed.flatMap((run) => changesOf(run));
+  const repeats = takeWhile(changes, ({ version }) => version === changes[0]!.version);
+  // Each member's oldest change has the version from before all attempts.
+  return [...new Map(repeats.map((change) => [change.node, change])).values()];
 }
 
 /**
@@ -62,16 +84,14 @@ export function stepsToUndo({ run, undone }: Move, history: VersionHistory): Dep
  * repeats it. But the older version may no longer work, so the advice then restores the members on which it has failed.
  */
 export function adviseAfter(run: PastRun, runs: readonly PastRun[] = []): { purpose: string; steps: DeployStep[] } {
-  const { former = {}, restart, service, version: from } = run.deploy!;
+  const { restart, service, version: from } = run.deploy!;
   const steps = restart ? [] : planRollback(run, runs);
   const failed = failedIn(run);
   // The failure on one member is no reason to take the version off those that another deploy has given it to.
   const attempts = deploysOf(service, runs).filter(({ deploy, state }) => deploy!.version === from && state !== "ok");
   const back = { purpose: "To go back", steps: failed.size > 0 ? keepTargets(steps, [run, ...attempts]) : steps };
   if (failed.size === 0 || steps.every(({ version }) => version !== from)) return back;
-  const restoring = Object.entries(former)
-    .filter(([node]) => failed.has(node))
-    .map(([node, version]) => ({ service, handler: run.name ?? "deploy", from, version, nodes: [node] }));
+  const restoring = changesOf(run).flatMap((change) => (failed.has(change.node) ? reversalOf(change) : []));
   return { purpose: `If version ${from} no longer works`, steps: mergeSteps(restoring) };
 }
 
@@ -80,9 +100,9 @@ export function failedIn({ results }: PastRun): Set<string> {
   return new Set(results.flatMap(({ node, status }) => (status === "failed" || status === "timeout" ? node : [])));
 }
 
-/** Merges the steps that have the same version and handler. */
+/** Merges the steps that have the same versions and handler. */
 export function mergeSteps(steps: readonly DeployStep[]): DeployStep[] {
-  const groups = groupBy(steps, ({ handler, version }) => `${version} ${handler}`);
+  const groups = groupBy(steps, ({ from, handler, version }) => `${from} ${version} ${handler}`);
   return [...groups.values()].map((group) => ({ ...group[0]!, nodes: group.flatMap(({ nodes }) => nodes) }));
 }
 

@@ -10,7 +10,7 @@ export interface PastRun extends Pick<RunReport, "id" | "name" | "state"> {
 }
 
 /** What a deploy has done, or tried to do, on one member. `previous` is undefined if it is unknown or the same. */
-interface Change {
+export interface Change {
   readonly run: PastRun;
   readonly node: string;
   readonly isOk: boolean;
@@ -21,34 +21,38 @@ interface Change {
 /** A deploy that has changed a version, or has tried to. */
 export interface Move {
   readonly run: PastRun;
-  /** The version that a rollback undoes. That is the deployed one, unless the deploy is itself a rollback. */
+  /**
+   * "back" returns each target to an older version of its own, and "forward" gives each a newer one that it has not had.
+   * All else is "unclear": a rollback to a version that a member has missed looks like a second try of a replaced canary.
+   */
+  readonly direction: "back" | "forward" | "unclear";
+  /** The version that a rollback undoes. That is the deployed one, unless the deploy goes back. */
   readonly undone: string;
 }
 
 export class VersionHistory {
-  /** The newest first. */
-  readonly moves: Move[] = [];
+  lastMove: Move | undefined;
   /**
-   * The versions whose deploy was a return for some members, and a step forward for others. That happens after a hotfix
-   * has replaced a canary, but also in a rollback to a version that a member has missed. They count as a step forward.
+   * By member, the oldest first: the changes that are in effect, and then the attempts that have failed since. A return
+   * to an earlier version removes the changes after that version.
    */
-  readonly disputed = new Set<string>();
-  /** For each version: the versions that it has replaced on any member, directly or not. */
-  private readonly replaced = new Map<string, Set<string>>();
-  /** By member, the oldest first. */
   private readonly changes = new Map<string, Change[]>();
+  /** The versions of those changes, the oldest first. So a version that all members have abandoned is new again. */
+  private order: string[] = [];
 
   /** `deploys` has the newest first. */
   constructor(deploys: readonly PastRun[]) {
     for (const run of deploys.toReversed()) this.add(run);
   }
 
+  /** Each member's last change that is in effect. */
+  get inEffect(): Change[] {
+    return [...this.changes.values()].flatMap((changes) => changes.findLast(({ isOk }) => isOk) ?? []);
+  }
+
   /** Returns the members whose last successful deploy, or an attempt since then, has this version. */
   membersWith(version: string): string[] {
-    return [...this.changes].flatMap(([node, changes]) => {
-      const lastOk = changes.findLastIndex(({ isOk }) => isOk);
-      return changes.slice(Math.max(0, lastOk)).some((one) => one.version === version) ? node : [];
-    });
+    return [...this.changes.keys()].filter((node) => this.presentOf(node).some((one) => one.version === version));
   }
 
   /** Returns the version that a member has last got, or failed to get. */
@@ -56,61 +60,82 @@ export class VersionHistory {
     return this.changes.get(node)?.at(-1)?.version;
   }
 
-  hasRun(node: string, version: string): boolean {
-    return this.changes.get(node)?.some((one) => one.previous === version) === true;
+  /** Returns the version that a deploy of `version` would replace on a member. That can be one that has failed there. */
+  replacedOn(node: string, version: string): string | undefined {
+    return this.presentOf(node).findLast((one) => one.version !== version)?.version;
   }
 
   /** Whether any member is past this version, as a canary is. */
   isOvertaken(version: string): boolean {
-    return [...this.changes.keys()].some((node) => this.precedes(version, this.lastOf(node)!));
+    return [...this.changes.keys()].some((node) => this.precedes(version, this.lastOf(node)));
   }
 
-  /** Returns the last change that has brought a member to this version from an earlier one. */
+  /** Returns the change that has brought a member to this version from an older one. */
   arrivalOf(node: string, version: string): Change | undefined {
-    return this.changes.get(node)?.findLast((one) => one.version === version && this.precedes(one.previous, version));
+    return this.presentOf(node).find((one) => one.version === version && this.precedes(one.previous, version));
   }
 
-  /** Whether `later` has replaced `earlier` on any member, directly or not. */
-  precedes(earlier: string | undefined, later: string): boolean {
-    return earlier !== undefined && this.replaced.get(later)?.has(earlier) === true;
+  precedes(older = "", newer = ""): boolean {
+    return this.order.includes(older) && this.order.indexOf(older) < this.order.indexOf(newer);
   }
 
-  /** If the run is a rollback, returns the version that it leaves. Records a dispute. */
-  private findAbandoned(run: PastRun, changes: readonly Change[]): string | undefined {
-    const { version } = run.deploy!;
-    // After a failed attempt, a member still reports the version from before it. So the attempt is looked up here.
-    const left = changes.flatMap(({ node, previous }) => previous ?? this.lastOf(node) ?? []);
-    const abandoned = left.find((one) => this.precedes(version, one));
-    if (abandoned === undefined) return undefined;
-    this.disputed.delete(abandoned);
-    if (run.results.every(({ node }) => this.hasRun(node, version) || !this.arrivalOf(node, abandoned)))
-      return abandoned;
-    this.disputed.add(version);
-    this.replaced.get(abandoned)!.delete(version);
-    return undefined;
+  /** Returns a member's last change that is in effect, and its attempts since then. */
+  private presentOf(node: string): Change[] {
+    const changes = this.changes.get(node) ?? [];
+    const lastOk = changes.findLastIndex(({ isOk }) => isOk);
+    return changes.slice(Math.max(0, lastOk));
   }
 
   private add(run: PastRun): void {
-    const changes = changesOf(run);
-    if (changes.length === 0) return;
-    const { version } = run.deploy!;
-    const abandoned = this.findAbandoned(run, changes);
-    const previous = new Set(changes.flatMap((one) => one.previous ?? []));
-    if (abandoned !== undefined || previous.size > 0 || !this.replaced.has(version))
-      this.moves.unshift({ run, undone: abandoned ?? version });
+    const { former = {}, version } = run.deploy!;
+    // A member that had the version already can settle its earlier attempt.
+    const settled = changesOf(run, ["has-version"]).filter(({ node }) => this.changes.has(node));
+    const changes = [...changesOf(run), ...settled];
+    const isNew = !this.order.includes(version);
+    const unseen = Object.values(former).filter((one) => !this.order.includes(one));
+    this.order = [...new Set([...unseen, ...this.order, version])];
+    if (changes.some(({ node, previous }) => isNew || previous || this.replacedOn(node, version)))
+      this.lastMove = this.moveOf(run);
+    for (const change of changes)
+      this.changes.set(change.node, withChange(this.changes.get(change.node) ?? [], change));
+    const all = [...this.changes.values()];
+    this.order = this.order.filter((known) =>
+      all.some((own) => own.some((one) => one.version === known || one.previous === known)),
+    );
+  }
 
-    const earlier = [...previous].filter((one) => !this.precedes(version, one));
-    const inherited = [version, ...earlier].flatMap((one) => [...(this.replaced.get(one) ?? [])]);
-    this.replaced.set(version, new Set([...earlier, ...inherited]));
-    for (const change of changes) this.changes.set(change.node, [...(this.changes.get(change.node) ?? []), change]);
+  private moveOf(run: PastRun): Move {
+    const { former = {}, version } = run.deploy!;
+    const previous = new Map(Object.entries(former));
+    const targets = run.results.flatMap(({ node }) => {
+      const from = previous.get(node) ?? this.replacedOn(node, version);
+      const hasHad = this.changes.get(node)?.some((one) => one.previous === version);
+      return from === undefined ? [] : { from, hasHad, isOlder: this.precedes(version, from) };
+    });
+    if (targets.every(({ hasHad, isOlder }) => !hasHad && !isOlder))
+      return { run, direction: "forward", undone: version };
+    if (targets.some(({ hasHad, isOlder }) => !hasHad || !isOlder))
+      return { run, direction: "unclear", undone: version };
+    return { run, direction: "back", undone: this.order.findLast((one) => targets.some(({ from }) => from === one))! };
   }
 }
 
-/** Returns a change for each member that had the version, or on which the deploy's script may have run. */
-function changesOf(run: PastRun): Change[] {
+function withChange(changes: readonly Change[], change: Change): Change[] {
+  if (!change.isOk) return [...changes, change];
+  const inEffect = changes.filter(({ isOk }) => isOk);
+  const left = changes.findIndex(({ previous }) => previous === change.version);
+  if (left >= 0) return inEffect.slice(0, left);
+  if (change.previous !== undefined) return [...inEffect, change];
+  if (inEffect.at(-1)?.version === change.version) return inEffect;
+  const attempt = changes.find(({ isOk, version }) => !isOk && version === change.version);
+  return [...inEffect, { ...change, previous: attempt?.previous }];
+}
+
+/** Returns a change for each result of these kinds. By default, those are the members on which the script may have run. */
+export function changesOf(run: PastRun, kinds = ["ended", "unknown", "no-record"]): Change[] {
   const { former = {}, version } = run.deploy!;
   const previous = new Map(Object.entries(former));
   return run.results
-    .filter((result) => ["ended", "has-version", "unknown", "no-record"].includes(kindOfResult(result)))
+    .filter((result) => kinds.includes(kindOfResult(result)))
     .map(({ node, status }) => ({ run, node, isOk: status === "ok", previous: previous.get(node), version }));
 }

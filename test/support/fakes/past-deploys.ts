@@ -1,5 +1,6 @@
 /** A short notation for the deploys that members remember. */
 
+import fc from "fast-check";
 import { runReasons } from "../../../src/rpc/runs.ts";
 
 /** "VERSION NODE:PREVIOUS:STATUS …". A member is ok by default. "has" means that it had the version already. */
@@ -15,3 +16,23 @@ export function deployOf(text: string, id = 0) {
 }
 
 export const historyOf = (...oldestFirst: string[]) => oldestFirst.map(deployOf).toReversed();
+
+/** Generates deploys of these versions, each with the results of some of the members a, b and c. */
+export function storiesOf(...versions: string[]) {
+  const results = fc.dictionary(fc.constantFrom(..."abc"), fc.constantFrom("ok", "ok", "failed", "skipped"));
+  return fc.array(fc.tuple(fc.constantFrom(...versions), results), { minLength: 1 });
+}
+
+/** Returns a story's deploys in the short notation, and the versions that each member has run. */
+export function playStory(story: [version: string, results: Record<string, string>][]) {
+  const ran: Record<string, string[]> = { a: [], b: [], c: [] };
+  const deploys = story.map(([version, results]) => {
+    const members = Object.entries(results).map(([node, status]) => {
+      const previous = ran[node]!.at(-1) ?? "";
+      if (status === "ok") ran[node]!.push(version);
+      return `${node}:${previous === version ? "" : previous}:${status}`;
+    });
+    return [version, ...members].join(" ");
+  });
+  return { deploys, ran };
+}

@@ -136,10 +136,11 @@ export class History {
   }
 
   /** Returns the events in the order in which they were added, the last one first. */
-  find(choice: HistoryChoice): readonly Entry[] {
+  find(choice: HistoryChoice, keeps: (entry: Entry) => boolean = () => true): readonly Entry[] {
     const { before = Infinity, kind, member, since = -Infinity, until = Infinity } = choice;
     const text = choice.text?.trim().toLowerCase() ?? "";
     const isChosen = (entry: Entry): boolean =>
+      keeps(entry) &&
       entry.number < before &&
       entry.timeMs >= since &&
       entry.timeMs <= until &&
@@ -152,10 +153,8 @@ export class History {
   }
 
   /** Like `find`, but returns the parsed events. */
-  events(choice: HistoryChoice, keeps: (entry: Entry) => boolean = () => true): ClusterEvent[] {
-    return this.find(choice)
-      .filter(keeps)
-      .map(({ json }) => JSON.parse(json).event);
+  events(choice: HistoryChoice, keeps?: (entry: Entry) => boolean): ClusterEvent[] {
+    return this.find(choice, keeps).map(({ json }) => JSON.parse(json).event);
   }
 
   /** The time up to which chosen events may have been dropped. Undefined if none were. */

@@ -79,6 +79,17 @@ test("a restart keeps the outages, and a crash loses at most two seconds of one"
   expect(new OutageLog(new DataDirectory(path)).watched).toEqual([]);
 });
 
+test.each([
+  ["starting", 0],
+  ["starting up", 1],
+])("after the states %j and a restart, a long start gives %d outages", (states, count) => {
+  const path = folder();
+  watch(new OutageLog(new DataDirectory(path)), 1, states);
+  const next = new OutageLog(new DataDirectory(path));
+  watch(next, 10, `${"starting ".repeat(60)}up`);
+  expect(next.list(0)[0]!.outages).toHaveLength(count);
+});
+
 test("a service keeps 100 outages, and the time up to a dropped one is unknown", () => {
   const log = new OutageLog();
   watch(log, 1, `${"up down ".repeat(101)}up`);

@@ -18,12 +18,13 @@ const rules = { confirmMs: 0, expectMs: 30_000, goneMsMax: 86_400_000, tracksPla
 /** Bounds the size of the log, because members can announce any number of services, and these can fail often. */
 const limits = { outagesOfService: 100, forgottenServices: 1_000, spans: 1_000, causeLength: 300 };
 
-/** Version 0.8.0 saves neither of the optional fields. */
+/** Version 0.8.0 saves none of the optional fields. */
 const serviceRecord = v.object({
   service: v.string(),
   sinceMs: v.number(),
   outages: v.array(outage),
   isWithdrawn: v.optional(v.boolean()),
+  hasNeverServed: v.optional(v.boolean()),
   goneSinceMs: v.optional(v.number()),
 });
 const outageRecord = v.union([v.object({ watched: span }), serviceRecord]);
@@ -131,12 +132,14 @@ export class OutageLog {
     const memory = known
       ? { isWithdrawn: isWithdrawn(known.previous), goneSinceMs: known.goneSinceMs }
       : { isWithdrawn: true, goneSinceMs: entry.goneSinceMs ?? nowMs };
-    if (memory.isWithdrawn === entry.isWithdrawn && memory.goneSinceMs === entry.goneSinceMs) return;
+    const hasNeverServed = known?.hasServed === false || undefined;
+    const isSame = memory.isWithdrawn === entry.isWithdrawn && memory.goneSinceMs === entry.goneSinceMs;
+    if (isSame && hasNeverServed === entry.hasNeverServed) return;
     // If a retired service returns, the time in between must not look like uptime.
     const fromMs = entry.outages.at(-1)?.untilMs;
     if (isRetired(entry) && !isRetired(memory) && fromMs !== undefined)
       entry.outages.push({ fromMs, untilMs: nowMs, cause: noInstance, isPlanned: true, isPartial: false });
-    this.save(Object.assign(entry, memory));
+    this.save(Object.assign(entry, memory, { hasNeverServed }));
   }
 
   private record(change: OutageChange, nowMs: number, isFirstLook: boolean): void {
@@ -162,9 +165,10 @@ export class OutageLog {
       Object.assign(last, { untilMs: Math.max(last.fromMs, this.lastLookMs), isPartial: true });
       this.save(entry);
     }
-    const saved = entries.map(({ goneSinceMs, isWithdrawn = false, service }) => ({
+    const saved = entries.map(({ goneSinceMs, hasNeverServed, isWithdrawn = false, service }) => ({
       name: service,
       isWithdrawn,
+      hasNeverServed,
       goneSinceMs,
     }));
     return new OutageTracker(rules, saved);

@@ -121,12 +121,27 @@ describe("outages", () => {
     expect(observer.watch(60, web())).toEqual(["shop is down: empty"]);
     observer.pools = [{ ...pool, state: "unknown", runsWithout: "agent" }];
     expect(observer.watch(600, web())).toEqual([]);
+    observer.watch(20, web({ verdict: "down" }));
+    expect.soft(observer.watch(600, web()), "after another failure").toEqual([]);
+    observer.restart();
+    expect(observer.watch(600, web()), "after a restart").toEqual([]);
+    observer.pools = [{ ...pool, state: "up" }];
+    expect(observer.watch(60, web())).toEqual([expect.stringContaining("up again")]);
   });
 
   test("a first start raises no alert across a restart", () => {
     const observer = havingSeen(web({ verdict: "starting" }));
     observer.restart();
     expect(observer.watch(900, web({ verdict: "starting" }))).toEqual([]);
+  });
+
+  test("a restart forgets neither a service that has never served, nor its outage", () => {
+    const observer = havingSeen(web({ verdict: "starting" }));
+    observer.restart();
+    expect(observer.watch(120, empty)).toEqual(["shop is down: it has no instance"]);
+    for (const state of [web({ maintenance: "" }), empty, web({ verdict: "starting" })]) observer.watch(30, state);
+    observer.restart();
+    expect(observer.watch(120, web())).toEqual([expect.stringContaining("up again")]);
   });
 
   test("the loss of the last instance beside a spare is not repeated", () => {

@@ -26,6 +26,7 @@ export const memorySchema = v.object({
     v.object({
       name: v.string(),
       inMaintenance: v.boolean(),
+      hasNeverServed: v.optional(v.boolean()),
       goneSinceMs: v.optional(v.number()),
       outage: v.optional(v.object({ sinceMs: v.number(), isPosted: v.boolean() })),
     }),
@@ -71,11 +72,10 @@ export class Alerts {
 
   /** The state to save, and to pass to the constructor after a restart. */
   get memory(): Memory {
-    // A saved service is expected to serve soon, but a first start has no time limit.
-    const known = [...this.tracker.services.values()].filter((one) => one.hasServed || one.previous !== "unknown");
-    const services = known.map(({ goneSinceMs, name, outage, previous }) => ({
+    const services = [...this.tracker.services.values()].map(({ goneSinceMs, hasServed, name, outage, previous }) => ({
       name,
       inMaintenance: isWithdrawn(previous),
+      hasNeverServed: !hasServed || undefined,
       goneSinceMs,
       outage: outage && { sinceMs: outage.sinceMs, isPosted: outage.isConfirmed },
     }));

@@ -35,7 +35,7 @@ test("invalid answers to a query do not hide the valid ones", async () => {
 test("a query takes the options of ask, and an answer can be null but not undefined", async () => {
   await using cluster = await createTestCluster({ nodes: 3 });
   const [a, b, c] = cluster.nodes;
-  const ping = defineQuery("ping");
+  const ping = defineQuery<void, null>("ping");
   for (const node of [a, b]) ping.answer(node, () => null);
   ping.answer(c, () => undefined);
   expect(await collect(ping.ask(a, undefined, { filterNodes: ["node-2", "node-3"], requestAck: true }))).toEqual([

@@ -46,10 +46,7 @@ export interface QueryDefinition<
    */
   answer(
     node: NodeOrClient,
-    // With `void` as the response type, only the second form lets a handler return `null`.
-    handler:
-      | ((data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>)
-      | ((data: ReceivedRequest) => Response),
+    handler: (data: ReceivedRequest) => Response | undefined | Promise<Response | undefined>,
     options?: InvalidOptions,
   ): () => void;
 }

@@ -99,12 +99,18 @@ for (const one of [node, agent, fake, client]) {
 }
 for (const one of [node, agent, fake]) count.serve(one, () => count.callMember(one, "b"));
 
-for (const handler of [() => null, async () => null, () => {}, async () => {}])
-  defineQuery("flush").answer(node, handler);
+for (const handler of [() => {}, async () => {}]) defineQuery("flush").answer(node, handler);
+for (const handler of [() => null, async () => null]) defineQuery<void, null>("flush").answer(node, handler);
+// @ts-expect-error This query has no response type.
+defineQuery("flush").answer(node, () => "text");
 // @ts-expect-error The answer must be a number.
 defineQuery<void, number>("load").answer(node, () => null);
 
-// The answer `null` must not change what generic code and annotated definitions accept.
+// Programs derive their own types from a definition.
+type Handler = Parameters<QueryDefinition["answer"]>[1];
+export interface LabelledHandler extends Handler {
+  readonly label: string;
+}
 export const defineGeneric = <A, B>(): QueryDefinition<A, B> => defineQuery<A, B>("generic");
 export const callHandler = <A, B>(
   handler: Parameters<QueryDefinition<A, B>["answer"]>[1],

@@ -66,12 +66,12 @@ export async function installPackage(spec: string, folder: string): Promise<stri
 }
 
 /**
- * npm's cache hides a new release for five minutes. An exact version still comes from the cache if it can, so that a
- * rollback works while the registry is away.
+ * npm's cache hides a new release for five minutes. So a tag such as `latest` asks the registry. All else comes from the
+ * cache if it can, so that a rollback works while the registry is away.
  */
 async function installFresh(install: readonly string[], spec: string): Promise<ProcessResult> {
   const run = (...flags: string[]) => npm([...install, ...flags, "--", spec], installTimeoutMs);
-  if (!isTarball(spec) && !/.@v?\d+\.\d+\.\d/.test(spec)) return run("--prefer-online");
+  if (!isTarball(spec) && /.@(?!v\d)[a-z]/i.test(spec)) return run("--prefer-online");
   return run().catch((error: Error) =>
     error.message.includes("ETARGET") ? run("--prefer-online") : Promise.reject(error),
   );

@@ -137,7 +137,7 @@ describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) =>
     expect(await plugin("upgrade", "pool")).toMatch(/^0 .*has not changed/s);
   });
 
-  withNpm("an exact version comes from the registry if it is new, and otherwise from the cache", async () => {
+  withNpm("a version or a range comes from the registry if it is new, and otherwise from the cache", async () => {
     const { plugin, registry } = await startPackageAgent(sandbox, PATH);
     registry.publish(await packPool(sandbox, "1.0.0"));
     await plugin("install", "serf-ts-plugin-pool");
@@ -145,6 +145,7 @@ describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) =>
     expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool@2.0.0")).toMatch(/^0 Now at version 2/);
     registry.asked.length = 0;
     expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool@1.0.0")).toMatch(/^0 Now at version 1/);
+    expect(await plugin("upgrade", "pool", "serf-ts-plugin-pool@2")).toMatch(/^0 Now at version 2/);
     expect(registry.asked).toEqual([]);
   });
 

@@ -190,26 +190,30 @@ describeBalancer("haproxy", ({ program }) => {
     },
   );
 
-  test("with balance=source and no socket, a server's successor keeps its clients", async () => {
+  /** Starts HAProxy as a service, and the plugin with `balance=source` and this way to reload. */
+  async function startBySource(how: "pid_file" | "master_socket", members: BenchMember[]) {
     const [port, folder] = [await sandbox.port(), await sandbox.folder()];
-    const [config, pid] = [join(folder, "pools.cfg"), join(folder, "pid")];
-    await writeFile(config, "");
-    const baseConfig = await base(folder, `stats socket ${folder}/unused.sock`);
-    run(program, "-W", "-p", pid, "-f", baseConfig, "-f", config);
-    await waitFor(() => askSocket(`${folder}/unused.sock`, "show info"), { what: "HAProxy" });
-    const service = { run: "service", config, pid_file: pid, base_config: [baseConfig] };
-    const options = {
-      program,
-      balance: "source",
-      bind: [`127.0.0.1:${port}`],
-      server_options: "no-send-proxy",
-      drain: "1ms",
-      ...service,
-    };
-    const members = await Promise.all(["a1", "b1", "c1"].map(startWeb));
-    const bench = await startBench(haproxy, options, members);
+    const [config, master, baseConfig] = [join(folder, "pools.cfg"), join(folder, "master_socket"), await base(folder)];
+    await writeFile(config, `listen first\nbind 127.0.0.1:${await sandbox.port()}\n`);
+    run(program, "-W", "-S", master, "-p", join(folder, "pid_file"), "-f", baseConfig, "-f", config);
+    const reloads = async () => readProcesses(await askSocket(master, "show proc"))?.reloads;
+    await expect.poll(reloads).toBe(0);
+    const service = { run: "service", config, [how]: join(folder, how), base_config: [baseConfig] };
+    const pool = { balance: "source", bind: [`127.0.0.1:${port}`], server_options: "no-send-proxy", drain: "1ms" };
+    const bench = await startBench(haproxy, { program, ...pool, ...service }, members);
     await waitFor(() => ask(port), { what: "the pool" });
     const askAll = () => askAsClients(port, (number) => ({ localAddress: `127.${number}.0.1` }));
+    return { askAll, bench, config };
+  }
+
+  test("with balance=source and only the master's socket, each server has a lasting ID", async () => {
+    const { config } = await startBySource("master_socket", [await startWeb("a1")]);
+    expect(await readFile(config, "utf8")).toMatch(/server a1 .* id \d+/);
+  });
+
+  test("with balance=source and no socket, a server's successor keeps its clients", async () => {
+    const members = await Promise.all(["a1", "b1", "c1"].map(startWeb));
+    const { askAll, bench } = await startBySource("pid_file", members);
     const before = await askAll();
     expect(before).toContain("b1");
     bench.setMember(await startWeb("b2"));

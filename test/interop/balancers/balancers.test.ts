@@ -190,36 +190,44 @@ describeBalancer("haproxy", ({ program }) => {
     },
   );
 
-  /** Starts HAProxy as a service, and the plugin with `balance=source` and this way to reload. */
-  async function startBySource(how: "pid_file" | "master_socket", members: BenchMember[]) {
-    const [port, folder] = [await sandbox.port(), await sandbox.folder()];
-    const [config, master, baseConfig] = [join(folder, "pools.cfg"), join(folder, "master_socket"), await base(folder)];
-    await writeFile(config, `listen first\nbind 127.0.0.1:${await sandbox.port()}\n`);
-    run(program, "-W", "-S", master, "-p", join(folder, "pid_file"), "-f", baseConfig, "-f", config);
-    const reloads = async () => readProcesses(await askSocket(master, "show proc"))?.reloads;
-    await expect.poll(reloads).toBe(0);
-    const service = { run: "service", config, [how]: join(folder, how), base_config: [baseConfig] };
-    const pool = { balance: "source", bind: [`127.0.0.1:${port}`], server_options: "no-send-proxy", drain: "1ms" };
-    const bench = await startBench(haproxy, { program, ...pool, ...service }, members);
-    await waitFor(() => ask(port), { what: "the pool" });
-    const askAll = () => askAsClients(port, (number) => ({ localAddress: `127.${number}.0.1` }));
-    return { askAll, bench, config };
-  }
-
-  test("with balance=source and only the master's socket, each server has a lasting ID", async () => {
-    const { config } = await startBySource("master_socket", [await startWeb("a1")]);
-    expect(await readFile(config, "utf8")).toMatch(/server a1 .* id \d+/);
-  });
-
-  test("with balance=source and no socket, a server's successor keeps its clients", async () => {
-    const members = await Promise.all(["a1", "b1", "c1"].map(startWeb));
-    const { askAll, bench } = await startBySource("pid_file", members);
-    const before = await askAll();
-    expect(before).toContain("b1");
-    bench.setMember(await startWeb("b2"));
-    bench.setMember({ ...members[1]!, status: "left" });
-    await expect.poll(askAll, { timeout: 20_000 }).toEqual(before.map((name) => name.replace("b1", "b2")));
-  });
+  test.each(["pid_file", "master_socket"])(
+    "with balance=source and only %s, a successor keeps the clients",
+    async (how) => {
+      const members = await Promise.all(["a1", "b1", "c1"].map(startWeb));
+      const [port, folder] = [await sandbox.port(), await sandbox.folder()];
+      const [config, master, baseConfig] = [
+        join(folder, "pools.cfg"),
+        join(folder, "master_socket"),
+        await base(folder),
+      ];
+      await writeFile(config, `listen first\nbind 127.0.0.1:${await sandbox.port()}\n`);
+      // At this level, the master can only reload.
+      run(
+        program,
+        "-W",
+        "-S",
+        `${master},level,operator`,
+        "-p",
+        join(folder, "pid_file"),
+        "-f",
+        baseConfig,
+        "-f",
+        config,
+      );
+      const reloads = async () => readProcesses(await askSocket(master, "show proc"))?.reloads;
+      await expect.poll(reloads).toBe(0);
+      const service = { run: "service", config, [how]: join(folder, how), base_config: [baseConfig] };
+      const pool = { balance: "source", bind: [`127.0.0.1:${port}`], server_options: "no-send-proxy", drain: "1ms" };
+      const bench = await startBench(haproxy, { program, ...pool, ...service }, members);
+      await waitFor(() => ask(port), { what: "the pool" });
+      const askAll = () => askAsClients(port, (number) => ({ localAddress: `127.${number}.0.1` }));
+      const before = await askAll();
+      expect(before).toContain("b1");
+      bench.setMember(await startWeb("b2"));
+      bench.setMember({ ...members[1]!, status: "left" });
+      await expect.poll(askAll, { timeout: 20_000 }).toEqual(before.map((name) => name.replace("b1", "b2")));
+    },
+  );
 
   test("with trusted_proxies, balance=source chooses by the client, whatever X-Real-IP it sends", async () => {
     const port = await sandbox.port();

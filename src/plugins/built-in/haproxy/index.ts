@@ -64,7 +64,7 @@ export const plugin = definePlugin({
         model: (members, options, further) => {
           // An operator's template can set IDs itself, or use a server's settings twice. Without a socket, each change
           // is a reload, after which an instance's successor has the same position, and so the same clients.
-          const ids = options.template === "" && (process.socket || process.masterSocket) ? new ServerIds() : undefined;
+          const ids = options.template === "" && process.socket ? new ServerIds() : undefined;
           const pools = templatePools(options, instance);
           return modelOf(members, pools, (server, pool) => serverSettings(server, pool, ids), further);
         },

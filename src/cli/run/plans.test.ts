@@ -28,7 +28,20 @@ const isUnclear = /^Nothing.*may itself have been a rollback.*serf deploy shop V
 const isOver = /^Nothing was rolled back: version 3 serves on none.*serf deploy shop VERSION$/;
 
 test.each([
-  ["finishes a partial rollback", "a:2 b:3", ["2 a:1", "3 a:2 b:1", "2 a:3"], /^b to 1$/],
+  ["finishes a partial rollback", "a:2 b:3", ["2 a:1 b:1", "3 a:2 b:2", "2 a:3"], /^b to 2$/],
+  ["finishes a failed rollback", "a:1 b:? c:2", ["2 a:1 b:1 c:1", "1 a:2 b:2:failed c:2:skipped"], /^b,c to 1$/],
+  [
+    "finishes a return from two versions",
+    "a:? b:2",
+    ["2 a:1 b:1", "3 a:2", "1 a:3:failed b:2:skipped"],
+    /^a to 1; b to 1$/,
+  ],
+  [
+    "keeps a hotfix beside a second canary",
+    "a:2 b:1.1",
+    ["2 a:1", "1.1 a:2 b:1", "2 a:1.1"],
+    /^Nothing.*may be a canary/,
+  ],
   ["finishes a failed rollback of a failed deploy", "a:?", ["2 a:1", "3 a:2:failed", "2 a::failed"], /^a to 2$/],
   ["repeats a rollback that has started no script", "a:3", ["3 a:2", "2 a:3:skipped"], /^a to 2$/],
   ["finishes a failed return to an older version", "a:?", ["2 a:1", "3 a:2", "1 a:3:failed"], /^a to 1$/],

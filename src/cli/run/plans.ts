@@ -65,6 +65,12 @@ export function rollbackPlan(survey: ServiceSurvey): Plan {
   const isUnrelated = attempted !== undone && all.length > 0 && all.every(({ version }) => version !== attempted);
   if (isUnrelated && planRollback(deploys[0]!, deploys).length === 0)
     return nothing(`the deploy of ${attempted} has changed no member. ${older}`);
+  // A second canary after a hotfix has the same history as the first half of a rollback to two versions.
+  const deployed = move.run.deploy!.version;
+  if (move.direction === "back" && !survey.isByName && all.some(({ version }) => version !== deployed))
+    return nothing(
+      `the deploy of ${deployed} may be a canary, or part of a rollback. To take ${undone} off all members, add -node='.*'. Otherwise use: ${deployCommand(service)}`,
+    );
 
   const chosen = new Set(answering(survey));
   const steps = filterSteps(all, (node) => chosen.has(node));

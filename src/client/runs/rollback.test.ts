@@ -24,13 +24,9 @@ test.each([
   ["a return for only some does not offer what they left", ["2 a:1", "3 a:2 b:1:failed", "2 a:3 b:1"], "b: 2 to 1"],
   ["a member that fails beside a repair returns", ["2 a:1", "3 a:2:failed", "2 a b:1:failed"], "b: 2 to 1"],
   ["a return beside a canary keeps the canary's offer", ["2 a:1 b:1 c:1", "3 a:2", "1 b:2"], "a: 3 to 2"],
-  [
-    "a rollback from two versions is finished",
-    ["2 a:1 b:1", "3 a:2", "1 a:3:failed b:2:skipped"],
-    "a: 3 to 1; b: 2 to 1",
-  ],
   ["a repeat settles an unknown result", ["2 a:1", "3 a:2:unknown", "3 a::has"], "a: 3 to 2"],
-  ["a failed rollback is finished", ["2 a:1 b:1 c:1", "1 a:2 b:2:failed c:2:skipped"], "b,c: 2 to 1"],
+  ["a second canary that fails returns to the hotfix", ["2 a:1", "1.1 a:2 b:1", "2 a:1.1:failed"], "a: 2 to 1.1"],
+  ["a second try returns, although the first is forgotten", ["1 a:2 b:2", "2 a:1 b:1:failed"], "a,b: 2 to 1"],
   ["a second try after a hotfix returns to the hotfix", ["2 a:1", "1 a:2", "1.1 a:1", "2 a:1.1"], "a: 2 to 1.1"],
   ["a failed deploy of the same version offers no older one", ["2 a:1", "2 a::failed"], ""],
   ["a failed deploy that touched no member offers no older one", ["2 a:1", "3 a:2:skipped"], ""],
@@ -67,9 +63,12 @@ test("the command names its members exactly, and keeps their names as text", () 
   );
 });
 
-test("a rollback whose URL still fails does not offer the abandoned version", () => {
+test("after a rollback whose URL still fails, the advice can restore the newer version", () => {
   const [back, bad] = historyOf("2 a:1", "1 a:2");
-  expect(plan([{ ...back!, state: "failed" }, bad!])).toBe("");
+  expect(adviseAfter({ ...back!, state: "failed" }, [bad!])).toMatchObject({
+    purpose: "If version 1 no longer works",
+    steps: [{ nodes: ["a"], version: "2" }],
+  });
 });
 
 test("the advice after a failed catch-up names only its member", () => {

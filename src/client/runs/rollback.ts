@@ -21,24 +21,25 @@ export function deploysOf<Run extends PastRun>(service: string, runs: readonly R
 
 /**
  * Returns the rollback that is offered after `run`. `runs` has the runs that the members remember, the newest first.
- * Those after `run` do not count. The offer undoes the newest version, or finishes a failed rollback. In all other cases,
- * it undoes only one deploy. After a finished rollback, that leads further back.
+ * Those after `run` do not count. After a step forward to the newest version, the offer undoes that version. In all
+ * other cases, it undoes only one deploy. After a finished rollback, that leads further back.
  */
 export function planRollback(run: PastRun, runs: readonly PastRun[] = []): DeployStep[] {
   if (run.deploy === undefined || run.state === "running") return [];
-  const earlier = runs.slice(runs.findIndex(({ id }) => id === run.id) + 1);
-  const deploys = deploysOf(run.deploy.service, [run, ...earlier]);
+  const deploys = deploysUpTo(run, runs);
   const history = new VersionHistory(deploys);
   const failed = takeWhile(deploys, ({ state }) => state !== "ok" && state !== "running");
   const isOk = deploys[0]?.state === "ok";
   const move = history.lastMove;
-  const hasFailed = move !== undefined && failed.includes(move.run);
   // Beside a canary, a deploy that lets one member catch up must not take the good version off the others.
-  const isNewest = move !== undefined && !history.isOvertaken(move.undone);
-  if (move?.direction === "forward" && isNewest && (isOk || hasFailed)) return stepsToUndo(move, history);
-  if (move?.direction === "back" && hasFailed)
-    return isNewest ? stepsToUndo(move, history) : keepTargets(stepsToUndo(move, history), [move.run]);
+  const isNewest = move?.direction === "forward" && !history.isOvertaken(move.undone);
+  if (isNewest && (isOk || failed.includes(move.run))) return stepsToUndo(move, history);
   return mergeSteps((isOk ? lastInEffect(deploys, history) : lastAttempt(failed)).flatMap(reversalOf));
+}
+
+function deploysUpTo(run: PastRun, runs: readonly PastRun[]): PastRun[] {
+  const earlier = runs.slice(runs.findIndex(({ id }) => id === run.id) + 1);
+  return deploysOf(run.deploy!.service, [run, ...earlier]);
 }
 
 /**
@@ -79,20 +80,16 @@ function lastAttempt(failed: readonly PastRun[]): Change[] {
   return [...new Map(repeats.map((change) => [change.node, change])).values()];
 }
 
-/**
- * Returns the deploys to advise after `run`, with the words that introduce them. The plan after a failed rollback only
- * repeats it. But the older version may no longer work, so the advice then restores the members on which it has failed.
- */
+/** Returns the deploys to advise after `run`, with the words that introduce them. */
 export function adviseAfter(run: PastRun, runs: readonly PastRun[] = []): { purpose: string; steps: DeployStep[] } {
-  const { restart, service, version: from } = run.deploy!;
+  const { restart, service, version } = run.deploy!;
   const steps = restart ? [] : planRollback(run, runs);
-  const failed = failedIn(run);
+  const { lastMove } = new VersionHistory(deploysUpTo(run, runs));
+  if (run.state !== "ok" && lastMove?.direction === "back")
+    return { purpose: `If version ${lastMove.run.deploy!.version} no longer works`, steps };
   // The failure on one member is no reason to take the version off those that another deploy has given it to.
-  const attempts = deploysOf(service, runs).filter(({ deploy, state }) => deploy!.version === from && state !== "ok");
-  const back = { purpose: "To go back", steps: failed.size > 0 ? keepTargets(steps, [run, ...attempts]) : steps };
-  if (failed.size === 0 || steps.every(({ version }) => version !== from)) return back;
-  const restoring = changesOf(run).flatMap((change) => (failed.has(change.node) ? reversalOf(change) : []));
-  return { purpose: `If version ${from} no longer works`, steps: mergeSteps(restoring) };
+  const attempts = deploysOf(service, runs).filter((one) => one.deploy!.version === version && one.state !== "ok");
+  return { purpose: "To go back", steps: failedIn(run).size > 0 ? keepTargets(steps, [run, ...attempts]) : steps };
 }
 
 /** Returns the members on which the run's script or checks have failed. */

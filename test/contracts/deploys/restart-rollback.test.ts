@@ -38,14 +38,15 @@ test("a restart works after a failed restart, but not after a failed deploy", as
   expect((await command("doctor", "-format=json")).stdout).toContain("serf deploy -handler=job -node=web-1 shop 1");
 });
 
-test("a repeat finishes a rollback to two versions, and then changes nothing", async () => {
+test("a repeat with -node finishes a rollback to two versions, and then changes nothing", async () => {
   const { deploy, order, path, rollback } = await startShop();
   for (const args of [["1"], ["2", "-node=web-1"], ["3"]]) await deploy("shop", ...args);
   expect(await rollback("-dry-run")).toMatchObject({ code: 0, stdout: "web-1: 3 → 2\nweb-2: 3 → 1\n" });
   writeFileSync(path("broken"), "");
   expect(await rollback()).toMatchObject({ code: 1, stdout: expect.stringContaining("Not started: web-2.") });
   rmSync(path("broken"));
-  const codes = [await rollback("-node=web-2"), await rollback(), await rollback()].map(({ code }) => code);
+  expect(await rollback()).toMatchObject({ code: 1, stdout: expect.stringContaining("add -node='.*'") });
+  const codes = [await rollback("-node=web-2"), await rollback("-node=.*"), await rollback()].map(({ code }) => code);
   expect([codes, order().slice(5)]).toEqual([
     [0, 0, 1],
     ["web-1 shop 2", "web-2 shop 1", "web-1 shop 2"],

@@ -28,7 +28,9 @@ export const memorySchema = v.object({
       inMaintenance: v.boolean(),
       hasNeverServed: v.optional(v.boolean()),
       goneSinceMs: v.optional(v.number()),
-      outage: v.optional(v.object({ sinceMs: v.number(), isPosted: v.boolean() })),
+      outage: v.optional(
+        v.object({ sinceMs: v.number(), isPosted: v.boolean(), isOfEmptyPool: v.optional(v.boolean()) }),
+      ),
     }),
   ),
   certificates: v.array(v.object({ host: v.string(), untilMs: v.number() })),
@@ -64,7 +66,13 @@ export class Alerts {
     const saved = services.map(({ inMaintenance, outage, ...known }) => ({
       ...known,
       isWithdrawn: inMaintenance,
-      outage: outage && { sinceMs: outage.sinceMs, isConfirmed: outage.isPosted, isPlanned: false },
+      outage: outage && {
+        sinceMs: outage.sinceMs,
+        isConfirmed: outage.isPosted,
+        isPlanned: false,
+        // Versions before 1.0.0 do not save the cause.
+        isOfEmptyPool: outage.isOfEmptyPool ?? true,
+      },
     }));
     this.tracker = new OutageTracker(rules, saved);
     this.certificates = certificates;
@@ -77,7 +85,7 @@ export class Alerts {
       inMaintenance: isWithdrawn(previous),
       hasNeverServed: !hasServed || undefined,
       goneSinceMs,
-      outage: outage && { sinceMs: outage.sinceMs, isPosted: outage.isConfirmed },
+      outage: outage && { sinceMs: outage.sinceMs, isPosted: outage.isConfirmed, isOfEmptyPool: outage.isOfEmptyPool },
     }));
     return { services, certificates: this.certificates };
   }

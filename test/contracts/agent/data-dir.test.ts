@@ -331,13 +331,13 @@ test.skipIf(process.geteuid === undefined)(
     const used = (snapshotPath: string) =>
       withoutClosedDataDir({ dataDir, snapshotPath }, (warning) => warnings.push(warning)).dataDir;
     expect(used("/elsewhere/snapshot")).toBe(dataDir);
-    const user = process.geteuid!();
+    const isRoot = process.geteuid!() === 0;
     chmodSync(dataDir, 0);
-    process.seteuid!(user === 0 ? 65_534 : user);
+    if (isRoot) process.seteuid!(65_534);
     try {
       expect(["", join(dataDir, "snapshot"), "/elsewhere/snapshot"].map(used)).toEqual([dataDir, dataDir, ""]);
     } finally {
-      process.seteuid!(user);
+      if (isRoot) process.seteuid!(0);
       chmodSync(dataDir, 0o700);
     }
     expect(warnings).toEqual([expect.stringContaining(`cannot enter data_dir ${dataDir}`)]);

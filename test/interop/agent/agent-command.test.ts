@@ -95,7 +95,9 @@ describe("banner and log", () => {
   test.each(kinds)("an agent exits with code 1 if -join reaches no node (%s)", async (kind) => {
     const agent = await sandbox.launchAgent({ kind, name: "web", args: ["-join=127.0.0.1:1"] });
     expect(await agent.process.exited).toBe(1);
-    expect(agent.log).toMatch(
+    // Debian 13 builds HashiCorp Serf with a later memberlist, which adds the port.
+    const log = kind === "ours" ? agent.log : agent.log.replace("join 127.0.0.1:1:", "join 127.0.0.1:");
+    expect(log).toMatch(
       /\n==> Joining cluster\.\.\.\(replay: false\)\n==> 1 error occurred:\n\t\* Failed to join 127\.0\.0\.1: .*\n\n\n$/,
     );
   });

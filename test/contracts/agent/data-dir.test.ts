@@ -21,6 +21,7 @@ import { tryLockDirectory } from "../../../src/host/files/directory-lock.ts";
 import { hasLastingMount } from "../../../src/host/files/volumes.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../../src/plugin-host/plugin-folders.ts";
 import { useSandbox } from "../../support/sandbox.ts";
+import { canChangeUser } from "../../support/system/change-user.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const sandbox = useSandbox();
@@ -323,7 +324,7 @@ describe("the saved cluster record", () => {
   });
 });
 
-test.skipIf(process.geteuid === undefined)(
+test.skipIf(process.geteuid === undefined || (process.geteuid() === 0 && !canChangeUser()))(
   "an inaccessible data_dir is ignored only if the snapshot is stored elsewhere",
   async () => {
     const dataDir = await sandbox.folder();

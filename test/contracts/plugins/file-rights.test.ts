@@ -9,6 +9,7 @@ import { plugin as monitoring } from "../../../src/plugins/built-in/monitoring/i
 import { plugin as template } from "../../../src/plugins/built-in/template/index.ts";
 import { createPluginBench, type Plugin, writeFileChecked } from "../../../src/plugins/index.ts";
 import { useSandbox } from "../../support/sandbox.ts";
+import { canChangeUser } from "../../support/system/change-user.ts";
 
 const sandbox = useSandbox();
 const [agent, shared, foreign] = [4001, 4002, 4003];
@@ -43,7 +44,7 @@ function rightsOf(path: string): string {
   return `${uid}:${gid} ${(mode & 0o7777).toString(8)}`;
 }
 
-describe.skipIf(process.geteuid?.() !== 0)("a replaced file", () => {
+describe.skipIf(!canChangeUser())("a replaced file", () => {
   test("keeps its owner, group and mode if root writes it", async () => {
     const [path, warn] = [await fileOf(foreign, shared, 0o6750), vi.fn()];
     await writeFileChecked({ path, content: "new", warn });

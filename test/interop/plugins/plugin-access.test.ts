@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import { whyNoNetworks } from "../../support/network/netns.ts";
 import { useSandbox } from "../../support/sandbox.ts";
+import { canChangeUser } from "../../support/system/change-user.ts";
 import { RunningProcess } from "../../support/system/processes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -58,7 +59,7 @@ async function startAgent(
   return { agent, folder, port, serf, bringCode };
 }
 
-describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plugins over RPC", async () => {
+describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over RPC", async () => {
   const hasNetworks = (await whyNoNetworks()) === undefined;
 
   beforeAll(async () => {

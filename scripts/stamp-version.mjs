@@ -14,7 +14,8 @@ const read = (path) => readFileSync(join(root, path), "utf8");
 
 /** Matches the version in the name of an image or a package file. */
 const named = /(?<=serf-ts[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g;
-const unreleased = /^## Unreleased\n(?:\nThis will be \S+\.\n)?/m;
+/** Includes this version's own heading, which the changelog can have before the tag exists. */
+const unreleased = new RegExp(`^## Unreleased\\n(?:\\n(?:This will be \\S+\\.|## ${version} \\(.*\\))\\n)?`, "m");
 const releases = "test/releases/releases.json";
 
 /** The files to change, with the pattern and its replacement. */

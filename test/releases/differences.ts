@@ -124,7 +124,6 @@ export const differences: readonly Difference[] = [
     reason: "a corrected wrong result",
     what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
     failures: [
-      [`${urls} a cutover goes back if the URL fails`, "-node=web-1 shop 1"],
       [`${urls} a proxy that still knows only the old instance`, "-node=web-1 shop 1"],
       [`${urls} a URL that failed before holds up no member`, "-node=web-2 shop 1"],
     ],

@@ -22,7 +22,10 @@ if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the Debi
 
 const nodeSatisfies = `dpkg --compare-versions "$(dpkg-query -W -f '$\{Version}' nodejs 2>/dev/null)" ge-nl 20.19`;
 
-describe.skipIf(obstacle !== undefined)("the Debian package", () => {
+/** A build only computes, and takes over ten times as long beside tests with many processes. */
+const timeout = 600_000;
+
+describe.skipIf(obstacle !== undefined)("the Debian package", { timeout }, () => {
   const sandbox = useSandbox();
   let packageFile = "";
   let system: SpareSystem;
@@ -41,7 +44,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     // A machine whose Node is no Debian package, or an old one, has another in its path.
     run(`${nodeSatisfies} || ln -sf ${process.execPath} /usr/bin/node`);
     run("rm -f /var/lib/man-db/auto-update"); // an index of all manual pages, made anew each time, is what takes longest
-  });
+  }, timeout);
 
   afterAll(() => system?.close());
 

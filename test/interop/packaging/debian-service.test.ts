@@ -30,7 +30,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     const packageFile = execFileSync(process.execPath, build, { encoding: "utf8" }).trim();
     system = await SpareSystem.start({ lower, packageFile, boots: true });
     run("rm -f /usr/sbin/policy-rc.d && dpkg -i /package.deb");
-  });
+  }, 400_000);
 
   afterAll(() => system?.close());
 

@@ -53,7 +53,7 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
       echo 'serf ALL=(root) NOPASSWD: /srv/daemon' >/etc/sudoers.d/serf
       mkdir /etc/serf; echo '${JSON.stringify(config)}' >/etc/serf/serf.json
       dpkg --force-depends -i /package.deb`);
-  });
+  }, 400_000);
 
   test("a stop ends the daemons of handlers and plugins, also those of root", async () => {
     const programs = [{ name: "p", command: ["sh", "-c", "sudo /srv/daemon plugin; exec sleep infinity"] }];

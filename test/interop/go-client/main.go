@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/logutils"
 	"github.com/hashicorp/serf/client"
 )
 
@@ -305,15 +306,13 @@ func (h *harness) figures(c *client.RPCClient) {
 	h.call("GetCoordinate", "of nobody", func() (interface{}, error) { return c.GetCoordinate("nobody") })
 }
 
+// Stop and Close close a monitor's channel, and the client panics if it delivers a line at that moment.
+// So the monitor that is read stays open until the agent leaves, and those that are stopped or closed have no channel.
 func (h *harness) logs(c *client.RPCClient) {
+	reading := h.connect()
 	lines := make(chan string, 1024)
-	var handle client.StreamHandle
-	h.try("Monitor", "at a level that is none", func() error {
-		_, err := c.Monitor("loud", make(chan string, 1))
-		return err
-	})
-	h.try("Monitor", "at info", func() (err error) {
-		handle, err = c.Monitor("info", lines)
+	h.try("Monitor", "at info", func() error {
+		_, err := reading.Monitor("info", lines)
 		return err
 	})
 	h.call("Monitor", "begins with what was logged before", func() (interface{}, error) {
@@ -323,15 +322,19 @@ func (h *harness) logs(c *client.RPCClient) {
 		}
 		return line, err
 	})
-	h.try("Monitor", "a second time", func() error {
-		_, err := c.Monitor("info", make(chan string, 1))
-		return err
-	})
+
+	monitor := func(what string, level logutils.LogLevel) (handle client.StreamHandle) {
+		h.try("Monitor", what, func() (err error) {
+			handle, err = c.Monitor(level, nil)
+			return err
+		})
+		return handle
+	}
+	monitor("at a level that is none", "loud")
+	handle := monitor("at err", "err")
+	monitor("a second time", "err")
 	h.try("Stop", "the monitor", func() error { return c.Stop(handle) })
-	h.try("Monitor", "again after the stop", func() error {
-		_, err := c.Monitor("err", make(chan string, 1024))
-		return err
-	})
+	monitor("again after the stop", "err")
 }
 
 func (h *harness) leaving(c *client.RPCClient) {

@@ -73,6 +73,28 @@ const ofTheRepository = [
   "production-guide",
 ];
 
+const include = [
+  "test/{e2e,interop}/**/*.test.ts",
+  `test/contracts/**/{${publicContracts}}.test.ts`,
+  "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
+  "src/testing/*.test.ts",
+  "src/plugins/{bench,runtime/bench}.test.ts",
+  "src/plugins/{,built-in/}{check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
+  "examples/recipes/*.test.ts",
+];
+
+const exclude = [
+  `test/{e2e,interop}/**/{${ofTheRepository}}.test.ts`,
+  ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
+  // Its agents run on a copy of this system, where they cannot note that they are today's build.
+  "test/interop/**/docker-plugin.test.ts",
+  // The pages use the default ports.
+  ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
+];
+
+/** The releases run these files alone too. They starve the files beside them, or need an idle machine. */
+const alone = "test/interop/**/{demo,deploy-faults,nginx-routes}.test.ts";
+
 /** Titles of tests that say nothing about today's build. */
 const leftOut = [
   // It compares the hash of every simulated packet.
@@ -104,22 +126,9 @@ export default defineConfig({
   },
   test: {
     root: process.cwd(),
-    include: [
-      "test/{e2e,interop}/**/*.test.ts",
-      `test/contracts/**/{${publicContracts}}.test.ts`,
-      "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
-      "src/testing/*.test.ts",
-      "src/plugins/{bench,runtime/bench}.test.ts",
-      "src/plugins/{,built-in/}{check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
-      "examples/recipes/*.test.ts",
-    ],
-    exclude: [
-      `test/{e2e,interop}/**/{${ofTheRepository}}.test.ts`,
-      ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
-      // Its agents run on a copy of this system, where they cannot note that they are today's build.
-      "test/interop/**/docker-plugin.test.ts",
-      // The pages use the default ports.
-      ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
+    projects: [
+      { extends: true, test: { name: "together", include, exclude: [...exclude, alone] } },
+      { extends: true, test: { name: "alone", include: [alone], maxWorkers: 1, sequence: { groupOrder: 1 } } },
     ],
     testNamePattern: new RegExp(`^(?!.*(${leftOut.join("|")}))`),
     setupFiles: join(import.meta.dirname, "name-test-file.ts"),

@@ -92,7 +92,7 @@ const exclude = [
   ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
 ];
 
-/** The releases run these files alone too. They starve the files beside them, or need an idle machine. */
+/** These starve the files beside them, or need an idle machine. Today's `vitest.config.ts` has the reasons. */
 const alone = "test/interop/**/{demo,deploy-faults,nginx-routes}.test.ts";
 
 /** Titles of tests that say nothing about today's build. */

@@ -18,13 +18,14 @@ export const serfProgram = isStandalone
  * Reads the current process IDs until its input ends, which happens even if the demo is killed. It then kills these
  * processes, and removes the folder $1. Deploy scripts outlive their agents, so it finds them by their environment,
  * if there is a /proc with the IDs of its own namespace. It repeats that, because a script can start a process meanwhile.
+ * It also repeats the removal, because a script that it has not found can add a file meanwhile.
  */
 const cleanerScript = `while read -r line; do pids=$line; done
 kill -s KILL $pids
 if read -r self _ </proc/self/stat && [ "$self" = $$ ]; then
   for _ in 1 2 3; do kill -s KILL $(grep -lF "XDG_CACHE_HOME=$1/" /proc/[0-9]*/environ | cut -d/ -f3); done
 fi
-rm -rf "$1"`;
+for _ in 1 2 3; do rm -rf "$1" && break; done`;
 
 export interface DemoProcess {
   readonly pid: number;

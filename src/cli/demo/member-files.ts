@@ -70,6 +70,7 @@ read -r version
 new=shop-$SERF_RUN_ID
 log=$(serf plugin install -as "$new" ${shop} "version=$version" 2>&1) || { echo "$log"; exit 1; }
 old=$(serf cutover) || { [ $? != 1 ] || serf plugin remove "$new" >/dev/null; exit 1; }
-for id in $old; do serf plugin remove "$id" >/dev/null; done
+# A crash during an earlier removal can leave an instance without its plugin.
+for id in $old; do serf plugin remove "$id" >/dev/null || serf deregister -id="$id" shop; done
 `;
 }

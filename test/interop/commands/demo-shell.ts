@@ -21,12 +21,14 @@ export async function openShell(sandbox: Sandbox) {
   await shell.run(`unset XDG_CACHE_HOME; export HOME=${home} TMPDIR=${shellQuote(temporary)} PATH=${folder}:$PATH`);
   await shell.run(": >out");
   const output = () => stripVTControlCharacters(readFileSync(join(folder, "out"), "utf8"));
+  /** The output without most of the redrawn lines. */
+  const digest = () => [...new Set(output().split(/[\r\n]+/))].filter((line) => !/^ +shop +http/.test(line)).join("\n");
   return {
     run: (command: string) => shell.run(command),
     output,
     printed: (pattern: RegExp) =>
       waitFor(() => pattern.test(output()), { what: `${pattern}`, deadlineMs: 100_000 }).catch((cause) => {
-        throw new Error(output().slice(-3_000), { cause });
+        throw new Error(digest(), { cause });
       }),
     demoFolder: () => join(temporary, readdirSync(temporary)[0]!),
     /** The files and processes of the demo. */

@@ -1,6 +1,6 @@
 /** `serf demo`, as an ordinary user would start it. Each test has a network of its own, with the default ports. */
 
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { shellQuote } from "../../../src/base/text/shell-quote.ts";
@@ -20,7 +20,8 @@ async function startOnTerminal() {
   return { shell, press: (key: string) => shell.run(`printf '${key}' >&7`) };
 }
 
-describe.skipIf(!canOpenShellSession())("serf demo", () => {
+// A wait must end before its test does, because only its error shows the screen.
+describe.skipIf(!canOpenShellSession())("serf demo", { timeout: 240_000 }, () => {
   test("-once fails at a step that does not have its expected result", async () => {
     const shell = await openShell(sandbox);
     await shell.run('{ serf demo -once; echo "exit $?"; } >out 2>&1 &');
@@ -57,6 +58,14 @@ describe.skipIf(!canOpenShellSession())("serf demo", () => {
     const { press, shell } = await startOnTerminal();
     const shopPorts = async () => (await shell.run("serf services")).match(/(?<=web-1 +127.0.0.1:)\d+/g);
     const deployEnded = () => expect.poll(() => shell.remains().filter((one) => one.includes("deploy"))).toEqual([]);
+    // The demo refuses the key until it has noticed that the last deploy's process has ended.
+    const startDeploy = async (): Promise<string> => {
+      const from = shell.output().length;
+      await press("d");
+      const answer = /\$ serf deploy shop (\S+)\s|Wait until the last deploy/;
+      const [, version] = await waitFor(() => answer.exec(shell.output().slice(from)) ?? false, { what: `${answer}` });
+      return version ?? startDeploy();
+    };
     await press("serf query backup");
     expect(await shopPorts()).toHaveLength(1);
     await press("e");
@@ -65,7 +74,7 @@ describe.skipIf(!canOpenShellSession())("serf demo", () => {
     await press("b");
     await shell.printed(/1 failed: web-1/);
     await deployEnded();
-    await press("d");
+    await startDeploy();
     await shell.printed(/web-1 +alive +1\.1/);
     await press("k");
     await shell.printed(/web-1 +failed +1/);
@@ -75,10 +84,24 @@ describe.skipIf(!canOpenShellSession())("serf demo", () => {
     await deployEnded();
     await expect.poll(() => shell.run("serf services")).toMatch(/web-1 +\S+ +up/);
     expect(ports).toEqual(expect.arrayContaining((await shopPorts())!));
-    await press("d");
-    await shell.printed(/(web-1 +alive +(1\.[12]) +▇.*)(\s+web-\d +alive +\2 +▇.*){2}/);
+    await shell.printed(new RegExp(`(\\s+web-\\d +alive +${await startDeploy()} +▇.*){3}`));
     await press("q");
     await shell.printed(/exit 0/);
+  });
+
+  test("a deploy works on a member that was killed while it removed its old version", async () => {
+    const { press, shell } = await startOnTerminal();
+    await press("k");
+    await shell.printed(/web-1 +failed/);
+    // The agent deletes a plugin's file first, and the shop deregisters after that.
+    rmSync(join(shell.demoFolder(), "web-1/plugins/shop.json"));
+    await press("r");
+    await expect.poll(() => shell.run("serf services")).toMatch(/web-1 +\S+ +down/);
+    await shell.printed(/web-1 +failed.*web-1 +alive/s);
+    expect(await shell.run("NODE_DISABLE_COMPILE_CACHE=1 serf deploy -node=web-1 shop 1.1")).toContain("1 ok: web-1");
+    expect((await shell.run("serf services")).match(/web-1 .*/g)).toEqual([
+      expect.stringMatching(/ up .*version=1\.1/),
+    ]);
   });
 
   test.each([

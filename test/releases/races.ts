@@ -175,4 +175,7 @@ export const races: readonly Change[] = [
     'await deploy("fails-balancer-check", "-min-available=0"',
     '$&, "-node=web-1"',
   ],
+  // The test replaces the page's port 8080 with a free one. If that begins with 2019, the test replaces it again.
+  [between("0.4.0", "0.8.0"), "interop/integrations-page.ts", '":2019"', "/:2019\\b/g"],
+  [["0.9.0"], "interop/guides/integrations-page.ts", '":2019"', "/:2019\\b/g"],
 ];

@@ -75,8 +75,7 @@ export class Machine {
 
   private spawn(block: string, env: Readonly<Record<string, string>>): RunningProcess {
     const script = block
-      .replaceAll(":8080", `:${this.port}`)
-      .replaceAll(":2019", `:${this.adminPort}`)
+      .replaceAll(/:(8080|2019)/g, (printed) => `:${printed === ":8080" ? this.port : this.adminPort}`)
       .replaceAll("/etc/", `${this.folder}/`);
     const shell = new RunningProcess("bash", ["-ec", `unset "\${!ANSIBLE_@}"; cd\n${script}`], {
       title: script.split("\n", 1).join(),

@@ -4,7 +4,7 @@
 //   --seed N        the same cases again
 //   --only A,B      only the drawn cases with all of these values. Repeat it for further cases
 //   --build FOLDER  another built clone or release
-//   --jobs N        the number of cases side by side. Default: three for each core
+//   --jobs N        the number of cases side by side. Default: two for each core
 //   --list          prints the cases, and runs none
 //   --verbose       prints the evidence of passed cases too
 //
@@ -27,7 +27,7 @@ const { positionals: names, values: options } = parseArgs({
     seed: { type: "string", default: `${randomInt(2 ** 31)}` },
     only: { type: "string", multiple: true },
     build: { type: "string", default: root },
-    jobs: { type: "string", default: `${3 * availableParallelism()}` },
+    jobs: { type: "string", default: `${2 * availableParallelism()}` },
     list: { type: "boolean" },
     verbose: { type: "boolean" },
   },

@@ -180,6 +180,24 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
   });
 
   test.each([
+    { title: "fail requests by default", setting: "", expected: ["web1", "status 503"] },
+    { title: "fail no request with more retries in base_config", setting: "retries 12", expected: ["web1"] },
+  ])("six unreachable servers that HAProxy has not checked yet $title", async ({ expected, setting }) => {
+    const [, one] = await startWeb("web1");
+    const members = [one];
+    for (const name of ["web2", "web3", "web4", "web5", "web6", "web7"])
+      members.push({ ...one, name, tags: { role: "web", port: String(await sandbox.port()) } });
+    const base = join(await sandbox.folder(), "base.cfg");
+    await writeFile(base, `defaults\ntimeout connect 5s\ntimeout client 9s\ntimeout server 9s\n${setting}\n`);
+    // The long interval keeps HAProxy in the state that it has for a moment after each reload.
+    const balanced = await startBench({ base_config: [base], server_options: "inter 1h" }, members);
+
+    const answers = new Set();
+    for (let count = 0; count < 12; count++) answers.add(await ask(balanced.port).catch((error) => error.message));
+    expect(answers).toEqual(new Set(expected));
+  });
+
+  test.each([
     { title: "down while another is up", down: ["web1"], serving: ["web2", "web3"] },
     { title: "in use if all were down", down: ["web1", "web2"], serving: ["web1", "web3"] },
   ])("after a reload, a server that has failed its HTTP check is $title", async ({ down, serving }) => {

@@ -55,6 +55,7 @@ defaults
   timeout connect 5s
   timeout client 50s
   timeout server 50s
+  ${plan.retries === undefined ? "" : `retries ${plan.retries}`}
 `;
   const master_socket = `${server.disk}/master.sock`;
   const options = {

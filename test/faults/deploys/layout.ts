@@ -15,6 +15,8 @@ export interface BalancerPlan {
   /** The members to which it can send requests. */
   readonly pool: readonly string[];
   readonly tag: string | undefined;
+  /** HAProxy's setting. Undefined for its default. */
+  readonly retries: number | undefined;
 }
 
 export interface Layout {
@@ -32,6 +34,9 @@ export const shopUrl = "http://shop.example/";
 
 const webCounts = { one: 1, two: 2, "tagged-regions": 3, "walled-regions": 4, "weight-0": 2, maintenance: 2 };
 
+/** With two workers: the other region's two machines, the new version on one of them, and web-1 behind a firewall. */
+const unreachableServersMax = 8;
+
 export function regionOf(web: string): string {
   return web === "web-1" || web === "web-2" ? "east" : "west";
 }
@@ -44,12 +49,15 @@ export function layoutOf(drawn: Case): Layout {
     const region = regionOf(neighbour);
     // Caddy loses the body of an upload when it tries a second server, so it must not have unreachable ones.
     const selectsByTag = machines === "tagged-regions" || (machines === "walled-regions" && kind === "caddy");
+    // After each reload, HAProxy tries the other region's servers again. docs/reference/BALANCERS.md has the remedy.
+    const needsRetries = machines === "walled-regions" && kind === "haproxy-reloading";
     return {
       kind,
       member: place === "shared" ? neighbour : `lb-${index + 1}`,
       port: 80 + index,
       pool: webs.filter((web) => regionOf(web) === region),
       tag: selectsByTag ? `region=${region}` : undefined,
+      retries: needsRetries ? 2 * unreachableServersMax : undefined,
     };
   });
   const members = new Set([...webs, ...balancers.map(({ member }) => member)]);

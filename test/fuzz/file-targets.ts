@@ -22,6 +22,7 @@ import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
 import { findSharedAddress } from "../../src/plugins/built-in/haproxy/config-text.ts";
+import { readStreamServer } from "../../src/plugins/built-in/haproxy/runtime-socket.ts";
 import {
   includesIn,
   listensOf,
@@ -155,6 +156,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     },
     isRefusal: (result) => result !== undefined,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  "haproxy-stream": {
+    ...shortText,
+    seeds: ["0x1: proto=tcpv4 src=10.0.0.9:4 fe=web be=web srv=web-1:shop ts=00"].map(utf8Encode),
+    decode: (input) => readStreamServer(utf8Decode(input)),
+    isRefusal: (result) => result === "",
+    resultBytesMax: (bytes) => 4000 + 20 * bytes,
   },
   "service-tag": {
     ...shortText,

@@ -304,6 +304,30 @@ describeBalancer("haproxy", ({ program }) => {
     await pool.until("known");
   });
 
+  test.each(["both", "master_socket"] as const)(
+    "a dead server is deleted only after its request has moved to another one (sockets: %s)",
+    async (sockets) => {
+      const options = { check: false };
+      const pool = await startPool(program, { sockets, defaults: "retries 30\nhttp-reuse never", options });
+      await pool.blue.close();
+      const answer = ask(pool.port).catch(String);
+      // With only one server, HAProxy waits a second before each retry.
+      await waitFor(async () => (await askSocket(pool.socket, "show sess")).includes("srv=blue"), { what: "a retry" });
+      pool.set(pool.green);
+      pool.bench.setMember({ name: "blue", address: "127.0.0.1", tags: {} });
+      const stats = await waitFor(
+        async () => {
+          const text = await askSocket(pool.socket, "show stat");
+          return !text.includes("web,blue,") && text;
+        },
+        { what: "the deletion of blue", intervalMs: 20 },
+      );
+      const requestsOfGreen = /^web,green,(?:\d*,){5}(\d+)/m.exec(stats)?.[1];
+      expect(requestsOfGreen).toBe("1");
+      expect(await answer).toBe("green");
+    },
+  );
+
   test("a leaving server of a sticky backend stays out after its return if an operator has set maint", async () => {
     const pool = await startPool(program, { defaults: cookies });
     await pool.hold();

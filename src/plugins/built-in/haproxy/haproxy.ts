@@ -67,8 +67,10 @@ export class Haproxy implements BalancerProgram {
     this.context = context;
     this.finder = new ServerFinder(process);
     this.roster = new Roster({
-      ask: (command) =>
-        this.usesMaster ? askThroughMaster(process.masterSocket, command) : askSocket(process.socket, command),
+      ask: (command, keeps) =>
+        this.usesMaster
+          ? askThroughMaster(process.masterSocket, command, keeps)
+          : askSocket(process.socket, command, undefined, keeps),
       accepts: async ({ address, port }) => (await context.pools!.connect(address, port, connectMsMax)) === "accepted",
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
@@ -229,7 +231,7 @@ export class Haproxy implements BalancerProgram {
 }
 
 /** Returns the worker's process id, or undefined if there is no socket or no answer. */
-async function workerAt(ask: typeof askThroughMaster, socket: string): Promise<number | undefined> {
+async function workerAt(ask: typeof askSocket | typeof askThroughMaster, socket: string): Promise<number | undefined> {
   return socket === "" ? undefined : readWorker(await ask(socket, "show info").catch(() => ""));
 }
 

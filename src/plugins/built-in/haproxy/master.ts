@@ -3,7 +3,7 @@
 import { until } from "../../balancer/child-program.ts";
 import { NotApplied } from "../../balancer/program.ts";
 import { nameCertificates } from "./frontends.ts";
-import { askSocket, type MasterState, readProcesses, readWorker } from "./runtime-socket.ts";
+import { askSocket, type LineFilter, type MasterState, readProcesses, readWorker } from "./runtime-socket.ts";
 
 /** The time limit for loading a configuration. */
 export const loadMsMax = 15_000;
@@ -37,8 +37,8 @@ export async function hasWorker(socket: string, { workers: [worker] }: MasterSta
 }
 
 /** Sends commands, which semicolons separate, to the current worker. */
-export function askThroughMaster(socket: string, commands: string): Promise<string> {
-  return askSocket(socket, `@1 ${commands.replaceAll("; ", "; @1 ")}`);
+export function askThroughMaster(socket: string, commands: string, keeps?: LineFilter): Promise<string> {
+  return askSocket(socket, `@1 ${commands.replaceAll("; ", "; @1 ")}`, undefined, keeps);
 }
 
 /**

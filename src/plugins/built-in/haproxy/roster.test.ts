@@ -133,6 +133,18 @@ describe("HAProxy roster", () => {
     expect(worker.told).toEqual([takeOut]);
   });
 
+  test("the roster keeps a server while a request without a connection refers to it, and requests no reload", async () => {
+    const { worker, roster } = await drained();
+    worker.connections = 0;
+    worker.answers = { "show sess": "0x1: proto=tcpv4 src=10.0.0.9:4 fe=web be=web srv=a ts=00" };
+    for (worker.nowMs of [0, 250, 60_000]) expect(await roster.sweep(departures("left"))).toEqual({ kind: "done" });
+    expect(worker.told).toEqual([takeOut, "show sess", "show sess"]);
+    worker.answers = { "show sess": "0x1: proto=tcpv4 src=10.0.0.9:4 fe=web be=api srv=a ts=00" };
+    worker.nowMs += 1_000;
+    await roster.sweep(departures("left"));
+    expect(worker.told.at(-1)).toBe("set server web/a state maint; del server web/a");
+  });
+
   test("the roster keeps a server drained that HAProxy does not delete, and later requests a reload", async () => {
     const { worker, roster } = await drained();
     worker.answers = { "set server web/a state maint": "Server still has connections attached to it" };

@@ -20,9 +20,11 @@ import type { Departures } from "../../balancer/program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
 import {
   type Downtime,
+  type LineFilter,
   readDownServers,
   readServersState,
   readStats,
+  readStreamServer,
   type ServerState,
   showStats,
 } from "./runtime-socket.ts";
@@ -36,7 +38,7 @@ const leftDownMax = 10_000;
 
 export interface RosterOptions {
   /** Sends a command to the worker. */
-  ask(command: string): Promise<string>;
+  ask(command: string, keeps?: LineFilter): Promise<string>;
   /** Whether the server accepts a connection from this machine. Never rejects. */
   accepts(server: ConfigServer): Promise<boolean>;
   nowMs(): number;
@@ -127,7 +129,9 @@ interface Leaving {
   /** The server's weight before it was taken out. */
   readonly weight: number | undefined;
   readonly configuredWeight: number | undefined;
-  deletion?: { readonly sinceMs: number; readonly lastMs: number };
+  /** The earliest time for the next attempt to delete the server. */
+  deleteMs?: number;
+  refusedSinceMs?: number;
 }
 
 /** The state and weight that an operator has set on a server, kept to restore them after a drain or a reload. */
@@ -251,13 +255,14 @@ export class Roster {
    * that HAProxy keeps this state.
    */
   async sweep(departures: Departures): Promise<RosterOutcome> {
-    const { ask } = this.options;
+    const { ask, nowMs } = this.options;
     const states = await this.readStates();
     for (const key of this.leaving.keys()) if (!states.has(key)) this.leaving.delete(key);
     const connections = new Map<string, number>();
     for (const id of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backendId)))
       for (const [key, { requests }] of readStats(await ask(showStats(id)))) connections.set(key, requests);
-    for (const [key, leaving] of [...this.leaving]) {
+    const idle = new Map<string, Leaving>();
+    for (const [key, leaving] of this.leaving) {
       const state = states.get(key)!;
       await this.hold(key, state, leaving);
       if (!connections.has(key)) continue;
@@ -265,7 +270,23 @@ export class Roster {
         if (!(await this.mustClose(state, leaving, departures))) continue;
         await ask(`shutdown sessions server ${key}`);
       }
-      const why = leaving.isOwn ? await this.delete(key, leaving) : undefined;
+      if (leaving.isOwn && nowMs() >= (leaving.deleteMs ?? 0)) idle.set(key, leaving);
+    }
+    return this.deleteUnused(idle);
+  }
+
+  /**
+   * A request can refer to a server without a connection, such as one that waits for a retry. The statistics omit it.
+   * HAProxy 2.6 would delete the server in spite of it, and could then crash. So such a server waits.
+   */
+  private async deleteUnused(idle: ReadonlyMap<string, Leaving>): Promise<RosterOutcome> {
+    if (idle.size === 0) return done;
+    const { ask, nowMs } = this.options;
+    const streams = await ask("show sess", (line) => idle.has(readStreamServer(line)));
+    const inUse = new Set(streams.split("\n").map(readStreamServer));
+    for (const [key, leaving] of idle) {
+      const why = inUse.has(key) ? undefined : await this.delete(key, leaving);
+      leaving.deleteMs = nowMs() + deleteAgainMs;
       if (why !== undefined) return { kind: "reload", why };
     }
     return done;
@@ -420,7 +441,6 @@ export class Roster {
   /** Tries to delete the server. If HAProxy has refused for `deletionMs`, returns that as the reason for a reload. */
   private async delete(key: string, leaving: Leaving): Promise<string | undefined> {
     const { ask, nowMs } = this.options;
-    if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
     const answer = await ask(`set server ${key} state maint; del server ${key}`);
     if (/deleted|no such server/i.test(answer)) {
       this.leaving.delete(key);
@@ -428,7 +448,7 @@ export class Roster {
     }
     // Return the server to `drain`. In `maint`, it would look as if an operator had taken it out.
     await ask(drainCommands(key, leaving.marksDown));
-    leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
-    return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
+    leaving.refusedSinceMs ??= nowMs();
+    return nowMs() >= leaving.refusedSinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
   }
 }

@@ -5,27 +5,46 @@ import { setTimeLimit } from "../../system.ts";
 import { serverKey } from "./config-text.ts";
 
 const answerMsMax = 5_000;
-const answerBytesMax = 16 * 1024 * 1024;
+const answerLengthMax = 16 * 1024 * 1024;
+
+/** Selects the lines to keep of an answer that can have any length. */
+export type LineFilter = (line: string) => boolean;
 
 /** Sends a command and returns the answer without the empty lines at its end. Rejects if there is no answer. */
-export function askSocket(path: string, command: string, timeoutMs = answerMsMax): Promise<string> {
+export function askSocket(
+  path: string,
+  command: string,
+  timeoutMs = answerMsMax,
+  keeps: LineFilter = () => true,
+): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ path });
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
+    const socket = connect({ path }).setEncoding("utf8");
+    let kept = "";
+    let line = "";
+    const endLine = () => {
+      if (keeps(line)) kept += `${line}\n`;
+    };
     const timer = setTimeLimit(() => {
       socket.destroy(new Error(`${path} does not answer "${command}" within ${timeoutMs / 1000} s`));
     }, timeoutMs);
-    socket.on("close", () => clearTimeout(timer));
     // The master process answers only after the client has closed its side.
     socket.on("connect", () => socket.end(`${command}\n`));
-    socket.on("data", (chunk: Uint8Array) => {
-      bytes += chunk.length;
-      chunks.push(chunk);
-      if (bytes > answerBytesMax) socket.destroy(new Error(`the answer of ${path} is longer than 16 MiB`));
+    socket.on("data", (chunk: string) => {
+      const [first, ...others] = chunk.split("\n");
+      line += first;
+      for (const next of others) {
+        endLine();
+        line = next;
+      }
+      if (kept.length + line.length > answerLengthMax)
+        socket.destroy(new Error(`the answer of ${path} is longer than 16 MiB`));
     });
     socket.on("error", reject);
-    socket.on("close", () => resolve(Buffer.concat(chunks).toString("utf8").trimEnd()));
+    socket.on("close", () => {
+      clearTimeout(timer);
+      endLine();
+      resolve(kept.trimEnd());
+    });
   });
 }
 
@@ -147,6 +166,12 @@ function isKeptOutByCheck(row: Row): boolean {
   if (/^(DOWN|NOLB|DRAIN \(agent\))/.test(status)) return true;
   if (row("tracked") !== "" && /^(DRAIN|MAINT \(via )/.test(status)) return true;
   return row("agent_status") !== "" && row("weight") === "0";
+}
+
+/** Returns the key of the server in a line of the answer to `show sess`, or "" if the line has none. */
+export function readStreamServer(line: string): string {
+  const [, backend, name] = / be=(\S+) srv=(\S+)/.exec(line) ?? [];
+  return backend === undefined || name === undefined ? "" : serverKey(backend, name);
 }
 
 /** Returns the process id of the worker from the answer to `show info`, or undefined for another answer. */

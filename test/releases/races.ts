@@ -4,6 +4,13 @@ import { join } from "node:path";
 import { root } from "./builds.ts";
 import { between, type Change } from "./changes.ts";
 
+const waitForEndedChild = [
+  /process\.kill\(site\.child\(\), "SIGTERM"\);[^;]*;/,
+  `const ended = site.child();
+  process.kill(ended, "SIGTERM");
+  await site.until("the child's end", () => !existsSync("/proc/" + ended));`,
+] as const;
+
 export const secondTries: readonly Change[] = [
   [between("0.1.0", "0.4.0"), "support/sandbox.ts", "startsMax = 3", "startsMax = 1"],
   [between("0.1.0", "0.4.0"), "interop/agent-command.test.ts", /attemptsMax = .*/, "attemptsMax = 1;"],
@@ -178,4 +185,7 @@ export const races: readonly Change[] = [
   // The test replaces the page's port 8080 with a free one. If that begins with 2019, the test replaces it again.
   [between("0.4.0", "0.8.0"), "interop/integrations-page.ts", '":2019"', "/:2019\\b/g"],
   [["0.9.0"], "interop/guides/integrations-page.ts", '":2019"', "/:2019\\b/g"],
+  // The test waits for a failed request, and can miss the short time before the next child starts.
+  [between("0.4.0", "0.8.0"), "interop/balancer-refusals.test.ts", ...waitForEndedChild],
+  [["0.9.0"], "interop/balancers/balancer-refusals.test.ts", ...waitForEndedChild],
 ];

@@ -357,13 +357,9 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.reports("the changed file is not applied");
       await site.restart("SIGINT");
       await site.moveTo(site.two, "two");
-      process.kill(site.child(), "SIGTERM");
-      await site.until("the child's end", () =>
-        ask(site.port).then(
-          () => false,
-          () => true,
-        ),
-      );
+      const ended = site.child();
+      process.kill(ended, "SIGTERM");
+      await site.until("the child's end", () => !existsSync(`/proc/${ended}`));
       await site.moveTo(site.one, "one");
     });
   });

@@ -11,6 +11,8 @@ class Worker {
   readonly told: string[] = [];
   /** Answers that replace the default ones, by the prefix of the command. */
   answers: Record<string, string> = {};
+  /** What the roster's last filter has kept of an answer. */
+  keptLines: string[] = [];
   connections = 0;
   nowMs = 0;
   isReachable = true;
@@ -23,7 +25,11 @@ class Worker {
 
   roster(savedState: RosterState | "none" = { drained: [], settings: [] }): Roster {
     return new Roster({
-      ask: (command) => Promise.resolve(this.answer(command)),
+      ask: async (command, keeps) => {
+        if (keeps === undefined) return this.answer(command);
+        this.keptLines = this.answer(command).split("\n").filter(keeps);
+        return this.keptLines.join("\n");
+      },
       nowMs: () => this.nowMs,
       accepts: async () => this.isReachable,
       drainMs,
@@ -142,6 +148,7 @@ describe("HAProxy roster", () => {
     worker.answers = { "show sess": "0x1: proto=tcpv4 src=10.0.0.9:4 fe=web be=api srv=a ts=00" };
     worker.nowMs += 1_000;
     await roster.sweep(departures("left"));
+    expect(worker.keptLines).toEqual([]);
     expect(worker.told.at(-1)).toBe("set server web/a state maint; del server web/a");
   });
 

@@ -1,7 +1,7 @@
 // `npm test -- faults deploys [OPTIONS] [CASE...]`: deploys behind real balancers, judged by their clients. Needs root.
 // A CASE is its values with commas between them, as the output names it. Without one, a seed draws cases with all pairs.
 //
-//   --seed N        the same cases again
+//   --seed N        the same cases again. Default: SERF_TS_SEED, or a random number
 //   --only A,B      only the drawn cases with all of these values. Repeat it for further cases
 //   --build FOLDER  another built clone or release
 //   --jobs N        the number of cases side by side. Default: two for each core
@@ -24,7 +24,7 @@ import { runCase } from "./trial.ts";
 const { positionals: names, values: options } = parseArgs({
   allowPositionals: true,
   options: {
-    seed: { type: "string", default: `${randomInt(2 ** 31)}` },
+    seed: { type: "string", default: process.env["SERF_TS_SEED"] || `${randomInt(2 ** 31)}` },
     only: { type: "string", multiple: true },
     build: { type: "string", default: root },
     jobs: { type: "string", default: `${2 * availableParallelism()}` },

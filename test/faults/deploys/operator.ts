@@ -146,7 +146,19 @@ export class Operator {
       this.acceptsOutage = true;
     } else if (site.drawn.fault === "none") throw new BrokenLaw(3, "the deploy failed without a fault");
     else throw new BrokenLaw(2, "the message gives no way forward that works");
+    if (site.drawn.fault === "caller-ends") await this.addResult(attempt);
     return commandAfter("To try again", attempt) ?? attempt.command;
+  }
+
+  /** Adds the report that a killed command could not print. Its run has ended only now. */
+  private async addResult(attempt: Attempt): Promise<void> {
+    const [, id] = /^Run (\w+):/m.exec(attempt.output) ?? [];
+    if (id === undefined) return;
+    const command = `serf run -result=${id}`;
+    const program = this.site.caller.startTyped(command, { mergesErrors: true });
+    await program.exited;
+    const output = `${attempt.output}\n$ ${command}\n${program.output}`;
+    this.attempts[this.attempts.indexOf(attempt)] = { ...attempt, endedMs: Date.now(), output };
   }
 
   private leaveBadVersion(attempt: Attempt): string {

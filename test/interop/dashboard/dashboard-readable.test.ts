@@ -37,7 +37,9 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
 
   async function startCluster(): Promise<void> {
     const file = join(await sandbox.folder(), "output");
-    const print = `cat ${file}; test ! -s ${file}`;
+    // The history keeps the output of the check's first failure. So the command reads the file once, and may be slow.
+    const print = `text=$(cat ${file}); printf %s "$text"; test -z "$text"`;
+    const check = { command: print, interval: "500ms", timeout: "30s" };
     writeFileSync(file, "");
     const ops = await startAgent("ops", { eventHandlers: [`run:deploy=${print}`, "query:load=cat"] });
     const joined = new Set<string>();
@@ -50,10 +52,12 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
       return server.url;
     };
     [url, loginUrl] = [await serve(""), await serve("s3cret")];
-    const seen = (text: string) =>
-      waitFor(async () => (await askJson(`${url}/v1/history?text=${text}`)).entries.length > 0, { what: text });
+    const seen = (member: string, text: string) =>
+      waitFor(async () => expect((await ask(`${url}/v1/history?member=${member}`)).text).toContain(text), {
+        what: `${text} in the history of ${member}`,
+      });
     const startJoin = [`127.0.0.1:${ops.bound.port}`];
-    const services = [{ name: "api", port: 9000, check: { command: print, interval: "500ms" } }];
+    const services = [{ name: "api", port: 9000, check }];
     await startAgent("web-2", { startJoin, services, tags: { role: "web" } });
     await startAgent(odd, { startJoin, tags: { role: odd, [odd]: odd, "svc.api": "9000" } });
     const web3 = await startAgent("web-3", { startJoin });
@@ -61,12 +65,14 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     await (await startAgent("lost", { startJoin })).shutdown();
     // The agent merges a change with a join that it has not reported yet. The dashboard's poll can see a member sooner.
     await waitFor(() => joined.has("web-2") && joined.has("web-3"), { what: "the agent's events" });
-    for (const name of ["web-2", "web-3"]) await seen(name);
+    for (const name of ["web-2", "web-3"]) await seen(name, "member-join");
     await web3.updateTags({ "serf.maint": "new disk" }, []);
     writeFileSync(file, output);
     await ask(`${url}/v1/events/${encodeURIComponent(odd)}`, { method: "POST", body: output.slice(-200) });
     runId = (await askJson(`${url}/v1/runs/deploy?node=ops`, { method: "POST" }, 502)).id;
-    for (const text of ["style 30", "lost failed", "db-1 left"]) await seen(text);
+    await seen("web-2", "too many clients");
+    await seen("lost", "member-failed");
+    await seen("db-1", "member-leave");
   }
 
   beforeAll(async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { encodeMessage } from "../../src/wire/codecs.ts";
-import { countOf, SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const newAddress = "10.0.0.99";
 
@@ -54,6 +54,18 @@ describe.each([
       expectListed(next, 5_000);
     },
   );
+
+  test("a new process that crashes a second after it took over its name is listed as failed", () => {
+    const { cluster, network, old, others, startSuccessor } = createWorld(seed, size);
+    network.crash(old.host);
+    const next = startSuccessor();
+    cluster.expectSoon(() => others.every(({ serf }) => serf.member(old.name)?.address === newAddress), "a takeover");
+    expect(told(others[0]!)).toContain(`member-leave ${old.name}`);
+    network.run(1_000);
+    network.crash(next.host);
+    network.run(60_000);
+    expect(others.map((other) => statusOf(other, old.name))).toEqual(others.map(() => "failed"));
+  });
 
   test("a second node with a member's name does not remove that member when it leaves", () => {
     const { network, old, others, startSuccessor, expectListed } = createWorld(seed, size);

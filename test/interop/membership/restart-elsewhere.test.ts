@@ -22,17 +22,14 @@ for (const { title, founder: stayingKind, newcomer: movingKind } of directions) 
 
 describe.concurrent("same name, another port: serf-ts joins serf-ts", () => {
   const sandbox = useSandbox();
-  let staying: readonly Agent[];
 
   test.sequential("a serf-ts agent at a new port gets its name within 10 s right after its old process is killed", async () => {
-    const { newcomer, ...cluster } = await startCluster(sandbox, "ours", "ours");
-    staying = cluster.staying;
+    const { newcomer, staying } = await startReplaced(sandbox, "ours", "ours");
     await waitForMove(staying, newcomer, 10_000);
-    await newcomer.kill();
   });
 
   test.sequential("a serf-ts agent at a new port gets its name within 10 s after its old process is marked as failed", async () => {
-    await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
+    const staying = await startWithFailed(sandbox, "ours");
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 10_000);
   });
@@ -43,7 +40,7 @@ function tellOfDebian(stayingKind: Kind): void {
   let staying: readonly Agent[];
 
   test.sequential("a HashiCorp Serf agent at a new port loses the name vote and exits if the old one is listed as alive", async () => {
-    const { newcomer, ...cluster } = await startCluster(sandbox, stayingKind, "debian");
+    const { newcomer, ...cluster } = await startReplaced(sandbox, stayingKind, "debian");
     staying = cluster.staying;
     expect(await newcomer.process.exited).toBe(0);
     expect(newcomer.log).toContain("minority in name conflict resolution");
@@ -70,14 +67,12 @@ function tellOfOurs(stayingKind: Kind): void {
   let staying: readonly Agent[];
 
   test.sequential("a serf-ts agent at a new port regains its name within 10 s while the old one is listed as alive", async () => {
-    const { newcomer, ...cluster } = await startCluster(sandbox, stayingKind, "ours");
-    staying = cluster.staying;
-    await waitForMove(staying, newcomer, 10_000);
-    await newcomer.kill();
+    const replaced = await startReplaced(sandbox, stayingKind, "ours");
+    await waitForMove(replaced.staying, replaced.newcomer, 10_000);
   });
 
   test.sequential("HashiCorp Serf members eventually let a serf-ts agent at a new port take a failed member's name", async () => {
-    await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
+    staying = await startWithFailed(sandbox, stayingKind);
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 90_000);
   });
@@ -105,25 +100,38 @@ function tellOfOurs(stayingKind: Kind): void {
   });
 }
 
-/**
- * Two that stay, and one that moves: it has just been killed, the others do not know it yet, and the newcomer of its name joins. The newcomer
- * runs before, since a busy machine may take longer to start it than the others to notice.
- */
-async function startCluster(
-  sandbox: Sandbox,
-  stayingKind: Kind,
-  movingKind: Kind,
-): Promise<{ readonly staying: readonly Agent[]; readonly newcomer: Agent }> {
+/** Starts two agents that stay, and one that will move. */
+async function startCluster(sandbox: Sandbox, stayingKind: Kind, movingKind: Kind) {
   // Else ours know in a second, on a slow machine before the newcomer has started, and then its name is free.
   const args = stayingKind === "ours" && movingKind === "debian" ? ["-disable-fast-failure"] : [];
   const first = await sandbox.startAgent({ kind: stayingKind, name: "first", args });
   const second = await sandbox.startAgent({ kind: stayingKind, name: "second", join: [first], args });
   const moving = await sandbox.startAgent({ kind: movingKind, name: "moving", join: [first] });
   await waitForView([first, second], { first: "alive", second: "alive", moving: "alive" });
+  return { staying: [first, second], moving };
+}
+
+/**
+ * The moving agent has just been killed, the others do not know it yet, and a newcomer of its name joins. The newcomer
+ * starts before the kill, since a busy machine may take longer to start it than the others to notice.
+ */
+async function startReplaced(sandbox: Sandbox, stayingKind: Kind, movingKind: Kind) {
+  const { staying, moving } = await startCluster(sandbox, stayingKind, movingKind);
   const newcomer = await sandbox.startAgent({ kind: movingKind, name: "moving" });
   await moving.kill();
-  expect(await newcomer.command(["join", first.address, second.address])).toMatchObject({ code: 0 });
-  return { staying: [first, second], newcomer };
+  expect(await newcomer.command(["join", ...staying.map(({ address }) => address)])).toMatchObject({ code: 0 });
+  return { staying, newcomer };
+}
+
+/**
+ * Returns two agents that list the moving one as failed. This takes a new cluster, because an agent that is killed just
+ * after it took over its name can be listed as left: see docs/reference/LIMITS.md.
+ */
+async function startWithFailed(sandbox: Sandbox, stayingKind: Kind): Promise<readonly Agent[]> {
+  const { staying, moving } = await startCluster(sandbox, stayingKind, "ours");
+  await moving.kill();
+  await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
+  return staying;
 }
 
 /** Waits until all see the newcomer alive, at its new port. */

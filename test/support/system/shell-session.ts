@@ -45,6 +45,7 @@ export class ShellSession {
       what: `the end of "${command}"`,
       deadlineMs: 60_000,
       intervalMs: 10,
+      witnesses: [{ describe: () => `--- its output so far:\n${this.output}` }],
     });
     if (!this.output.includes(mark)) throw new Error(`the shell ended at "${command}"\n${this.output}`);
     return this.output.slice(0, this.output.indexOf(mark));

@@ -37,7 +37,8 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
 
   async function startCluster(): Promise<void> {
     const file = join(await sandbox.folder(), "output");
-    // The history keeps the output of the check's first failure. So the command reads the file once, and may be slow.
+    // The history keeps only the output of the check's first failure, so that failure must print the text.
+    // A second read of the file, or a timeout on a busy machine, could fail the check without output.
     const print = `text=$(cat ${file}); printf %s "$text"; test -z "$text"`;
     const check = { command: print, interval: "500ms", timeout: "30s" };
     writeFileSync(file, "");

@@ -52,7 +52,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: agent
-          image: serf-ts:1.0.0
+          image: serf-ts:1.1.0
           env:
             - name: NAMESPACE
               valueFrom:

@@ -3,7 +3,7 @@
 # The agents find each other by Nomad's own list of services. The Dockerfile of serf-ts builds the image.
 variable "image" {
   type    = string
-  default = "serf-ts:1.0.0"
+  default = "serf-ts:1.1.0"
 }
 
 variable "encrypt_key" {

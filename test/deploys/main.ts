@@ -1,5 +1,5 @@
 /**
- * `npm test -- deploys [COUNT | comparison | adoption | remedies]`: deploys on real Docker and systemd, in namespaces without a route
+ * `npm test -- deploys [COUNT | comparison | adoption | remedies | rollbacks]`: deploys on real Docker and systemd, in namespaces without a route
  * out. COUNT is the number of deploys under load, by default 100. A word runs the tests of that folder instead. Further
  * arguments go to the test runner.
  *

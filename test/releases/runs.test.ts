@@ -1,5 +1,6 @@
 /** `serf run` with a release as the command, the local agent and a target. */
 
+import { execFileSync } from "node:child_process";
 import { beforeAll, describe, expect, test } from "vitest";
 import { useSandbox } from "../support/sandbox.ts";
 import { isAtLeast, root as today } from "./builds.ts";
@@ -105,4 +106,42 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
       expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
     },
   );
+});
+
+describe.skipIf(!isAtLeast(version, "1.0.0"))(`signed rollbacks with release ${version}`, async () => {
+  const sandbox = useSandbox();
+  const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
+  const key = former.pathOf("key");
+
+  beforeAll(async () => {
+    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", key]);
+    former.write("signers", `ann@example.com ${former.linesOf("key.pub")[0]}\n`);
+    const flagsOf = (machine: Machine) => {
+      const script = `cat >>${machine.pathOf("ran")}`;
+      const handler = { events: "run:deploy", script, signers: former.pathOf("signers") };
+      machine.write("serf.json", JSON.stringify({ event_handlers: [handler] }));
+      return [
+        `-data-dir=${machine.pathOf("data")}`,
+        `-config-file=${machine.pathOf("serf.json")}`,
+        '-service={"name":"web","port":80,"check":{"command":"true"}}',
+      ];
+    };
+    await former.start(release, flagsOf(former));
+    await current.start(today, [...flagsOf(current), `-join=${former.address}`]);
+    for (const machine of [former, current]) await machine.ask("wait", "-service=web", "-members=2");
+  });
+
+  test("a signed rollback works with every pairing of released and current command and agent", async () => {
+    const flags = [`-sign=${key}`, "-drain=100ms", "web"];
+    await current.ask("deploy", ...flags, "good");
+    let bad = 0;
+    for (const command of [release, today]) {
+      for (const local of [former, current]) {
+        await current.ask("deploy", ...flags, `bad-${++bad}`);
+        expect(await local.attempt(command, "rollback", ...flags)).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+        for (const machine of [former, current])
+          expect(machine.linesOf("ran").slice(-2)).toEqual([`bad-${bad}`, "good"]);
+      }
+    }
+  });
 });

@@ -105,3 +105,8 @@ export function findNeeded({ services }: Config, parts: readonly string[]): stri
 export function only(config: Config, parts: readonly string[]): string[] {
   return ["--no-deps", ...parts, ...findNeeded(config, parts).filter((name) => config.services[name]!["provider"])];
 }
+
+/** Whether the name of a part's image has the version. `other` is the same Compose file, read with another VERSION. */
+export function hasVersionInTag({ config, other }: { config: Config; other: Config }, part: string): boolean {
+  return config.services[part]!.image !== other.services[part]?.image;
+}

@@ -9,7 +9,8 @@ const imagesSchema = v.array(
   v.object({
     Id: v.string(),
     RepoDigests: v.nullish(v.array(v.string()), []),
-    Config: v.nullish(v.object({ Labels: v.nullish(v.record(v.string(), v.string()), {}) }), {}),
+    Config: v.nullish(v.looseObject({ Labels: v.nullish(v.record(v.string(), v.string()), {}) }), {}),
+    RootFS: v.nullish(v.object({ Layers: v.nullish(v.array(v.string())) }), {}),
   }),
 );
 
@@ -18,6 +19,11 @@ export interface Image {
   /** The image's digests, each in the form REPOSITORY@HASH. */
   readonly digests: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
+  /**
+   * Equal for images with the same files and settings. Their IDs can differ, because the image store of containerd
+   * includes the details of each build in the ID.
+   */
+  readonly content: string;
 }
 
 export class Docker {
@@ -68,7 +74,10 @@ export class Docker {
   /** Resolves to undefined if this machine lacks the image. */
   async findImage(image: string): Promise<Image | undefined> {
     const [found] = v.parse(imagesSchema, JSON.parse(await this.inspect("image", [image])));
-    return found && { id: found.Id, digests: found.RepoDigests, labels: found.Config.Labels };
+    if (found === undefined) return undefined;
+    const { Config, Id, RepoDigests, RootFS } = found;
+    const content = JSON.stringify([RootFS.Layers ?? Id, Config]);
+    return { id: Id, digests: RepoDigests, labels: Config.Labels, content };
   }
 
   private async listWith(...flags: string[]): Promise<Container[]> {

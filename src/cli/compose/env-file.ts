@@ -52,6 +52,11 @@ export class EnvFile {
     this.names = namesIn(this.read());
   }
 
+  hasVersion(version: string): boolean {
+    const text = this.read();
+    return withVersion(text, version) === text;
+  }
+
   saveVersion(version: string): Promise<void> {
     return this.write(withVersion(this.read(), version));
   }

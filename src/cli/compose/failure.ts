@@ -1,6 +1,8 @@
 /** Cleans up after a deploy that has failed before the end of its cutover. */
 
+import { exactly } from "../../base/cluster/whole-expression.ts";
 import { messageOf } from "../../base/errors.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { type Container, describeExit } from "./container.ts";
 import type { Images } from "./images.ts";
@@ -27,6 +29,7 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   }
   for (const container of added) await showLog(project, container);
   if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
+  adviseRestart(project, others);
   const displaced = findDisplaced(project, await docker.list(config.name));
   // The replacement of a displaced container stays until `restore`, because it passes the unnamed volumes on.
   const ofFailedVersion = [...added, ...early.filter((one) => !displaced.includes(one.part) && mustGo(project, one))];
@@ -42,6 +45,22 @@ export async function failDeploy(project: Project, images: Images, { kind, reaso
   if (displaced.length > 0) await reloadOwn(before).catch(warn);
   await reportOtherProjects(before);
   throw new Error(reason);
+}
+
+/**
+ * A job of the failed version may have changed what the old containers serve, for example by a copy of static files. A
+ * restart runs the jobs again in the serving version. It is possible only after an earlier deploy has succeeded here.
+ */
+function adviseRestart(project: Project, containers: readonly Container[]): void {
+  const { deployStatus, plan, script, startsFirst } = project;
+  if (!startsFirst || plan.old.length === 0 || deployStatus.isFirst || deployStatus.isRestart) return;
+  const started = containers.filter((one) => isNew(project, one) && one.status !== "created");
+  const jobs = plan.migrations.filter((job) => started.some(({ part }) => part === job));
+  if (jobs.length === 0) return;
+  const command = ["serf", "restart", `-node=${exactly(deployStatus.node)}`, script.service].map(shellQuote).join(" ");
+  script.say(
+    `The failed version has run ${jobs.join(", ")}. To run that again in the serving version, use: ${command}`,
+  );
 }
 
 function hasCrashed({ restarts, status }: Container): boolean {

@@ -79,7 +79,7 @@ export function checkRunOptions(options: RunOptions): void {
 export function readDeploy(
   service: string,
   version: string,
-  { handler = "deploy", force = false, ...rest }: DeployOptions,
+  { handler = "deploy", force = false, purpose, ...rest }: DeployOptions,
 ) {
   expectText("service", service);
   expectText("version", version);
@@ -93,7 +93,14 @@ export function readDeploy(
     batch: rest.batch ?? 1,
     waitHealthy: rest.waitHealthy ?? true,
   };
-  return { handler, options, deploy: { Force: force, Service: options.service, Version: version } };
+  const deploy = {
+    Force: force,
+    Service: options.service,
+    Version: version,
+    ...(purpose === "restart" && { Force: true, Restart: true }),
+    ...(purpose === "rollback" && { Rollback: true }),
+  };
+  return { handler, options, deploy };
 }
 
 /**

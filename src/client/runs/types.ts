@@ -71,6 +71,8 @@ export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart
   readonly handler?: string | undefined;
   /** Also deploys to members that are healthy with this version. */
   readonly force?: boolean | undefined;
+  /** @internal Set if the deploy is a step of a restart or a rollback. The targets pass that on to their scripts. */
+  readonly purpose?: "restart" | "rollback" | undefined;
 }
 
 /**

@@ -31,6 +31,8 @@ export interface RunToStart extends QueryToSend {
   readonly waitHealthy: boolean;
   /** If true, `name` is the service and `payload` is the version. */
   readonly isDeploy?: boolean;
+  /** The deploy is a step of a rollback. `serf deploy` has no flag for that, so the command line does not show it. */
+  readonly isRollback?: boolean;
   /** The handler that a deploy runs. */
   readonly handler?: string;
 }
@@ -44,8 +46,8 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
 }
 
 export function deployOf({ handler, nodes, service, version }: RollbackStep): RunToStart {
-  const defaults = { tags: [], timeout: "", batch: "", waitHealthy: false };
-  return { ...defaults, isDeploy: true, name: service, payload: version, nodes: nodes.map(exactly), handler };
+  const defaults = { tags: [], timeout: "", batch: "", waitHealthy: false, isDeploy: true, isRollback: true };
+  return { ...defaults, name: service, payload: version, nodes: nodes.map(exactly), handler };
 }
 
 function handlerFlag(handler = "deploy"): readonly string[] {

@@ -1,12 +1,11 @@
 import * as v from "valibot";
 import { utf8Decode } from "../../base/bytes.ts";
 import { planRollback } from "../../client/runs/rollback.ts";
-import type { ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
-import { describeCaller } from "../../rpc/runs.ts";
+import type { DeployOptions, ListedRun, RunList, RunOptions } from "../../client/runs/types.ts";
 import { instancesOf } from "../../services/instances.ts";
 import type { History } from "../history/history.ts";
 import { toJson } from "../http/json.ts";
-import { duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
+import { describedFlag, duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
 import { knownDeploys } from "../runs/known-deploys.ts";
@@ -74,17 +73,22 @@ export const startDeploy = defineRoute({
     handler: v.optional(v.string()),
     healthTimeout: v.optional(duration),
     minAvailable: v.optional(wholeNumber),
+    rollback: v.optional(describedFlag("`true` marks the deploy as a step of a rollback, as `serf rollback` does")),
   },
   body: "payload",
   bodyExample: "1.2",
   answers,
-  handle: (
-    { body, name, query: { drain: drainMs, drainTimeout: drainTimeoutMs, healthTimeout: healthTimeoutMs, ...rest } },
-    { runs },
-  ) =>
-    answerRun(rest, (options, begun) =>
-      runs.deploy(name, utf8Decode(body).trim(), { ...options, drainMs, drainTimeoutMs, healthTimeoutMs }, begun),
-    ),
+  handle({ body, name, query }, { runs }) {
+    const { drain: drainMs, drainTimeout: drainTimeoutMs, healthTimeout: healthTimeoutMs, rollback, ...rest } = query;
+    const ofDeploy: DeployOptions = {
+      drainMs,
+      drainTimeoutMs,
+      healthTimeoutMs,
+      ...(rollback && { purpose: "rollback" }),
+    };
+    const version = utf8Decode(body).trim();
+    return answerRun(rest, (options, begun) => runs.deploy(name, version, { ...options, ...ofDeploy }, begun));
+  },
 });
 
 type Query = { readonly [K in keyof typeof query]?: v.InferOutput<(typeof query)[K]> };
@@ -183,11 +187,9 @@ function entriesOf(runs: RunList["runs"], history: History, all = runs): RunEntr
   const ids = new Set(runs.map(({ id }) => id));
   const events = history.events({ topic: ["runs"] }, ({ runId }) => ids.has(runId));
   return runs.map((listed) => {
-    const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = listed;
-    const by = describeCaller({ From: from, Signer: signer, User: user });
-    const run = { id, name, state, deploy, startedMs, by, problem, results: results.map(rowOf) };
+    const { deploy, id } = listed;
     const isLastDeploy = deploy && all.find((one) => one.deploy?.service === deploy.service)?.id === id;
-    return { ...withFinalResult(entryOf(run), events), ...(isLastDeploy && rollbackOf(listed, all)) };
+    return { ...withFinalResult(entryOf(viewOfListed(listed)), events), ...(isLastDeploy && rollbackOf(listed, all)) };
   });
 }
 

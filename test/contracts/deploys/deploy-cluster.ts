@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect } from "vitest";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { start } from "../runs/run-cluster.ts";
@@ -31,4 +31,13 @@ export async function startSites(script: string, size = 2, limits = {}) {
     deploy: (...args: string[]) => command("deploy", "-handler=job", "-drain=50ms", ...args),
     order: () => (existsSync(path("order")) ? readFileSync(path("order"), "utf8").trim().split("\n") : []),
   };
+}
+
+/** Returns for each deploy that a member has saved whether it is marked as a rollback, the oldest first. */
+export function readRollbackMarks(dataDir: string): boolean[] {
+  return readdirSync(`${dataDir}/runs`)
+    .filter((name) => name.endsWith(".record"))
+    .map((name) => JSON.parse(readFileSync(`${dataDir}/runs/${name}`, "utf8")))
+    .sort((one, other) => one.startedMs - other.startedMs)
+    .map(({ deploy }) => deploy.rollback === true);
 }

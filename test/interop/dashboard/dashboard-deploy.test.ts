@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../../src/dashboard/index.ts";
-import { quick, startSites } from "../../contracts/deploys/deploy-cluster.ts";
+import { quick, readRollbackMarks, startSites } from "../../contracts/deploys/deploy-cluster.ts";
 import { gate, statuses } from "../../contracts/runs/run-cluster.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 
@@ -106,9 +106,10 @@ async function openPlan() {
 }
 
 withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
-  const { click, shown } = await openPlan();
+  const { click, path, shown } = await openPlan();
   await click("Yes, deploy it");
   await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 1");
+  for (const folder of ["d1", "d2"]) expect(readRollbackMarks(path(folder)).at(-1)).toBe(true);
 });
 
 withBrowser("a rollback starts no further deploy after its page is left", { timeout: 300_000 }, async () => {

@@ -35,8 +35,10 @@ export class FakeEngine {
   parts: object = {};
   containers: Inspected[] = [];
   /** By name. The registry has all images that `absent` does not match. */
-  readonly images = new Map<string, { Id: string; RepoDigests?: string[] }>();
+  readonly images = new Map<string, { Id: string; RepoDigests?: string[]; RootFS?: { Layers: string[] } }>();
   absent = /absent/;
+  /** If set, each image that is pulled or built has this as its only layer. Otherwise all images differ. */
+  code: string | undefined;
   /** What has changed, in its order. */
   readonly steps: string[] = [];
   /** Each call, with its variables. */
@@ -45,6 +47,8 @@ export class FakeEngine {
   readonly answers: [RegExp, { code?: number; stdout?: string; stderr?: string }][] = [];
   /** By "PART IMAGE": the fields of `State` that a container has once it has started. */
   readonly fates = new Map<string, object>();
+  /** The images that were pulled or built. Docker keeps an image that loses its name. */
+  private readonly fetched: { Id: string }[] = [];
   private count = 0;
 
   readonly run: Engine = async (args, { environment, signal }) => {
@@ -108,14 +112,20 @@ export class FakeEngine {
   }
 
   private imageOf(name: string) {
-    const image = this.images.get(name) ?? [...this.images.values()].find(({ Id }) => Id === name);
+    const image = this.images.get(name) ?? [...this.images.values(), ...this.fetched].find(({ Id }) => Id === name);
     if (image === undefined) throw new Failure(`Error: No such image: ${name}`);
+    return image;
+  }
+
+  private newImage() {
+    const image = { Id: `sha256:${++this.count}`, ...(this.code && { RootFS: { Layers: [this.code] } }) };
+    this.fetched.push(image);
     return image;
   }
 
   private pull(name: string): undefined {
     if (this.absent.test(name)) throw new Failure(`manifest for ${name} not found`);
-    this.images.set(name, { Id: `sha256:${++this.count}`, RepoDigests: [`${name.split(":")[0]}@sha256:digest`] });
+    this.images.set(name, { ...this.newImage(), RepoDigests: [`${name.split(":")[0]}@sha256:digest`] });
     this.steps.push(`pull ${name}`);
   }
 
@@ -129,7 +139,7 @@ export class FakeEngine {
     if (command === "config") return JSON.stringify({ name: "shop", services: parts });
     if (command === "pull") return this.pull(imageOf(names[0]!));
     if (args.includes("--dry-run")) return COMPOSE_PROGRESS === "plain" ? " Container shop-shop-1 Running" : "";
-    if (command === "build") for (const part of names) this.images.set(imageOf(part), { Id: `sha256:${++this.count}` });
+    if (command === "build") for (const part of names) this.images.set(imageOf(part), this.newImage());
     if (command !== "up") return void this.steps.push(`${command} ${names.join(" ")}`);
     const override = COMPOSE_FILE ? JSON.parse(readFileSync(COMPOSE_FILE.split(",").at(-1)!, "utf8")).services : {};
     for (const part of Object.keys(override)) Object.assign(parts[part], override[part]);
@@ -153,7 +163,7 @@ export class FakeEngine {
   }
 
   private converge(part: string, declared: Part & { image: string }, flags: readonly string[]): void {
-    if (!this.images.has(declared.image)) this.images.set(declared.image, { Id: `sha256:${++this.count}` });
+    if (!this.images.has(declared.image)) this.images.set(declared.image, this.newImage());
     const hash = JSON.stringify([declared, this.imageOf(declared.image).Id]);
     for (const old of flags.includes("--no-recreate") ? [] : this.of(part)) {
       if (old.hash === hash && !flags.includes("--force-recreate")) continue;

@@ -94,6 +94,7 @@ export async function getRecords<T>(path: string, signal: AbortSignal): Promise<
 export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
   const options = withTargets(run, { wait: "false", dryRun: String(dryRun) });
   if (run.waitHealthy) options.set("waitHealthy", "true");
+  if (run.isRollback) options.set("rollback", "true");
   if (run.handler !== undefined) options.set("handler", run.handler);
   if (run.batch !== "") options.set("batch", run.batch);
   if (run.pause) options.set("pause", run.pause);

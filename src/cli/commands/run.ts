@@ -6,10 +6,11 @@ import { lacksHandler } from "../../rpc/run-replies.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
 import { printRunList } from "../run/list.ts";
-import { describeServing, findWayBack, printGuesses, stepsAfterRun } from "../run/next-steps.ts";
+import { printGuesses, stepsAfterRun } from "../run/next-steps.ts";
 import { findMistake, type RunInvocation, runOptions } from "../run/options.ts";
 import { LabelledOutput } from "../run/output-lines.ts";
 import { follow, printReport, withTargets } from "../run/perform.ts";
+import { describeServing, findWayBack } from "../run/rollback-advice.ts";
 
 const handlerAdvice =
   'A run starts a handler, not a command. Declare one on each agent with -event-handler=run:NAME=SCRIPT, and use "serf run NAME".';
@@ -81,11 +82,12 @@ async function readInput(): Promise<Uint8Array> {
 async function describeDeploy(report: RunReport, client: SerfClient, terminal: Terminal): Promise<void> {
   const { deploy } = report;
   if (deploy === undefined) return;
-  const { back, purpose, serving } = await findWayBack(report, client);
+  const { offers, serving } = await findWayBack(report, client);
   const verb = deploy.restart ? "restarts" : "deploys";
   terminal.printError(escapeUnprintable(`The run ${verb} version ${deploy.version} of ${deploy.service}.`));
   for (const step of serving) terminal.printError(describeServing(step));
-  if (back.length > 0) terminal.printError(escapeUnprintable(`${purpose}: ${rollbackCommand(back)}`));
+  for (const { purpose, steps } of offers)
+    terminal.printError(escapeUnprintable(`${purpose}: ${rollbackCommand(steps)}`));
 }
 
 function printOutput({ results }: RunReport, terminal: Terminal): void {

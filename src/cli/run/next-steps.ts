@@ -5,16 +5,14 @@
 
 import { exactly } from "../../base/cluster/whole-expression.ts";
 import { noProblem } from "../../base/errors.ts";
-import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { adviseAfter, type DeployStep, failedIn, filterSteps } from "../../client/runs/rollback.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { untilAborted } from "../../library-support/abort.ts";
 import { isBelowMinimum } from "../../rpc/run-replies.ts";
-import { servesOnly } from "../../services/view/versions.ts";
 import type { Invocation, Terminal } from "../command.ts";
 import { guessExpression, guessMistakes } from "../guesses.ts";
 import { deployOptions, type RunInvocation, runOptions, type SharedInvocation } from "./options.ts";
+import { describeRollback } from "./rollback-advice.ts";
 import { formatRunCommand } from "./summary.ts";
 
 /** Prints likely mistakes in the flags to standard error. Call it if they have selected nothing. */
@@ -89,54 +87,6 @@ export async function stepsAfterPlan(
   const repeat = formatRunCommand(deployOptions, given, args, command);
   const back = await describeRollback(last, given, client);
   return [...warnings(last, given), `\nTo try again:\n  ${repeat}`, back].filter(Boolean);
-}
-
-/**
- * Resolves to the rollback of a deploy, in two parts. `serving` has the members on which the deploy has failed while
- * the previous version kept serving. A deploy of that version would skip them. `back` has the others.
- */
-export async function findWayBack(report: RunReport, client: SerfClient) {
-  const { service } = report.deploy!;
-  // Do not wait long for a member that is down. Without the list, the plan lacks only earlier deploys.
-  const ask = <T>(call: () => Promise<T>) => untilAborted(AbortSignal.timeout(2_000), call).catch(() => undefined);
-  const [history, instances = []] = await Promise.all([
-    ask(() => client.listRuns({ service })),
-    ask(() => client.services(service)),
-  ]);
-  const { purpose, steps } = adviseAfter(report, history?.runs);
-  const failed = failedIn(report);
-  const serves = (node: string, step: DeployStep) =>
-    failed.has(node) && servesOnly({ ...step, nodes: [node] }, instances);
-  return {
-    purpose,
-    back: filterSteps(steps, (node, step) => !serves(node, step)),
-    serving: filterSteps(steps, serves),
-  };
-}
-
-export function describeServing({ nodes, version }: DeployStep): string {
-  return escapeUnprintable(`Version ${version} still serves on ${nodes.join(", ")}.`);
-}
-
-/** Returns the commands that undo what a deploy has changed, or "". */
-async function describeRollback(report: RunReport, given: SharedInvocation["given"], client: SerfClient) {
-  const { back, purpose, serving } = await findWayBack(report, client);
-  const flagsFor = ({ handler, nodes }: DeployStep) => ({
-    ...given,
-    nodes: nodes.map(exactly),
-    tags: undefined,
-    handler: handler === "deploy" ? undefined : handler,
-    force: undefined,
-    pauseMs: undefined,
-  });
-  const deploys = back.map(
-    (step) => `  ${formatRunCommand(deployOptions, flagsFor(step), [step.service, step.version], "deploy")}`,
-  );
-  const restarts = serving.flatMap((step) => [
-    `${describeServing(step)} To run its jobs again, such as migrations or the copy of static files:`,
-    `  ${formatRunCommand(deployOptions, { ...flagsFor(step), handler: undefined }, [step.service], "restart")}`,
-  ]);
-  return [...(deploys.length > 0 ? [`${purpose}:`, ...deploys] : []), ...restarts].join("\n");
 }
 
 function only(results: readonly RunResult[]) {

@@ -71,9 +71,26 @@ test("after a rollback whose URL still fails, the advice can restore the newer v
   });
 });
 
-test("the advice after a failed catch-up names only its member", () => {
-  const history = historyOf("2 a:1", "2 b:1:failed");
-  expect(adviseAfter(history[0]!, history).steps).toMatchObject([{ nodes: ["b"], version: "1" }]);
+test.each([
+  ["selects only its member", ["2 a:1", "2 b:1:failed"]],
+  ["skips the others", ["2 a:1", "2 a::has b:1:failed"]],
+  ["follows a deploy that has missed its member", ["2 a:1 b::unreachable", "2 a::has b:1:failed"]],
+  ["has lost contact", ["2 a:1", "2 a::has b:1:unknown"]],
+])("the advice after a failed catch-up that %s begins with that member", (_, deploys) => {
+  const history = historyOf(...deploys);
+  expect(adviseAfter(history[0]!, history)).toMatchObject({
+    steps: [{ nodes: ["b"], version: "1" }],
+    forAll: { purpose: "To take version 2 off all members", steps: [{ nodes: ["a", "b"], version: "1" }] },
+  });
+});
+
+test.each([
+  ["failed on one of them", ["2 a:1 b:1:failed"]],
+  ["completed a canary", ["2 a:1", "2 a::has b:1"]],
+])("there is one advice for all members after a deploy that has %s", (_, deploys) => {
+  const history = historyOf(...deploys);
+  const { forAll, steps } = adviseAfter(history[0]!, history);
+  expect([steps.flatMap(({ nodes }) => nodes), forAll]).toEqual([["a", "b"], undefined]);
 });
 
 test("no plan gives a member a version that it has never run", () => {

@@ -3,6 +3,7 @@
 import { exactly } from "../../base/cluster/whole-expression.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
+import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type Change, changesOf, type Move, type PastRun, VersionHistory } from "./version-history.ts";
 
 /** One deploy of a plan. It takes `nodes` from the version `from` to `version`. */
@@ -80,16 +81,31 @@ function lastAttempt(failed: readonly PastRun[]): Change[] {
   return [...new Map(repeats.map((change) => [change.node, change])).values()];
 }
 
-/** Returns the deploys to advise after `run`, with the words that introduce them. */
-export function adviseAfter(run: PastRun, runs: readonly PastRun[] = []): { purpose: string; steps: DeployStep[] } {
-  const { restart, service, version } = run.deploy!;
-  const steps = restart ? [] : planRollback(run, runs);
+/** Deploys to advise, with the words that introduce them. */
+export interface Advice {
+  readonly purpose: string;
+  readonly steps: readonly DeployStep[];
+}
+
+/**
+ * Returns the deploys to advise after `run`. If that deploy has failed on a member, the advice leaves out the members
+ * that had the version before, because the failure of one machine's catch-up is no reason to roll back the others. But
+ * those members may also be canaries of a bad version, so `forAll` then has the rollback that includes them.
+ */
+export function adviseAfter(run: PastRun, runs: readonly PastRun[] = []): Advice & { readonly forAll?: Advice } {
+  const steps = run.deploy!.restart ? [] : planRollback(run, runs);
   const { lastMove } = new VersionHistory(deploysUpTo(run, runs));
   if (run.state !== "ok" && lastMove?.direction === "back")
     return { purpose: `If version ${lastMove.run.deploy!.version} no longer works`, steps };
-  // The failure on one member is no reason to take the version off those that another deploy has given it to.
-  const attempts = deploysOf(service, runs).filter((one) => one.deploy!.version === version && one.state !== "ok");
-  return { purpose: "To go back", steps: failedIn(run).size > 0 ? keepTargets(steps, [run, ...attempts]) : steps };
+  const purpose = "To go back";
+  const targets = new Set(run.results.flatMap((one) => (kindOfResult(one) === "has-version" ? [] : one.node)));
+  const changesOthers = steps.some(({ nodes }) => nodes.some((node) => !targets.has(node)));
+  if (!changesOthers || run.results.every(({ status }) => status === "ok")) return { purpose, steps };
+  return {
+    purpose,
+    steps: filterSteps(steps, (node) => targets.has(node)),
+    forAll: { purpose: `To take version ${steps[0]!.from} off all members`, steps },
+  };
 }
 
 /** Returns the members on which the run's script or checks have failed. */
@@ -111,11 +127,6 @@ export function filterSteps(
   return steps
     .map((step) => ({ ...step, nodes: step.nodes.filter((node) => keeps(node, step)) }))
     .filter(({ nodes }) => nodes.length > 0);
-}
-
-function keepTargets(steps: readonly DeployStep[], runs: readonly PastRun[]): DeployStep[] {
-  const targets = new Set(runs.flatMap(({ results }) => results.map(({ node }) => node)));
-  return filterSteps(steps, (node) => targets.has(node));
 }
 
 /** Returns the command line of a rollback, or "" if it has no step. */

@@ -9,7 +9,7 @@ import { isInPlace } from "./cases.ts";
 import type { Clients } from "./clients.ts";
 import { type Fault, faults, newVersion } from "./faults.ts";
 import { shopUrl } from "./layout.ts";
-import type { Site } from "./site.ts";
+import { oldVersion, type Site } from "./site.ts";
 import { timeFlags } from "./times.ts";
 import { type Attempt, Outages } from "./verdict.ts";
 
@@ -64,7 +64,7 @@ export class Operator {
   }
 
   private async deploy(given: string): Promise<Attempt> {
-    const command = this.acceptsOutage ? given.replace("serf deploy", `$& ${acceptOutage}`) : given;
+    const command = this.acceptsOutage ? given.replace(/^serf \w+/, `$& ${acceptOutage}`) : given;
     this.clients.useIdleConnections();
     const beganMs = Date.now();
     const program = this.site.caller.startTyped(command, { mergesErrors: this.site.drawn.url === undefined });
@@ -121,7 +121,7 @@ export class Operator {
       this.empty = [];
       await this.expectServed(isDown);
     }
-    const wanted = attempt.command.split(" ").at(-1);
+    const wanted = attempt.command.startsWith("serf rollback") ? oldVersion : attempt.command.split(" ").at(-1);
     const stale = this.clients.answersSince(attempt.endedMs).find(({ version }) => version !== wanted);
     if (stale !== undefined)
       throw new BrokenLaw(1, `the deploy succeeded, and ${stale.member} serves ${stale.version}`);
@@ -162,7 +162,8 @@ export class Operator {
   }
 
   private leaveBadVersion(attempt: Attempt): string {
-    const back = commandAfter("To go back", attempt);
+    // The second advice exists if an earlier attempt has given other members the bad version.
+    const back = commandAfter("To take version \\S+ off all members", attempt) ?? commandAfter("To go back", attempt);
     this.steps.push(back === undefined ? "good version" : "go back");
     this.dropFault();
     return back ?? this.commandFor(newVersion);
@@ -203,5 +204,5 @@ export class Operator {
 }
 
 function commandAfter(heading: string, { output }: Attempt): string | undefined {
-  return new RegExp(`^${heading}:\\n +(serf deploy .*)`, "m").exec(output)?.[1];
+  return new RegExp(`^${heading}:\\n +(serf (?:deploy|rollback) .*)`, "m").exec(output)?.[1];
 }

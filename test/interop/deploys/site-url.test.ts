@@ -100,7 +100,7 @@ async function startSite({ expect, onTestFinished }: Context, size: number, star
 
 /** Ends the wait for a broken URL after the first series of requests. */
 const shortWait = "-health-timeout=10s";
-const wayBack = /To go back:\n {2}serf deploy (-\S+ )+shop 1\n/;
+const wayBack = /To go back:\n {2}serf rollback (-\S+ )+shop\n/;
 
 describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", () => {
   test("a cutover goes back if the URL fails when the old instance is drained", async (context) => {
@@ -108,7 +108,7 @@ describe.skipIf(process.platform === "win32").concurrent("deploys with a URL", (
     const { code, stdout } = await deploy("bad");
     context.expect([code, await serving()]).toEqual([1, ["1"]]);
     context.expect(stdout).toContain(`${url} worked before, and now fails: HTTP 500. So the cutover goes back`);
-    context.expect(stdout).toMatch(/Version 1 still serves on web-1\..*\n {2}serf restart (-\S+ )+shop\n$/);
+    context.expect(stdout).toMatch(/\nVersion 1 still serves on web-1\.\n$/);
     context.expect(stdout).not.toMatch(wayBack);
     context.expect([(await deploy("2")).code, await serving()]).toEqual([0, ["2"]]);
   });

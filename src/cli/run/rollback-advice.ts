@@ -1,0 +1,103 @@
+/** Suggests the commands that undo a deploy. */
+
+import { isDeepStrictEqual } from "node:util";
+import { exactly } from "../../base/cluster/whole-expression.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { type Advice, adviseAfter, type DeployStep, failedIn, filterSteps } from "../../client/runs/rollback.ts";
+import type { ServiceSurvey } from "../../client/runs/survey.ts";
+import type { RunReport } from "../../client/runs/types.ts";
+import { untilAborted } from "../../library-support/abort.ts";
+import { servesOnly } from "../../services/view/versions.ts";
+import { deployOptions, type SharedInvocation } from "./options.ts";
+import { rollbackPlan } from "./plans.ts";
+import { formatRunCommand } from "./summary.ts";
+
+type Flags = SharedInvocation["given"];
+
+/** The longest wait for the members' answers. A member that is down must not hold up the advice. */
+const askMs = 2_000;
+
+/**
+ * Resolves to the ways to undo a deploy. `serving` has the members on which the deploy has failed while the previous
+ * version kept serving. The `offers` leave them out, because a deploy of that version would skip them.
+ */
+export async function findWayBack(report: RunReport, client: SerfClient) {
+  const { service } = report.deploy!;
+  // Without the list, the plan lacks only earlier deploys.
+  const [history, instances = []] = await Promise.all([
+    askBriefly(() => client.listRuns({ service })),
+    askBriefly(() => client.services(service)),
+  ]);
+  const { forAll, ...advice } = adviseAfter(report, history?.runs);
+  const failed = failedIn(report);
+  const serves = (node: string, step: DeployStep) =>
+    failed.has(node) && servesOnly({ ...step, nodes: [node] }, instances);
+  const withoutServing = (steps: readonly DeployStep[]) => filterSteps(steps, (node, step) => !serves(node, step));
+  const offers: Advice[] = [advice, ...(forAll ? [forAll] : [])]
+    .map(({ purpose, steps }) => ({ purpose, steps: withoutServing(steps) }))
+    .filter(({ steps }) => steps.length > 0);
+  return { offers, serving: filterSteps(advice.steps, serves) };
+}
+
+export function describeServing({ nodes, version }: DeployStep): string {
+  return escapeUnprintable(`Version ${version} still serves on ${nodes.join(", ")}.`);
+}
+
+/** Resolves to the lines with the commands that undo what a deploy has changed, or to "". */
+export async function describeRollback(report: RunReport, given: Flags, client: SerfClient): Promise<string> {
+  const [{ offers, serving }, survey] = await Promise.all([
+    findWayBack(report, client),
+    askBriefly(() => client.runner.survey(report.deploy!.service, {}, false)),
+  ]);
+  const flags = {
+    ...given,
+    nodes: undefined,
+    tags: undefined,
+    handler: undefined,
+    force: undefined,
+    pauseMs: undefined,
+  };
+  const lines = offers.flatMap(({ purpose, steps }) => {
+    // Prefer `serf rollback`, because only its deploys fail if they cannot bring back the previous code.
+    const rollback = survey && findRollbackCommand(steps, serving, survey, flags);
+    const commands = rollback ? [rollback] : steps.map((step) => formatDeployCommand(step, flags));
+    return [escapeUnprintable(`${purpose}:`), ...commands.map((command) => `  ${command}`)];
+  });
+  return [...lines, ...serving.map(describeServing)].join("\n");
+}
+
+/** Returns a `serf rollback` that would carry out exactly these steps, if there is one. It may also cover `serving`. */
+function findRollbackCommand(
+  steps: readonly DeployStep[],
+  serving: readonly DeployStep[],
+  survey: ServiceSurvey,
+  flags: Flags,
+): string | undefined {
+  const skipped = new Set(listChanges(serving));
+  const carriesOutSteps = (selection: ServiceSurvey): boolean => {
+    const plan = rollbackPlan(selection);
+    const changes = listChanges(plan.steps).filter((change) => !skipped.has(change));
+    return plan.problems.length === 0 && isDeepStrictEqual(changes, listChanges(steps));
+  };
+  const format = (nodes?: string[]) =>
+    formatRunCommand(deployOptions, { ...flags, nodes }, [survey.service], "rollback");
+  if (carriesOutSteps(survey)) return format();
+  const nodes = steps.flatMap((step) => step.nodes).filter((node) => survey.selected.nodes.includes(node));
+  const byName = { ...survey, isByName: true, selected: { nodes, notes: [], problem: "" } };
+  return carriesOutSteps(byName) ? format(nodes.map(exactly)) : undefined;
+}
+
+/** Returns a sorted list that is equal for plans which give the same members the same versions. */
+function listChanges(steps: readonly DeployStep[]): string[] {
+  return steps.flatMap(({ handler, nodes, version }) => nodes.map((node) => `${version} ${handler} ${node}`)).sort();
+}
+
+function formatDeployCommand({ handler, nodes, service, version }: DeployStep, flags: Flags): string {
+  const ofStep = { nodes: nodes.map(exactly), handler: handler === "deploy" ? undefined : handler };
+  return formatRunCommand(deployOptions, { ...flags, ...ofStep }, [service, version], "deploy");
+}
+
+function askBriefly<T>(call: () => Promise<T>): Promise<T | undefined> {
+  return untilAborted(AbortSignal.timeout(askMs), call).catch(() => undefined);
+}

@@ -28,7 +28,7 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
 }
 
 function fieldsOf(run: ListedRun, { screen }: Terminal): string[] {
-  const { deploy, from, id, name, problem, results, signer, startedMs, state, user } = run;
+  const { deploy, from, id, name, notes = [], problem, results, signer, startedMs, state, user } = run;
   const counts = new Map<string, number>();
   for (const word of results.map(({ phase, status }) => phase ?? wordFor(status, run)))
     counts.set(word, (counts.get(word) ?? 0) + 1);
@@ -39,7 +39,8 @@ function fieldsOf(run: ListedRun, { screen }: Terminal): string[] {
     screen && signer === ""
       ? `${user && `${user} on `}${from} (unsigned)`
       : describeCaller({ From: from, Signer: signer, User: user });
-  return [id, name, timeOf(startedMs), caller, state, problem === noProblem ? summary : summary + asSequel(problem)];
+  const outcome = [problem === noProblem ? summary : summary + asSequel(problem), ...notes].join(". ");
+  return [id, name, timeOf(startedMs), caller, state, outcome];
 }
 
 /** Words a problem so that it can follow the counts. */

@@ -3,6 +3,7 @@
 import { missedIn } from "../../base/cluster/run-problem.ts";
 import { noProblem, SerfError } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
@@ -13,6 +14,8 @@ import type { Selected } from "./targets.ts";
 import type { ListedRun, RunList, RunReport } from "./types.ts";
 
 type Answer = readonly [node: string, record: RunRecord];
+
+const namedMembersMax = 3;
 
 /** The releases of serf-ts by their `runVersion`. */
 const releases = new Map<number, string>([
@@ -63,11 +66,13 @@ export async function askForLists(link: AgentLink, nodes: readonly string[]) {
     all.filter(([, { Run }]) => Run?.ID),
     ([, { Run }]) => JSON.stringify([Run!.ID, Run!.Name, Run!.Deploy?.Service, Run!.Deploy?.Version]),
   );
-  return { answers, runs: [...byRun.values()].map(listed).sort((a, b) => b.startedMs - a.startedMs) };
+  const silent = nodes.filter((node) => answers.get(node)!.Status !== "ok");
+  const runs = [...byRun.values()].map((ofRun) => listed(ofRun, silent));
+  return { answers, runs: runs.sort((a, b) => b.startedMs - a.startedMs) };
 }
 
-function listed(answers: readonly Answer[]): ListedRun {
-  return { ...reportOf(answers[0]![1].Run!.ID, answers, ""), ...originOf(answers) };
+function listed(answers: readonly Answer[], silent: readonly string[]): ListedRun {
+  return { ...reportOf(answers[0]![1].Run!.ID, answers, "", silent), ...originOf(answers) };
 }
 
 function originOf(answers: readonly Answer[]): Pick<ListedRun, "from" | "signer" | "startedMs" | "user"> {
@@ -89,12 +94,16 @@ async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected)
 /**
  * Builds the report of a run from the members' answers. Only the run's caller knew the list of targets. But each record
  * has the number of targets, which shows whether an answer is missing. A missing answer does not matter if the caller
- * of a deploy has reported that all targets were ok.
+ * of a deploy has reported that all targets were ok. A note then has the real number of targets, and names the `silent`
+ * members, which have not answered.
  */
 function reportOf(
   id: string,
   answers: readonly Answer[],
   noTarget: string,
+  silent: readonly string[] = answers.flatMap(([node, { Status, Targets }]) =>
+    Status === "unreachable" && Targets === 0 ? node : [],
+  ),
 ): RunReport & Pick<ListedRun, "name" | "state"> {
   const known = answers.filter(([, { Targets }]) => Targets > 0);
   const count = known[0]?.[1].Targets;
@@ -126,8 +135,14 @@ function reportOf(
     name,
     state: isRunning ? "running" : finalState,
     ...(deploy && { deploy }),
+    ...(isComplete && known.length < count && { notes: [describeUnreported(count, known.length, silent)] }),
     ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
+}
+
+function describeUnreported(targets: number, reported: number, silent: readonly string[]): string {
+  const cause = silent.length > 0 ? ` No answer from ${listAbridged(silent, namedMembersMax)}.` : "";
+  return `All ${targets} targets were ok, but the result of ${targets - reported} is missing now.${cause}`;
 }
 
 /**

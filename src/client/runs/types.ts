@@ -195,7 +195,7 @@ export interface RunReport {
 }
 
 /** A run as its targets remember it. Its results have no output. */
-export interface ListedRun extends Omit<RunReport, "notes" | "drains" | "urls"> {
+export interface ListedRun extends Omit<RunReport, "drains" | "urls"> {
   readonly state: RunState;
   readonly name: string;
   /** When the run started, in milliseconds since 1970. */

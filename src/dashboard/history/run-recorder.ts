@@ -2,11 +2,10 @@
 
 import type { ListedRun } from "../../client/runs/types.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
-import { describeCaller } from "../../rpc/runs.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { countPings } from "../runs/run-listing.ts";
-import { rowOf, runEvent, type ServedRuns } from "../runs/served-runs.ts";
+import { runEvent, type ServedRuns, viewOfListed } from "../runs/served-runs.ts";
 import { historyLimits } from "./history.ts";
 
 const lookEveryMs = 1_000;
@@ -65,16 +64,15 @@ function record({ runs, watch: { history } }: RecorderDeps, listed: readonly Lis
   const nowMs = Date.now();
   const oldestMs = Math.max(nowMs - historyLimits.ageMsMax, history.droppedMs({ topic: ["runs"] }) ?? 0);
   for (const run of listed.toReversed()) {
-    const { from: From, id, signer: Signer, startedMs, state, user: User } = run;
+    const { id, startedMs, state } = run;
     const known = states.get(id);
     if (runs.isOwn(id) || known === state || known === "ok" || known === "failed" || startedMs <= oldestMs) continue;
-    const view = { ...run, by: describeCaller({ From, Signer, User }), results: run.results.map(rowOf) };
     // If a run has already ended when it is first listed, its end is estimated from its slowest script.
     const firstSeenMs =
       startedMs + Math.max(0, ...(state === "running" ? [] : run.results.map((one) => one.durationMs)));
     // The time is capped at now, because a member can report any time, even one in the future.
     const timeMs = Math.min(nowMs, latestEndMs(run, listed), known === undefined ? firstSeenMs : Infinity);
-    history.add("runs", runEvent(view, timeMs));
+    history.add("runs", runEvent(viewOfListed(run), timeMs));
   }
 }
 

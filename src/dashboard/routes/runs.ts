@@ -9,7 +9,7 @@ import { describedFlag, duration, flag, pairLists, wholeNumber } from "../http/p
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
 import { knownDeploys } from "../runs/known-deploys.ts";
-import { rowOf } from "../runs/served-runs.ts";
+import { viewOfListed } from "../runs/served-runs.ts";
 import { withFinalResult } from "../shared/final-result.ts";
 import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
 import { runEntry as runEntrySchema, run as runSchema } from "../shared/schemas.ts";

@@ -3,6 +3,7 @@ import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { emptyResult } from "../../client/runs/rollout.ts";
 import type {
   DeployOptions,
+  ListedRun,
   RunList,
   RunNotice,
   RunOptions,
@@ -199,7 +200,15 @@ export function runEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent
   return { timeMs, kind: "run", name, id, state, summary, ...why, ...what, ...(by !== undefined && { by }) };
 }
 
-export function rowOf({ phase, ...result }: RunResult): RunRow {
+/** Returns a run that the members remember, as the dashboard lists it. Its summary then names missing results too. */
+export function viewOfListed(listed: ListedRun): Omit<Run, "dryRun"> {
+  const { deploy, from, id, name, notes = [], problem, results, signer, startedMs, state, user } = listed;
+  const by = describeCaller({ From: from, Signer: signer, User: user });
+  const remarks = [problem, ...notes].filter(Boolean).join(" ");
+  return { id, name, state, deploy, startedMs, by, problem: remarks, results: results.map(rowOf) };
+}
+
+function rowOf({ phase, ...result }: RunResult): RunRow {
   return phase === undefined ? result : { ...result, status: phase, reason: "" };
 }
 

@@ -72,3 +72,17 @@ test("each list keeps a result after a member has failed, and names a missed mem
   await client.deploy("shop", "2", { ...quick, minAvailable: 0 });
   await expect.poll(summaries, soon).toEqual(Array(3).fill(expect.stringContaining("1 ok. The run has missed web-2.")));
 });
+
+test("a dashboard that starts while a member is down names the missing result of a deploy", async () => {
+  const { agents, client } = await startSites("true");
+  const { id } = await client.deploy("shop", "1", quick);
+  await agents[1]!.shutdown();
+  const { close, url } = await serveAgent({ address: agents[0]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  onTestFinished(close);
+  const note = "All 2 targets were ok, but the result of 1 is missing now. No answer from web-2.";
+  const entry = { state: "ok", summary: `1 ok. ${note}` };
+  await expect.poll(() => askJson(`${url}/v1/history?topic=runs`), soon).toMatchObject({ entries: [{ event: entry }] });
+  for (const path of ["runs", "deploys", "deploys/shop"])
+    expect(await askJson(`${url}/v1/${path}`)).toMatchObject({ runs: [entry] });
+  expect(await askJson(`${url}/v1/runs/${id}`)).toMatchObject({ state: "ok", problem: "", notes: [note] });
+}, 60_000);

@@ -1,8 +1,9 @@
 /** `serf restart` and `serf rollback` with real agents. */
 
 import { rmSync, writeFileSync } from "node:fs";
-import { expect, test } from "vitest";
-import { startSites } from "./deploy-cluster.ts";
+import { describe, expect, test } from "vitest";
+import { commandHere } from "../../support/agents/command-here.ts";
+import { quick, readRollbackMarks, startSites } from "./deploy-cluster.ts";
 
 async function startShop(size = 2) {
   const sites = await startSites('echo "restart=$SERF_RUN_RESTART"; [ "$v" != bad ] && [ ! -e broken ]', size);
@@ -82,4 +83,80 @@ test("after a failed rollback, the command and the doctor also name the version 
   writeFileSync(path("broken"), "");
   for (const { stdout } of [await rollback(), await command("doctor", "-format=json")])
     expect(stdout).toMatch(/If version 1 no longer works:\s+serf deploy .*-handler=job .*shop 2/);
+});
+
+test("a rollback with a version names the deploy of that version", async () => {
+  const { code, stdout } = await commandHere(["rollback", "-node=web-1", "shop", "1.1"]);
+  expect([code, stdout]).toEqual([1, expect.stringContaining("use: serf deploy -node=web-1 shop 1.1\n")]);
+});
+
+test("a rollback prints that it passes over deploys with -force, and its refusal names the previous version", async () => {
+  const { deploy, order, rollback } = await startShop(1);
+  for (const args of [["1"], ["2"], ["3"], ["3", "-force"]]) await deploy("shop", ...args);
+  expect((await rollback("-dry-run")).stdout).toMatch(
+    /^web-1: 3 → 2\nVersion 3 was deployed again 1 time, as with -force/,
+  );
+  expect([(await rollback()).code, order().at(-1)]).toEqual([0, "web-1 shop 2"]);
+  const { notes, ok } = JSON.parse((await rollback("-format=json")).stdout);
+  expect([ok, notes]).toEqual([false, ["Before version 2, web-1 had version 1."]]);
+});
+
+test("a member marks a deploy as a rollback, but not a plain return or a deploy with -force", async () => {
+  const { client, deploy, path, rollback } = await startShop(1);
+  for (const version of ["1", "2", "1", "3"]) await deploy("shop", version);
+  await rollback();
+  await client.deploy("shop", "1", { ...quick, force: true, purpose: "rollback" });
+  await expect.poll(() => readRollbackMarks(path("d1"))).toEqual([false, false, false, false, true, false]);
+});
+
+describe("the advice after a failed deploy", () => {
+  /** Returns the commands of the advice by their headings, without the flags that the test has given. */
+  function offersIn(stdout: string) {
+    const offers = [...stdout.matchAll(/^(To go back|To take .*):\n((?: {2}.*\n)+)/gm)];
+    const shorten = (lines: string) => lines.replace(/ -(drain|rpc-addr)=\S+/g, "").trim();
+    return Object.fromEntries(offers.map(([, heading, lines]) => [heading, shorten(lines!)]));
+  }
+
+  test("is serf rollback, if that would undo just this deploy", async () => {
+    const { deploy, rollback, shown } = await startShop();
+    await deploy("shop", "1");
+    expect(offersIn((await deploy("shop", "bad")).stdout)).toEqual({ "To go back": "serf rollback shop" });
+    expect([(await rollback()).code, await shown()]).toEqual([0, "up 1, up 1"]);
+  });
+
+  test("leaves the other members alone at first, if one has failed to catch up", async () => {
+    const { client, command, deploy, path, rollback, shown } = await startShop();
+    for (const args of [["1"], ["2", "-node=web-1"]]) await deploy("shop", ...args);
+    writeFileSync(path("broken"), "");
+    expect(offersIn((await deploy("shop", "2")).stdout)).toEqual({
+      "To go back": "serf rollback -node=web-2 shop",
+      "To take version 2 off all members": "serf rollback shop",
+    });
+    expect((await command("run", "-result", (await client.listRuns()).runs[0]!.id)).stderr).toMatch(
+      /^To go back: serf deploy \S+ -node=web-2 shop 1\nTo take version 2 off all members: .*web-1.*web-2 shop 1$/m,
+    );
+    rmSync(path("broken"));
+    expect([(await rollback("-node=web-2")).code, await shown()]).toEqual([0, "up 2, up 1"]);
+  });
+
+  test("is a deploy, if serf rollback would refuse", async () => {
+    const { deploy, path, rollback } = await startShop();
+    for (const args of [["1"], ["2", "-node=web-1"], ["1.1"]]) await deploy("shop", ...args);
+    writeFileSync(path("broken"), "");
+    const { stdout } = await deploy("shop", "2");
+    expect((await rollback("-dry-run")).code).toBe(1);
+    expect(Object.values(offersIn(stdout))).toEqual(["serf deploy -handler=job -node=web-1 shop 1.1"]);
+  });
+});
+
+test("a finished deploy keeps its size, its state and its exit code while a member is down", async () => {
+  const { agents, client, command, deploy } = await startShop(3);
+  await deploy("shop", "1");
+  const { id } = (await client.listRuns()).runs[0]!;
+  expect((await command("run", "-list")).stdout).toMatch(/ ok +shop 1: 3 ok\n$/);
+  await agents[2]!.shutdown();
+  const note = "All 3 targets were ok, but the result of 1 is missing now. No answer from web-3.";
+  expect(await command("run", "-result", id)).toMatchObject({ code: 0, stdout: expect.stringContaining(note) });
+  expect((await command("run", "-list")).stdout).toContain(`ok     shop 1: 2 ok. ${note}\n`);
+  expect((await client.listRuns()).runs).toMatchObject([{ ok: true, problem: "", state: "ok", notes: [note] }]);
 });

@@ -54,6 +54,7 @@ const downForUnavailable = 'The dashboard calls a service "down", and not "unava
 const pages = "test/interop/runnable-pages.test.ts > the commands in";
 const plugins = "test/e2e/plugins.test.ts";
 const urls = "test/interop/site-url.test.ts > deploys with a URL >";
+const urlsSince090 = "test/interop/deploys/site-url.test.ts > deploys with a URL >";
 const simulate = "test/e2e/simulate.test.ts";
 
 const stepsOfDeploy = "In a pipe, standard error has the steps of a deploy.";
@@ -482,6 +483,22 @@ export const differences: readonly Difference[] = [
           "To go back",
         ],
       ],
+    }),
+  ),
+  {
+    versions: ["1.0.0"],
+    reason: "a corrected wrong result",
+    what: "A failed deploy advises no restart. That emptied the pool of a script that names its instance after the version.",
+    failures: [[`${urlsSince090} a cutover goes back if`, /Received:[\s\S]*Version 1 still serves on web-1\.\n/]],
+  },
+  ...["0.8.0", "0.9.0", "1.0.0"].map(
+    (version): Difference => ({
+      versions: [version],
+      reason: "wording",
+      what: "A failed deploy advises `serf rollback` in place of a deploy that does the same.",
+      failures: ["a proxy that still knows only the old instance", "a URL that failed before holds up no member"].map(
+        (title) => [`${version === "0.8.0" ? urls : urlsSince090} ${title}`, "To go back:\n  serf rollback"],
+      ),
     }),
   ),
   {

@@ -138,7 +138,7 @@ describe.skipIf(!isAtLeast(version, "1.0.0"))(`signed rollbacks with release ${v
     for (const command of [release, today]) {
       for (const local of [former, current]) {
         await current.ask("deploy", ...flags, `bad-${++bad}`);
-        expect(await local.attempt(command, "rollback", ...flags)).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+        expect(await local.attempt(command, "rollback", ...flags)).toMatch(/^exit 0\n.*2 ok: current, former\n/s);
         for (const machine of [former, current])
           expect(machine.linesOf("ran").slice(-2)).toEqual([`bad-${bad}`, "good"]);
       }

@@ -2,6 +2,7 @@
 
 import { openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { totalmem } from "node:os";
+import { join } from "node:path";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -69,6 +70,28 @@ export function readAnonymousBytes(): number | undefined {
 export function readMemoryLimit(): number | undefined {
   const limit = process.constrainedMemory();
   return limit > 0 && limit < totalmem() ? limit : undefined;
+}
+
+/**
+ * Returns how many threads and processes the container or service may have, as set by `--pids-limit` or `TasksMax`.
+ * That is the lowest limit of its control group and of the groups above it. Returns Infinity if none is known.
+ */
+export function readTaskLimit(read = readIfPossible): number {
+  const groups = read("/proc/self/cgroup");
+  const groupOfV1 = /^\d+:pids:(.*)$/m.exec(groups)?.[1];
+  const root = groupOfV1 === undefined ? "/sys/fs/cgroup" : "/sys/fs/cgroup/pids";
+  const names = (groupOfV1 ?? /^0::(.*)$/m.exec(groups)?.[1] ?? "").split("/");
+  // The first folder is the root. A container can have its own group mounted there, and lack the other folders.
+  const folders = names.map((_, depth) => join(root, ...names.slice(0, depth + 1)));
+  return Math.min(...folders.map((folder) => Number(read(join(folder, "pids.max"))) || Number.POSITIVE_INFINITY));
+}
+
+function readIfPossible(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
 }
 
 /** Returns the used size and the limit of V8's heap, in bytes. */

@@ -15,7 +15,7 @@ import { askAgent } from "../../support/agents/ask-agent.ts";
 import { loopback } from "../../support/network/loopback.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { bundlePrograms } from "../../support/system/bundle-programs.ts";
-import { createMemoryGroup, whyNoMemoryGroups } from "../../support/system/memory-group.ts";
+import { createMemoryGroup, whyNoMemoryGroups } from "../../support/system/control-group.ts";
 import { RunningProcess } from "../../support/system/processes.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
 

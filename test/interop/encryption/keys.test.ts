@@ -1,9 +1,10 @@
 /** The encryption key of a cluster of both kinds of agents changes, told by either command line to either kind. */
 
-import { readFile, stat, writeFile } from "node:fs/promises";
+import { readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type Agent, waitForView } from "../../support/agents/agent.ts";
+import { askAgent } from "../../support/agents/ask-agent.ts";
 import { type Pairing, pairings } from "../../support/agents/directions.ts";
 import type { Kind } from "../../support/agents/serf-command.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
@@ -111,5 +112,25 @@ describe.skipIf(requirePeer("serf") === undefined)("keyring files", () => {
       expect(agent.log).toContain("agent: Restored keyring with 2 keys from ");
       expect(agent.log).toMatch(/Encrypted: true/);
     }
+  });
+});
+
+describe("a keyring file that three agents share", () => {
+  const sandbox = useSandbox();
+
+  test("each step of several key rotations succeeds on all agents, and the file has the last key", async () => {
+    const folder = await sandbox.folder();
+    const file = join(folder, "keyring.json");
+    await writeFile(file, JSON.stringify([oldKey]));
+    const [agents, args] = [[] as Agent[], [`-keyring-file=${file}`]];
+    for (const name of ["a", "b", "c"])
+      agents.push(await sandbox.startAgent({ kind: "ours", name, args, join: agents.slice(0, 1), profile: "lan" }));
+    await waitForView(agents, { a: "alive", b: "alive", c: "alive" });
+    const keys = [oldKey, newKey, shortKey, oldKey, newKey, shortKey];
+    for (const [index, key] of keys.slice(1).entries())
+      for (const step of [`-install=${key}`, `-use=${key}`, `-remove=${keys[index]}`])
+        expect(await askAgent(agents[0]!, "keys", step)).toMatchObject({ code: 0, stderr: "" });
+    expect(JSON.parse(await readFile(file, "utf8"))).toEqual([shortKey]);
+    expect(await readdir(folder)).toEqual(["keyring.json"]);
   });
 });

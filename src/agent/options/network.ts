@@ -19,7 +19,7 @@ export const networkOptions = {
   interface: {
     type: text(),
     default: "",
-    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface.",
+    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface. It can have a label such as eth0:1.",
     flag: "iface",
     valueName: "interface",
     key: "interface",

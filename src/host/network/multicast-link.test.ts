@@ -36,6 +36,13 @@ describe("multicast links", () => {
     expect(["10.0.0.77", "10.9.0.77", "10.1.0.77"].map(isNeighbour)).toEqual([true, true, false]);
   });
 
+  test("the link of a requested interface also accepts neighbours of its addresses with a label", () => {
+    const interfaces = { "eth0:1": [entry("10.1.0.5/24")], "eth01:1": [entry("10.2.0.5/24")], eth0 };
+    const links = listLinks(interfaces, "ipv4", "eth0");
+    expect(links.map(({ handle }) => handle)).toEqual(["10.0.0.5"]);
+    expect(["10.1.0.77", "10.2.0.77"].map((address) => links[0]!.neighbours.contains(address))).toEqual([true, false]);
+  });
+
   test("multicast uses at most 32 interfaces", () => {
     const many = Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`eth${n}`, [entry(`10.0.${n}.5/24`)]]));
     expect(listLinks(many, "ipv4", "")).toHaveLength(32);

@@ -1,9 +1,11 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIP } from "node:net";
-import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { networkInterfaces } from "node:os";
 import { SerfError } from "../../base/errors.ts";
 import { Networks } from "../../base/networks.ts";
+import type { Interfaces } from "./advertised-address.ts";
 import { listenError } from "./bind-sockets.ts";
+import { listLabelledAddresses } from "./interface-address.ts";
 
 export type IpFamily = "ipv4" | "ipv6";
 
@@ -29,8 +31,6 @@ interface Link {
   readonly handle: string;
   readonly neighbours: Networks;
 }
-
-type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
 
 /** RFC 6762 requires this time to live. Packets of the group never leave the link, so any value would work. */
 const hopsMax = 255;
@@ -150,10 +150,12 @@ export class MulticastLink {
 /** Returns the links on which a group can be joined. */
 export function listLinks(interfaces: Interfaces, family: IpFamily, interfaceName: string): readonly Link[] {
   const links: (Link & { readonly isInternal: boolean })[] = [];
-  for (const [name, entries = []] of Object.entries(interfaces)) {
+  const listAll = (name: string) => [...(interfaces[name] ?? []), ...listLabelledAddresses(name, interfaces)];
+  const wanted = interfaceName === "" ? interfaces : { [interfaceName]: listAll(interfaceName) };
+  for (const [name, entries = []] of Object.entries(wanted)) {
     const addresses = entries.filter((entry) => entry.family.toLowerCase() === family);
     const [first] = addresses;
-    if (first === undefined || (interfaceName !== "" && name !== interfaceName)) continue;
+    if (first === undefined) continue;
     const neighbours = new Networks(addresses.flatMap(({ cidr }) => cidr ?? []));
     const handle = family === "ipv4" ? first.address : `::%${name}`;
     links.push({ name, handle, neighbours, isInternal: first.internal });

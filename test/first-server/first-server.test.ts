@@ -7,9 +7,9 @@ import { beforeAll, expect, test } from "vitest";
 import { alertSteps, operationSteps, readSteps } from "../support/pages/production-guide.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { Machines, quote } from "./machines.ts";
+import { firstAddress, Machines, quote } from "./machines.ts";
 
-const read = (page: string) => readFileSync(`docs/guides/${page}.md`, "utf8");
+const read = (page: string) => readFileSync(`docs/guides/${page}.md`, "utf8").replaceAll("10.0.0.1", firstAddress);
 const steps = [
   ...["FIRST-SERVER", "DATABASE", "BACKUP", "CHANGE-SITES", "SECOND-MACHINE"].flatMap((page) => readSteps(read(page))),
   ...readSteps(/^## Restrict the agent.*?(?=^## )/ms.exec(read("OPERATION"))![0]),
@@ -349,7 +349,7 @@ test("the only machine moves to its private address, and as its own seed needs n
     await run("web-1", `${stepsOf(/^Set it up/)[1]!.script}\ngrep 127.0.0.1 /etc/serf/serf.json`);
     await run("web-1", String.raw`sed -i -E 's/ports: \[(.*)\]/ports:\n      - \1/' /srv/site-blog/compose.yaml`);
     await follow(stepsOf(/^Set it up/).slice(0, 2));
-    await run("web-1", "grep 10.0.0.1 /etc/serf/serf.json");
+    await run("web-1", `grep ${firstAddress} /etc/serf/serf.json`);
     await run("web-1", "serf wait -joined -service web; serf deploy web 1.0");
   });
 });
@@ -364,7 +364,7 @@ test("a second machine joins, and the job deploys to both", async () => {
   await untilBothServe();
   const url = await run("web-2", "docker logs web-migrate-1 | cut -d ' ' -f 2; ! docker ps --all | grep web-db");
   const client = `docker exec web-db-1 psql ${url} -tc 'select item from orders'`;
-  expect([url, await run("web-1", client)]).toEqual([expect.stringContaining("@10.0.0.1/"), "a book"]);
+  expect([url, await run("web-1", client)]).toEqual([expect.stringContaining(`@${firstAddress}/`), "a book"]);
 });
 
 test("a restart and a rollback on both machines lose no request", async () => {

@@ -7,9 +7,11 @@ import { MachineRoom } from "../support/system/machine-room.ts";
 import type { SpareSystem } from "../support/system/spare-system.ts";
 
 const debian = join(import.meta.dirname, "../../out/cache/first-server/debian");
+/** The private address of web-1. It differs from the guide's 10.0.0.1, which is the gateway in most clouds. */
+export const firstAddress = "10.0.0.5";
 const addresses: Readonly<Record<string, readonly string[]>> = {
   computer: ["192.0.2.9/24"],
-  "web-1": ["192.0.2.1/24", "10.0.0.1/24"],
+  "web-1": ["192.0.2.1/24", `${firstAddress}/24`],
   "web-2": ["192.0.2.2/24", "10.0.0.2/24"],
 };
 const hosts = `192.0.2.1 shop.example www.shop.example blog.example wiki.example news.example

@@ -83,7 +83,8 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   const copy = async (file: string, to: string) => run(to, `echo ${await read(file)} >${file}`);
 
   async function play(step: GuideStep, name: string, edit = (script: string) => script): Promise<void> {
-    const script = edit(step.script.replace("PUBLIC_KEY", publicKey));
+    // The machines have no route to a mirror, and this system's apt may be older than the flag --update.
+    const script = edit(step.script.replace("PUBLIC_KEY", publicKey).replace("install --update", "install"));
     const output = await run(name, `exec 9>trace; BASH_XTRACEFD=9; set -x\n${script}`);
     commandLines += await run(name, "cat trace");
     publicKey = output.match(/^ssh-ed25519 .*/m)?.[0] ?? publicKey;

@@ -59,5 +59,5 @@ function describe(address: string, target: RpcAddress, error: NodeJS.ErrnoExcept
   };
   if (last.syscall === "getaddrinfo") return `dial tcp: lookup ${last.hostname}: no such host`;
   const tried = last.address === undefined ? address : formatEndpoint({ address: last.address, port: last.port ?? 0 });
-  return dialFailureText(tried, last.code, last.message);
+  return dialFailureText(tried, last.code, messageOf(last));
 }

@@ -1,4 +1,4 @@
-import { messageOf, SerfError } from "../base/errors.ts";
+import { describeWithCauses, SerfError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/host.ts";
 import { createHandlerLog, type LogHandlerError } from "./handler-errors.ts";
 import type { ReceivedQuery } from "./node-events.ts";
@@ -40,7 +40,7 @@ export class Answerers {
       const answer = await answerer(query);
       if (answer !== undefined) query.respond(answer);
     } catch (error) {
-      this.logger.log("WARN", `serf: failed to answer query ${query.name}: ${messageOf(error)}`);
+      this.logger.log("WARN", `serf: failed to answer query ${query.name}: ${describeWithCauses(error)}`);
       this.logHandlerError(`the query "${query.name}"`, error);
     }
   }

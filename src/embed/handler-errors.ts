@@ -1,3 +1,4 @@
+import { describeWithCauses } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 
@@ -13,7 +14,7 @@ export function createHandlerLog(host: Pick<Host, "logger" | "clock">): LogHandl
   return (subject, error) => {
     if (!host.logger.enabled("ERR")) return;
     const [message, ...frames] = stackOf(error).split(/\n\s+(?=at )/);
-    const line = [`serf: the handler of ${subject} failed: ${message}`, ...frames].join(" ");
+    const line = [`serf: the handler of ${subject} failed: ${describeWithCauses(error, message)}`, ...frames].join(" ");
     log.log("ERR", `${subject} ${frames.slice(0, 2)}`, line);
   };
 }

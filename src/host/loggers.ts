@@ -1,4 +1,4 @@
-import { messageOf, SerfError } from "../base/errors.ts";
+import { describeWithCauses, SerfError } from "../base/errors.ts";
 import type { Logger, LogLevel, Metrics } from "../base/host.ts";
 import { isAtLeast } from "../base/log-level.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
@@ -89,6 +89,6 @@ function guard<T>(what: "logger" | "metrics", call: () => T): T | undefined {
 
 /** Warns once for the logger and once for the metrics, so that the user can find the mistake. */
 function warnOf(what: "logger" | "metrics", error: unknown): void {
-  if (!warned.has(what)) process.emitWarning(`The ${what} given to serf-ts failed: ${messageOf(error)}`);
+  if (!warned.has(what)) process.emitWarning(`The ${what} given to serf-ts failed: ${describeWithCauses(error)}`);
   warned.add(what);
 }

@@ -25,6 +25,28 @@ test("a bug in the handler of a call, a stream or a query leaves its stack in th
   );
 });
 
+test.each([
+  ["has no message", new AggregateError([new Error("refused")]), "AggregateError: refused", "refused"],
+  ["has a cause", new TypeError("fetch failed", { cause: new Error("refused") }), "failed: refused", "fetch failed"],
+])("if a handler's error %s, the log has the reason, and the caller only a message", async (_, error, logged, sent) => {
+  const lines: string[] = [];
+  const { a, b } = await setUp(2, { logger: createLogger("WARN", (_level, line) => lines.push(line)) });
+  const fail = () => Promise.reject(error);
+  b.serve("total", fail);
+  b.serveStream("total", fail);
+  b.answer("total", fail);
+  await expect(a.call("b", "total")).rejects.toMatchObject({ cause: { message: sent } });
+  await expect(a.openStream("b", "total").then(text)).rejects.toThrow(new RegExp(`: ${sent}$`));
+  await a.ask("total").ended;
+  expect(lines).toEqual([
+    expect.stringMatching(`call "total".*${logged} at `),
+    expect.stringMatching(`stream "total".*${logged} at `),
+    expect.stringMatching(/unhandled stream error: .*refused$/),
+    expect.stringMatching(/failed to answer query total: .*refused$/),
+    expect.stringMatching(`query "total".*${logged} at `),
+  ]);
+});
+
 test("a frequent error of a handler neither fills the log nor hides its bug", async () => {
   const { a, b, lines } = await setUpWithLog();
   b.serve("total", ({ payload }) => {

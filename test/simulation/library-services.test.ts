@@ -47,6 +47,8 @@ describe("providing", () => {
   test.each([
     ["throws", () => JSON.parse("no database"), "no database"],
     ["rejects", () => Promise.reject(new Error("no database")), "no database"],
+    ["rejects without a message", () => Promise.reject(new AggregateError([new Error("refused")])), "down: refused"],
+    ["rejects with a cause", () => Promise.reject(new Error("fetch failed", { cause: "refused" })), "failed: refused"],
     ["returns false", async () => false, "returned false"],
     ["returns the response of an error", () => new Response(null, { status: 500 }), "HTTP 500"],
     ["hangs", () => new Promise(() => {}), "no result within 3s"],

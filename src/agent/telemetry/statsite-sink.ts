@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
 import type { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
@@ -98,7 +99,7 @@ export class StatsiteSink implements StatsSink {
     // A collector sends nothing, but the socket must be read to detect that it has closed.
     socket.resume();
     socket.on("error", (error) => {
-      problem = error.message;
+      problem = messageOf(error);
     });
     socket.once("close", () => {
       clearTimeout(deadline);

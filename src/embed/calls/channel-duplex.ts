@@ -1,4 +1,4 @@
-import { messageOf, SerfError } from "../../base/errors.ts";
+import { describeWithCauses, messageOf, SerfError } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Context } from "../../library-support/own-context.ts";
 import { toBuffer } from "../../library-support/payload.ts";
@@ -79,7 +79,7 @@ export class ChannelDuplex extends SocketLike {
     // Always listens for "error": an unhandled error would end this process just because another member has failed.
     this.on("error", (error) => {
       if (this.listenerCount("error") === 1)
-        deps.logger.log("WARN", `serf: unhandled stream error: ${messageOf(error)}`);
+        deps.logger.log("WARN", `serf: unhandled stream error: ${describeWithCauses(error)}`);
       this.destroy(error);
     });
   }

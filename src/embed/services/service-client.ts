@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { SerfError } from "../../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { untilAborted } from "../../library-support/abort.ts";
 import { expectFunction, expectRecord, expectText } from "../../library-support/arguments.ts";
@@ -257,7 +257,7 @@ export class ServiceClient implements Service {
     ];
     const listed = listAbridged(states, namedInstancesMax, ", ", ", and ");
     const none = this.deps.serf.joining.isLooking ? "this node has not joined its cluster" : "no member provides it";
-    const message = `the service "${this.name}" has no instance left: ${cause?.message ?? (listed || none)}`;
+    const message = `the service "${this.name}" has no instance left: ${cause ? messageOf(cause) : listed || none}`;
     return new SerfError("NO_INSTANCE", message, cause && { cause });
   }
 }

@@ -1,7 +1,7 @@
 /** Keeps the load balancer of another author's plugin up to date, and answers the questions of drains about it. */
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
-import { messageOf } from "../../base/errors.ts";
+import { describeWithCauses } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { plural } from "../../base/text/plural.ts";
 import { type PluginRoutes, surveyWord } from "../../services/consumers/routes.ts";
@@ -115,7 +115,7 @@ export class ServedBalancer {
       this.applied = instances;
     }).then(
       () => this.conclude(undefined),
-      (cause) => this.conclude(new Error(`the update has failed: ${describeError(cause)}`, { cause })),
+      (cause) => this.conclude(new Error(`the update has failed: ${describeWithCauses(cause)}`, { cause })),
     );
     return this.queuedUpdate;
   }
@@ -127,7 +127,7 @@ export class ServedBalancer {
 
   /** Repairs a balancer that has missed an update, or has lost its servers in a restart. */
   private async compare(): Promise<void> {
-    const report = await this.report().catch((error: unknown) => ({ problem: describeError(error) }));
+    const report = await this.report().catch((error: unknown) => ({ problem: describeWithCauses(error) }));
     const difference = Array.isArray(report) ? this.findDifference(toRunningServers(report)) : undefined;
     this.differences = difference === undefined ? 0 : this.differences + 1;
     if (report === "stopped") this.finding = await this.checkStop();
@@ -145,7 +145,7 @@ export class ServedBalancer {
     const doubt =
       `the plugin reports a stopped load balancer, but ${this.frontend} accepts connections. ` +
       `Let the plugin reach it. If another program has that port, run "serf plugin remove ${instance}"`;
-    return pools!.listensHere!(this.frontend).then((isOpen) => (isOpen ? doubt : stopped), describeError);
+    return pools!.listensHere!(this.frontend).then((isOpen) => (isOpen ? doubt : stopped), describeWithCauses);
   }
 
   /** Deploys take a closed port for a stopped balancer, once its plugin is away. So a wrong port is a problem. */
@@ -227,10 +227,4 @@ export class ServedBalancer {
     this.turn = done.catch(() => undefined);
     return done;
   }
-}
-
-/** `fetch` has the reason of its failure only in `cause`. */
-function describeError(error: unknown): string {
-  const [message, { cause }] = [messageOf(error), Object(error)];
-  return cause instanceof Error && !message.includes(cause.message) ? `${message}: ${cause.message}` : message;
 }

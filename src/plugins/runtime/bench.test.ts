@@ -103,6 +103,19 @@ describe("plugin failures", () => {
     expect(bench.failure).toBeUndefined();
   });
 
+  test("the log has the cause of a plugin's error, and the plugin's failure has only the message", async () => {
+    const { bench, context } = await running();
+    const error = new TypeError("fetch failed", { cause: new Error("refused") });
+    context.queries.answer("uptime", () => Promise.reject(error));
+    await bench.query("uptime");
+    context.fail(error);
+    expect(bench.log.filter((line) => line.startsWith("ERR"))).toEqual([
+      "ERR query uptime is not answered: fetch failed: refused",
+      "ERR fetch failed: refused",
+    ]);
+    expect(bench.failure).toBe("fetch failed");
+  });
+
   test("starting a plugin rejects if its start function throws or returns no object", async () => {
     await expect(createPluginBench(pluginOf(() => raise("no port"))).start()).rejects.toThrow("no port");
     await expect(createPluginBench(pluginOf(() => undefined as never)).start()).rejects.toThrow(

@@ -1,7 +1,7 @@
 /** Runs a plugin in its thread or on a test bench. Creates the context and delivers updates and calls to the plugin. */
 
 import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
-import { messageOf, SerfError } from "../../base/errors.ts";
+import { describeWithCauses, messageOf, SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import type {
   Plugin,
@@ -119,7 +119,7 @@ export class PluginRuntime {
       const answer = await this.listeners.answerTo(query);
       return typeof answer === "string" ? utf8Encode(answer) : answer;
     } catch (error) {
-      this.log("ERR", `query ${query.name} is not answered: ${messageOf(error)}`);
+      this.log("ERR", `query ${query.name} is not answered: ${describeWithCauses(error)}`);
       return undefined;
     }
   }
@@ -143,6 +143,9 @@ export class PluginRuntime {
   fail(error: unknown, reason = messageOf(error)): void {
     if (this.hasFailed) return;
     this.hasFailed = true;
+    // The reason also becomes the error of a command such as `serf plugin enable`, so only the log gets the causes.
+    const explanation = describeWithCauses(error);
+    if (explanation !== messageOf(error)) this.log("ERR", explanation);
     if (error instanceof Error && error.stack !== undefined) this.log("DEBUG", error.stack);
     this.link.notify({ kind: "failed", reason: cut(reason, textLengthMax.reason) });
   }

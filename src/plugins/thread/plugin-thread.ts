@@ -1,4 +1,4 @@
-import { SerfError, unreachable } from "../../base/errors.ts";
+import { describeWithCauses, SerfError, unreachable } from "../../base/errors.ts";
 import { readByKeys, viewOptions, withTexts } from "../../base/options/keyed-options.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import { routeActions } from "../balancer/routes.ts";
@@ -109,7 +109,7 @@ export class PluginThread {
     try {
       await this.runtime?.stop(ending);
     } catch (error) {
-      this.link.notify({ kind: "log", level: "WARN", line: `stop: ${plainError(error).message}` });
+      this.link.notify({ kind: "log", level: "WARN", line: `stop: ${describeWithCauses(error)}` });
     }
     this.link.flush();
     this.post({ kind: "stopped" });

@@ -1,6 +1,6 @@
 /** Runs a health check that the embedding program supplies as a JavaScript function. */
 
-import { messageOf } from "../../base/errors.ts";
+import { describeWithCauses } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { Timers } from "../../base/host.ts";
 import { resolveOptions } from "../../base/options/options.ts";
@@ -25,7 +25,7 @@ export function probeFunction(check: () => unknown, timers: Timers): Promise<Fin
         else if (result === false) fail("the check returned false");
         else resolve({ level: "passed", text: "passed" });
       })
-      .catch((error: unknown) => fail(messageOf(error)))
+      .catch((error: unknown) => fail(describeWithCauses(error)))
       .finally(() => timer.cancel());
   });
 }

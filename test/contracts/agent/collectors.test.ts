@@ -149,6 +149,17 @@ describe("statsite", () => {
       .toMatch(/^(after:1\|c\n)+$/);
   });
 
+  test("the statsite sink logs the reason if all addresses of its host refuse the connection", async () => {
+    const stopped = await Statsite.start();
+    const { port } = stopped;
+    await stopped.stop();
+    const { lines, logger } = recordingLogger();
+    const lookup = async () => [loopback, "::1"].map((address) => ({ address, family: isIPv6(address) ? 6 : 4 }));
+    const sink = new StatsiteSink(`collector.test:${port}`, logger, { lookup });
+    closers.push(() => sink.close());
+    await expect.poll(() => lines[0], soon).toContain(`Err: connect ECONNREFUSED ${loopback}:${port}`);
+  });
+
   test("the statsite sink drops metrics with one warning if the server does not read", async () => {
     const statsite = await Statsite.start();
     const { lines, logger } = recordingLogger();

@@ -31,7 +31,8 @@ export function compileTemplate(text: string): CompiledTemplate {
       try {
         return template(variables);
       } catch (error) {
-        throw new Error(explainFailure(error, tree), { cause: error });
+        // The error gets no cause, because the log would show it, and Handlebars' message can quote a variable's value.
+        throw new Error(explainFailure(error, tree));
       }
     },
   };
@@ -66,7 +67,7 @@ function parse(text: string): hbs.AST.Program {
   try {
     return engine.parse(text);
   } catch (error) {
-    throw new Error(explainSyntax(messageOf(error)), { cause: error });
+    throw new Error(explainSyntax(messageOf(error)));
   }
 }
 

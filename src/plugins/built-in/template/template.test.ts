@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parse as parseYaml } from "yaml";
+import { describeWithCauses } from "../../../base/errors.ts";
 import type { PluginMember, PluginMembers } from "../../plugin.ts";
 import { createPluginBench } from "../../runtime/bench.ts";
 import { compileTemplate } from "./engine.ts";
@@ -167,4 +168,10 @@ test("silent members keep the order of their names, whichever fails first", asyn
   expect(await render()).toBe("a");
   bench.setMember({ name: "a", tags, status: "failed" });
   await expect.poll(render).toBe("ab");
+});
+
+test("the log of a failed template does not quote the list in which a name is missing", async () => {
+  const render = async () => compileTemplate("{{#with keys}}{{typo}}{{/with}}").render({ keys: ["hush"] } as never);
+  const logged = await render().catch(describeWithCauses);
+  expect([logged.includes('"typo"'), logged.includes("hush")]).toEqual([true, false]);
 });

@@ -121,15 +121,6 @@ export const differences: readonly Difference[] = [
     ],
   },
   {
-    versions: ["0.8.0"],
-    reason: "a corrected wrong result",
-    what: "A suggested rollback changed members that the deploy had not touched. It names its members.",
-    failures: [
-      [`${urls} a proxy that still knows only the old instance`, "-node=web-1 shop 1"],
-      [`${urls} a URL that failed before holds up no member`, "-node=web-2 shop 1"],
-    ],
-  },
-  {
     versions: between("0.5.0", "0.8.0"),
     reason: "wording",
     what: "The advice for a container's port names a range of host ports.",

@@ -188,6 +188,30 @@ describe("outages", () => {
     });
   });
 
+  describe.each([
+    ["in maintenance", shop({ id: "blue", maintenance: "" })],
+    ["drained by a deploy", markInstance(shop({ id: "blue" }))],
+  ])("a member has an active instance, and a spare that is %s", (_, spare) => {
+    const both = member("web-1", spare, shop({ id: "green" }));
+
+    test("maintenance is not posted if it begins in the review in which the spare is removed", () => {
+      expect(havingSeen(both).watch(600, web({ id: "green", maintenance: "" }))).toEqual([]);
+    });
+
+    test("the spare does not hide that the active instance has gone", () => {
+      const posts = havingSeen(both).watch(60, member("web-1", spare));
+      expect(posts).toEqual([expect.stringContaining("shop is down: its last active instance is gone")]);
+    });
+  });
+
+  test("the outage of a service whose members had left stays open until its URL has been checked", () => {
+    const observer = havingSeen(sees(works));
+    expect(observer.watch(60, { ...sees(works), status: "left" })).toEqual(["shop is down: it has no instance"]);
+    const failing = member("web-2", shop({ verdict: "down" }));
+    expect(observer.watch(120, sees(undefined), failing)).toEqual([]);
+    expect(observer.watch(60, sees(works), failing)).toEqual([expect.stringContaining("shop is up again")]);
+  });
+
   test("a first start has no time limit, and a start after maintenance has ten minutes", () => {
     const starting = web({ verdict: "starting" });
     const observer = havingSeen(empty);

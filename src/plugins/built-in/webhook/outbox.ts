@@ -53,9 +53,9 @@ export class Outbox {
     return this.lacks.filter((post) => this.tries.get(post)?.dueMs !== Infinity).length;
   }
 
-  /** Whether the last attempt at a waiting alert has failed. */
+  /** Whether the last attempt at a waiting alert has failed. No alert waits for a deleted webhook, but none arrives. */
   get isFailing(): boolean {
-    return this.lacks.some(({ failure }) => failure !== undefined);
+    return this.target.delivery.isDeleted || this.lacks.some(({ failure }) => failure !== undefined);
   }
 
   /** Describes the alerts that a failure holds up, if there are any. */

@@ -53,9 +53,7 @@ export function decideAnswer(zone: Zone, request: Request | Malformed, asking: A
 
 /** Creates an answer without records. */
 export function answerError(request: Request | Malformed, rcode: Rcode, asking: Asking): Uint8Array {
-  const isReadable = request.kind === "request";
-  const edns = isReadable ? request.edns : undefined;
-  const writer = new ResponseWriter(request.header, request.question, edns, plainUdpBytesMax);
+  const writer = new ResponseWriter(request.header, request.question, request.edns, plainUdpBytesMax);
   return writer.finish({ rcode, recursionAvailable: asking.forwards });
 }
 

@@ -1,6 +1,6 @@
 /** Tests invalid messages: each gets an error or no answer, and none throws. */
 
-import { decode, encode } from "dns-packet";
+import { DNSSEC_OK, decode, encode, type OptAnswer, type Packet } from "dns-packet";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseNetwork } from "../../../base/networks.ts";
@@ -84,6 +84,49 @@ describe("malformed DNS messages", () => {
   test("a DNS query from a network that is not served is refused", () => {
     const answer = decode(answerTo(question, true, "8.8.8.8")!) as ReturnType<typeof decode> & { rcode: string };
     expect([answer.rcode, answer.answers]).toEqual(["REFUSED", []]);
+  });
+});
+
+describe("EDNS in DNS errors", () => {
+  const opt = { type: "OPT", name: ".", udpPayloadSize: 4096, flags: DNSSEC_OK } as OptAnswer;
+  const asked = { name: "web1.node.serf", type: "A" } as const;
+  const record = { ...asked, data: "10.0.0.1" } as const;
+  const withEdns = (packet: Packet) => encode({ id: 7, questions: [asked], additionals: [opt], ...packet });
+  const withNamedOpt = Buffer.concat([
+    changed((bytes) => bytes.writeUInt16BE(1, 10)),
+    Buffer.from("\x01a"),
+    withEdns({}).subarray(question.length),
+  ]);
+  /** The record's name is a pointer to the question's name. */
+  const withPointer = Buffer.concat([
+    changed((bytes) => bytes.writeUInt16BE(1, 6)).fill(1, 11, 12),
+    Buffer.from("c00c000100010000000000040a000001", "hex"),
+    withEdns({}).subarray(question.length),
+  ]);
+
+  test.each<[string, Uint8Array, string]>([
+    ["an unknown operation", withEdns({ flags: 15 << 11 }), "NOTIMP"],
+    ["an update", withEdns({ flags: 5 << 11, authorities: [record, record] }), "NOTIMP"],
+    ["no question", withEdns({ questions: [] }), "FORMERR"],
+    ["two questions", withEdns({ questions: [asked, asked] }), "FORMERR"],
+    ["an answer with a compressed name", withPointer, "FORMERR"],
+    ["two OPT records", withEdns({ additionals: [opt, opt] }), "FORMERR"],
+    ["an OPT record with a name", withNamedOpt, "FORMERR"],
+    ["too many additional records", withEdns({ additionals: [record, record, record, record, opt] }), "FORMERR"],
+    ["more after its end", Buffer.concat([withEdns({}), Buffer.of(0)]), "FORMERR"],
+    ["too many bytes", Buffer.concat([withEdns({}), Buffer.alloc(requestBytesMax)]), "FORMERR"],
+    ["a name in another zone", withEdns({ questions: [{ ...asked, name: "example" }] }), "REFUSED"],
+  ])("a message with EDNS and %s gets an error with one OPT record", (_, bytes, rcode) => {
+    expect(decode(answerTo(bytes)!)).toMatchObject({ rcode, additionals: [{ type: "OPT", flag_do: true }] });
+  });
+
+  test.each<[string, Uint8Array]>([
+    ["other additional records", withEdns({ flags: 5 << 11, additionals: [record] })],
+    ["an OPT record outside its additional section", withEdns({ answers: [opt], additionals: [] })],
+    ["only a part of an OPT record", withEdns({}).subarray(0, -3)],
+  ])("a message with %s gets an error without an OPT record", (_, bytes) => {
+    const answer = decode(answerTo(bytes)!);
+    expect(answer).toMatchObject({ rcode: expect.stringMatching(/NOTIMP|FORMERR/), additionals: [] });
   });
 });
 

@@ -1,6 +1,6 @@
 /** Parses DNS questions. The bytes come from unknown clients and may be invalid. */
 
-import { decode, type OptAnswer } from "dns-packet";
+import { decode } from "dns-packet";
 import { keyOf, type Labels, nameBytes } from "./names.ts";
 
 export const headerBytes = 12;
@@ -9,6 +9,10 @@ export const requestBytesMax = 4_096;
 const nameBytesMax = 255;
 /** The most records in the additional section of a question: OPT, TSIG and two more. */
 const additionalsMax = 4;
+/** The bytes after the name of a question: its type and class. */
+const questionFieldsBytes = 4;
+/** The bytes between the name and the data of a record: its type, class, TTL and data length. */
+export const recordFieldsBytes = 10;
 
 export const rcodes = {
   NOERROR: 0,
@@ -76,6 +80,7 @@ export interface Malformed {
   readonly kind: "malformed";
   readonly header: Header;
   readonly question: Question | undefined;
+  readonly edns: Edns | undefined;
   readonly rcode: "FORMERR" | "NOTIMP";
 }
 
@@ -94,17 +99,26 @@ export function readRequest(bytes: Uint8Array): Request | Malformed | undefined 
     recursionDesired: (flags & 0x0100) !== 0,
     checkingDisabled: (flags & 0x0010) !== 0,
   };
-  const malformed = (question?: Question): Malformed => ({ kind: "malformed", header, question, rcode: "FORMERR" });
-  // Only queries have a known format after the header.
+  const edns = findEdns(message);
+  const malformed = (question?: Question): Malformed => ({
+    kind: "malformed",
+    header,
+    question,
+    edns,
+    rcode: "FORMERR",
+  });
   if (header.opcode !== 0) return { ...malformed(), rcode: "NOTIMP" };
-  const [questions, answers, authorities, additionals] = [4, 6, 8, 10].map((offset) => message.readUInt16BE(offset));
+  const [questions, answers, authorities, additionals] = readCounts(message);
   // A request for an incremental transfer has one authority record.
-  if (questions !== 1 || answers !== 0 || authorities! > 1 || additionals! > additionalsMax) return malformed();
+  if (questions !== 1 || answers !== 0 || authorities > 1 || additionals > additionalsMax) return malformed();
   const question = message.length <= requestBytesMax ? readQuestion(message) : undefined;
   if (question === undefined) return malformed();
-  const options = readOptions(message);
-  if (options === undefined || options.length > 1) return malformed(question);
-  return { kind: "request", header, question, edns: toEdns(options[0]) };
+  return hasValidRecords(message) ? { kind: "request", header, question, edns } : malformed(question);
+}
+
+/** Returns the numbers of questions, answers, authority records and additional records that the header announces. */
+function readCounts(message: Buffer): readonly [number, number, number, number] {
+  return [message.readUInt16BE(4), message.readUInt16BE(6), message.readUInt16BE(8), message.readUInt16BE(10)];
 }
 
 /** Reads the question. Its name cannot contain pointers, because no other name precedes it. */
@@ -119,30 +133,58 @@ function readQuestion(message: Buffer): Question | undefined {
     offset += length;
     if (offset > message.length || nameBytes(labels) > nameBytesMax) return undefined;
   }
-  if (offset + 4 > message.length) return undefined;
+  if (offset + questionFieldsBytes > message.length) return undefined;
   return {
     labels,
     key: keyOf(labels),
     type: message.readUInt16BE(offset),
     class: message.readUInt16BE(offset + 2),
-    bytes: message.subarray(headerBytes, offset + 4),
+    bytes: message.subarray(headerBytes, offset + questionFieldsBytes),
   };
 }
 
-/** Returns the EDNS options, or undefined if the message is invalid. */
-function readOptions(message: Buffer): readonly OptAnswer[] | undefined {
+/** Whether the records can be decoded, end with the message, and include at most one OPT record, without a name. */
+function hasValidRecords(message: Buffer): boolean {
   try {
     const { additionals = [] } = decode(message);
-    if (decode.bytes !== message.length) return undefined;
     const options = additionals.filter((record) => record.type === "OPT");
-    return options.every(({ name }) => name === ".") ? options : undefined;
+    return decode.bytes === message.length && options.length <= 1 && options.every(({ name }) => name === ".");
   } catch {
-    return undefined;
+    return false;
   }
 }
 
-function toEdns(option: OptAnswer | undefined): Edns | undefined {
-  if (option === undefined) return undefined;
-  const { udpPayloadSize, ednsVersion, flag_do } = option;
-  return { udpBytesMax: udpPayloadSize, version: ednsVersion, dnssecOk: flag_do };
+/**
+ * Reads the first OPT record of the additional section, even in a message that is otherwise invalid or not a query. The
+ * error for such a message needs an OPT record too, or the client concludes that this server lacks EDNS (RFC 6891, 7).
+ * `dns-packet` cannot do this, because it rejects a message as a whole.
+ */
+function findEdns(message: Buffer): Edns | undefined {
+  const [questions, answers, authorities, additionals] = readCounts(message);
+  let offset = headerBytes;
+  for (let index = 0; index < questions && offset < message.length; index++)
+    offset = skipName(message, offset) + questionFieldsBytes;
+  for (let index = 0; index < answers + authorities + additionals; index++) {
+    const fields = skipName(message, offset);
+    if (fields + recordFieldsBytes > message.length) break;
+    // An OPT record has the UDP size in place of its class, and the version and the flags in place of its TTL.
+    if (index >= answers + authorities && message.readUInt16BE(fields) === types.OPT)
+      return {
+        udpBytesMax: message.readUInt16BE(fields + 2),
+        version: message.readUInt8(fields + 5),
+        dnssecOk: (message.readUInt16BE(fields + 6) & 0x8000) !== 0,
+      };
+    offset = fields + recordFieldsBytes + message.readUInt16BE(fields + 8);
+  }
+  return undefined;
+}
+
+/** Returns the offset after a name, which ends with an empty label or a pointer. It can lie beyond the message. */
+function skipName(message: Buffer, start: number): number {
+  let offset = start;
+  for (let length = message[offset]; length; length = message[offset]) {
+    if (length >= 0xc0) return offset + 2;
+    offset += 1 + length;
+  }
+  return offset + 1;
 }

@@ -2,7 +2,17 @@
 
 import { type Answer, encode } from "dns-packet";
 import { type Labels, nameBytes, textOf, wireKeyOf } from "./names.ts";
-import { classIn, type Edns, type Header, headerBytes, type Question, type Rcode, rcodes, types } from "./request.ts";
+import {
+  classIn,
+  type Edns,
+  type Header,
+  headerBytes,
+  type Question,
+  type Rcode,
+  rcodes,
+  recordFieldsBytes,
+  types,
+} from "./request.ts";
 
 /** The record types of answers, with their data as `dns-packet` describes it. */
 type DataOf<A, T extends string> = A extends { type: infer Types; data: infer D }
@@ -37,8 +47,6 @@ interface Flags {
   readonly recursionAvailable?: boolean;
 }
 
-/** The bytes for type, class, TTL and data length. */
-const fixedBytes = 10;
 const optBytes = 11;
 const pointerBytes = 2;
 /** The highest offset that fits into the 14 bits of a pointer. */
@@ -53,7 +61,7 @@ const nameStarts: Readonly<Partial<Record<number, number>>> = { [types.NS]: 0, [
 export function encodeData(record: Exclude<Described, { type: "A" | "AAAA" | "SRV" }>): RecordData {
   const message = encode({ answers: [{ ...record, name: ".", class: "IN", ttl: 0 } as Answer] });
   const type = message.readUInt16BE(headerBytes + 1);
-  const bytes = message.subarray(headerBytes + 1 + fixedBytes);
+  const bytes = message.subarray(headerBytes + 1 + recordFieldsBytes);
   const start = nameStarts[type];
   return {
     type,
@@ -130,7 +138,7 @@ export class ResponseWriter {
   /** Adds a record. Returns false if it does not fit. Sections must be written in order. */
   add(section: Section, owner: Labels, { type, bytes, name }: RecordData, ttlSeconds: number): boolean {
     const fixed = this.writeName(owner, this.length);
-    const start = fixed + fixedBytes;
+    const start = fixed + recordFieldsBytes;
     let end = writeBytes(bytes, start);
     // An SRV record must not contain pointers, but pointers may refer to its name (RFC 2782).
     if (name !== undefined && type !== types.SRV) end = this.writeName(name.labels, start + name.start);

@@ -5,7 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { plugin } from "../../../src/plugins/built-in/dns/index.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../../src/plugins/index.ts";
 import { type Agent, waitForView } from "../../support/agents/agent.ts";
@@ -163,11 +163,9 @@ describe.skipIf(dig === undefined)("the dns plugin queried with dig", () => {
 describe.skipIf(haproxy === undefined)("HAProxy configured as in the dns guide", () => {
   const sandbox = useSandbox();
 
-  test("HAProxy configured as in the dns guide finds all 100 servers with long names, and drops failed ones", async () => {
+  /** Starts the plugin with these members, and an HAProxy that asks it. */
+  async function startWith(members: readonly BenchMember[]) {
     const [port, folder] = [await sandbox.port(), await sandbox.folder()];
-    const names = Array.from({ length: 100 }, (_, index) => `ip-10-9-0-${index}.eu-central-1.compute.internal`);
-    const tags = { "svc.web": "80:up" };
-    const members = names.map((name, index): BenchMember => ({ name, address: `10.9.0.${index}`, tags }));
     const bench = createPluginBench(plugin, { members, fileOptions: { listen: [`${loopback}:${port}`] } });
     await bench.start();
     const guide = await readFile(new URL("../../../src/plugins/built-in/dns/guide.md", import.meta.url), "utf8");
@@ -176,25 +174,41 @@ describe.skipIf(haproxy === undefined)("HAProxy configured as in the dns guide",
     const times = "defaults\n  mode http\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n";
     await writeFile(file, `global\n  stats socket ${socket}\n${times}${lines}`);
     const process = spawn(haproxy ?? "haproxy", ["-db", "-f", file], { stdio: "ignore" });
-    try {
-      await waitFor(async () => new Set(await serversOf(socket)).size === 100, { what: "all servers to be used" });
-      for (const name of names.slice(0, 60)) bench.setMember({ name, status: "failed" });
-      await bench.advance(100);
-      await waitFor(async () => (await serversOf(socket)).length === 40, { what: "those left to be used alone" });
-    } finally {
+    onTestFinished(async () => {
       process.kill("SIGKILL");
       await bench.stop();
-    }
+    });
+    return { bench, servers: () => serversOf(socket) };
+  }
+
+  test("HAProxy configured as in the dns guide finds all 100 servers with long names, and drops failed ones", async () => {
+    const names = Array.from({ length: 100 }, (_, index) => `ip-10-9-0-${index}.eu-central-1.compute.internal`);
+    const tags = { "svc.web": "80:up" };
+    const { bench, servers } = await startWith(
+      names.map((name, index) => ({ name, address: `10.9.0.${index}`, tags })),
+    );
+    const addresses = async () => new Set((await servers()).map(({ address }) => address));
+    await waitFor(async () => (await addresses()).size === 100, { what: "all servers to be used" });
+    for (const name of names.slice(0, 60)) bench.setMember({ name, status: "failed" });
+    await bench.advance(100);
+    await waitFor(async () => (await servers()).length === 40, { what: "those left to be used alone" });
+  });
+
+  test("HAProxy uses each instance of a member, and treats all weights but 0 as 1", async () => {
+    const services = [0, 1, 99, 256].map((weight) => ({ name: "web", id: `w${weight}`, port: 8000 + weight, weight }));
+    const { servers } = await startWith([{ name: "web1", address: "10.9.0.1", services }]);
+    const weights = async () => (await servers()).map(({ weight }) => weight).sort();
+    await waitFor(async () => expect(await weights()).toEqual([0, 1, 1, 1]), { what: "all instances to be used" });
   });
 });
 
-/** The addresses of the servers that HAProxy uses; none as long as it does not listen. */
-async function serversOf(socketPath: string): Promise<readonly string[]> {
+/** The servers that HAProxy uses; none as long as it does not listen. */
+async function serversOf(socketPath: string) {
   const socket = connect(socketPath).setEncoding("utf8");
   socket.on("connect", () => socket.write("show servers state web\n"));
   const parts = await socket.toArray().catch(() => []);
-  const servers = parts.join("").matchAll(/^\d+ web \d+ \S+ (\S+) 2 /gm);
-  return [...servers].map(([, address = ""]) => address);
+  const servers = parts.join("").matchAll(/^\d+ web \d+ \S+ (\S+) 2 \d+ (\d+) /gm);
+  return [...servers].map(([, address = "", weight]) => ({ address, weight: Number(weight) }));
 }
 
 describe.skipIf(dig === undefined)("the dns plugin in an agent", () => {

@@ -76,6 +76,7 @@ const lateFunctions = {
   "node:fs/promises": [
     "access",
     "cp",
+    "lstat",
     "mkdtemp",
     "open",
     "readdir",

@@ -59,6 +59,52 @@ describe.each(npms)("packages with npm $version", ({ exists, PATH, version }) =>
     await expect.poll(() => existsSync(`${folder}/packages.retired`)).toBe(false);
   });
 
+  /** Starts an agent, and installs a package from the registry for each name. */
+  async function startWithPackages(...names: string[]) {
+    const agent = await startPackageAgent(sandbox, PATH);
+    for (const name of names) {
+      agent.registry.publish(await packPool(sandbox, "1.0.0", "", { name: `serf-ts-plugin-${name}` }));
+      expect(await agent.plugin("install", `serf-ts-plugin-${name}`, `-as=${name}`)).toMatch(/^0 /);
+    }
+    const retired = `${agent.folder}/packages.retired`;
+    return { ...agent, listKept: () => (existsSync(retired) ? readdirSync(retired) : []) };
+  }
+
+  withNpm(
+    "an upgrade that changes no package keeps no copy, and one that restores a package is carried out",
+    async () => {
+      const { folder, listKept, plugin, statuses } = await startWithPackages("one", "two");
+      const kept = listKept();
+      expect(await plugin("upgrade", "two")).toMatch(/^0 .*The version has not changed/s);
+      expect(listKept()).toEqual(kept);
+      const installed = `${folder}/packages/node_modules/serf-ts-plugin-two`;
+      rmSync(installed, { recursive: true });
+      expect(await plugin("upgrade", "two", "serf-ts-plugin-two@1.0.0")).toMatch(/^0 /);
+      expect(existsSync(`${installed}/index.js`)).toBe(true);
+      expect(await statuses()).toEqual(Array(2).fill(expect.stringContaining("running 1.0.0")));
+    },
+  );
+
+  withNpm("a plugin that was installed as a dependency before stays when its dependant is removed", async () => {
+    const { folder, plugin, registry } = await startPackageAgent(sandbox, PATH);
+    registry.publish(await packPool(sandbox, "1.0.0"));
+    const dependant = { name: "serf-ts-plugin-other", dependencies: { "serf-ts-plugin-pool": "1.0.0" } };
+    await plugin("install", await packPool(sandbox, "1.0.0", "", dependant), "-as=other");
+    expect(await plugin("install", "serf-ts-plugin-pool")).toMatch(/^0 /);
+    expect(await plugin("remove", "other")).toMatch(/^0 /);
+    expect(existsSync(`${folder}/packages/node_modules/serf-ts-plugin-pool/index.js`)).toBe(true);
+  });
+
+  withNpm("a kept folder of packages stays until the last plugin that runs from it has stopped", async () => {
+    const { listKept, plugin } = await startWithPackages("one", "two", "three");
+    // The install of "two" has kept a folder for "one", and that of "three" has kept one for both.
+    expect(listKept()).toHaveLength(2);
+    await plugin("upgrade", "one");
+    expect(listKept()).toHaveLength(1);
+    await plugin("upgrade", "two");
+    expect(listKept()).toHaveLength(0);
+  });
+
   test.skipIf(!exists || whyNoMounts())(
     "an upgrade that fills the disk fails, and keeps the previous code",
     async () => {

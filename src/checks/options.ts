@@ -1,5 +1,5 @@
 import { isAbsolute } from "node:path";
-import { keyOf } from "../base/options/keyed-options.ts";
+import { differsFromDefault, keyOf } from "../base/options/keyed-options.ts";
 import { secret } from "../base/options/option-types.ts";
 import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../base/options/options.ts";
 import { readTarget } from "./targets.ts";
@@ -86,17 +86,13 @@ export function findCheckProblem(check: CheckOptions): string | undefined {
     return `give exactly one of http, tcp, command and tls${given.length > 1 ? `, not ${given.join(" and ")}` : ""}`;
   for (const name of Object.keys(optionsOfKinds) as (keyof CheckOptions)[]) {
     const owners = optionsOfKinds[name] ?? [];
-    if (!owners.includes(kind) && isChanged(check, name))
+    if (!owners.includes(kind) && differsFromDefault(checkFields[name], check[name]))
       return `${keyOf(name, checkFields[name])} is for ${owners.join(" and ")}, not for ${kind}`;
   }
   if (kind === "http") return findHttpProblem(check);
   if (kind === "command") return check.command.includes("\0") ? "command must not contain zero bytes" : undefined;
   const target = readTarget(check[kind]);
   return "problem" in target ? `${kind} ${target.problem}` : undefined;
-}
-
-function isChanged(check: CheckOptions, name: keyof CheckOptions): boolean {
-  return JSON.stringify(check[name]) !== JSON.stringify(checkFields[name].default);
 }
 
 function findHttpProblem({ http, host, headers, status, ca }: CheckOptions): string | undefined {

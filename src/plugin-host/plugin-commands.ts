@@ -62,7 +62,7 @@ export class PluginCommands {
       search: ({ word, npm }) => this.search(word, npm),
       info: async (input, caller) => {
         const { description, instance } = await admin.describe(input.name);
-        const { name: plugin, ...rest } = description;
+        const { name: plugin, ignored: _, ...rest } = description;
         if (instance === undefined) return { plugin, ...rest };
         const options = (await whyRestricted(access, caller)) === undefined ? rest.options : withoutTexts(rest.options);
         return { plugin, ...rest, options, instance: host.view(instance) };
@@ -133,7 +133,10 @@ export class PluginCommands {
   }
 
   private changed(instance: PluginInstance | undefined): PluginChange {
-    return { instance: instance && this.host.view(instance), notice: this.notice };
+    // A disabled plugin is not loaded again, so its description can be that of earlier options.
+    const ignored = (instance?.config.enabled && instance.description?.ignored) || [];
+    const notice = [...ignored, this.notice].filter((sentence) => sentence !== "").join(". ");
+    return { instance: instance && this.host.view(instance), notice };
   }
 
   private async search(word: string, npm: boolean): Promise<{ readonly plugins: readonly PluginFound[] }> {

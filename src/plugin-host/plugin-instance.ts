@@ -211,6 +211,7 @@ export class PluginInstance {
         this.runningSinceMs = this.deps.timers.nowMs();
         this.enter("running");
         this.log("INFO", "running");
+        for (const sentence of this.description?.ignored ?? []) this.log("WARN", sentence);
         for (const resolve of this.waiters.splice(0)) resolve(undefined);
       },
       notice: (notice) => this.receiveNotice(notice),

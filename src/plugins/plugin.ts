@@ -57,6 +57,11 @@ export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
    * or changed.
    */
   checkOptions?(options: ResolvedOptions<D>): string | undefined;
+  /**
+   * @internal Returns a sentence for each group of valid options that other options leave without an effect. The agent
+   * accepts such options, and shows the sentences in its answer to the command and in the plugin's log.
+   */
+  describeIgnored?(options: ResolvedOptions<D>): readonly string[];
   /** Starts the plugin. If it throws or rejects, the plugin has failed and is retried with increasing delays. */
   start(context: PluginContext<ResolvedOptions<D>>): RunningPlugin | Promise<RunningPlugin>;
 }

@@ -43,6 +43,11 @@ export function keyOf(name: string, { type, key }: Option<unknown>): string {
   return type.name === "duration" ? snake.replace(/_ms$/, "") : snake;
 }
 
+/** @internal Whether a resolved value is not its option's default. */
+export function differsFromDefault(option: Option<unknown>, value: unknown): boolean {
+  return JSON.stringify(value) !== JSON.stringify(option.default);
+}
+
 /** Reads options by key, adds the defaults and freezes the result. */
 export function readByKeys(
   declarations: OptionDeclarations,

@@ -35,8 +35,11 @@ export class PluginThread {
       const balancer = plugin.balancer === true || undefined;
       const actions = { ...plugin.actions, ...(balancer && routeActions) };
       const views = viewOptions(plugin.options, options);
+      const ignored = this.loaded && plugin.describeIgnored?.(this.loaded.options);
       // Remove undeclared fields and values that cannot be cloned.
-      const shown = JSON.parse(JSON.stringify({ name, description, balancer, buildsOn, actions, options: views }));
+      const shown = JSON.parse(
+        JSON.stringify({ name, description, balancer, buildsOn, actions, options: views, ignored }),
+      );
       this.post({ kind: "loaded", description: shown, options });
     } catch (error) {
       this.fail(error);

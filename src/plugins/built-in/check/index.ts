@@ -6,7 +6,13 @@ import { CheckLoop } from "../../../checks/check-loop.ts";
 import { explainResult, HealthCheck } from "../../../checks/health-check.ts";
 import { describeTarget, probeOf } from "../../../checks/probe-choice.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type RunningPlugin } from "../../plugin.ts";
-import { type CheckPluginOptions, checkCheckOptions, checkPluginOptions, type TaggedCheckOptions } from "./options.ts";
+import {
+  type CheckPluginOptions,
+  checkCheckOptions,
+  checkPluginOptions,
+  describeIgnoredOfCheck,
+  type TaggedCheckOptions,
+} from "./options.ts";
 import { ServiceTag } from "./service-tag.ts";
 import { statusReport } from "./status.ts";
 
@@ -15,6 +21,7 @@ export const plugin = definePlugin({
   description: "Checks services by HTTP, TCP or command. Load balancers and DNS leave out nodes that fail",
   options: checkPluginOptions,
   checkOptions: checkCheckOptions,
+  describeIgnored: describeIgnoredOfCheck,
   actions: {
     status: { usage: "", doc: "Shows each check: its state, since when, and its last result.", open: true },
     run: { usage: "", doc: "Runs all health checks now, and then shows them." },

@@ -2,6 +2,7 @@ import { healthTag } from "../../../base/cluster/services.ts";
 import { records } from "../../../base/options/option-types.ts";
 import { type ResolvedOptions, text } from "../../../base/options/options.ts";
 import { checkFields, findCheckProblem } from "../../../checks/options.ts";
+import { describeIgnoredInList } from "../../text/ignored-options.ts";
 import { readServiceTag } from "./service-tag.ts";
 
 export const taggedCheckFields = {
@@ -28,6 +29,12 @@ export function checkCheckOptions({ checks }: CheckPluginOptions): string | unde
     if (problem !== undefined) return `checks, entry ${index + 1}: ${problem}`;
   }
   return findTagConflict(checks);
+}
+
+export function describeIgnoredOfCheck({ checks }: CheckPluginOptions): string[] {
+  return describeIgnoredInList("checks", taggedCheckFields, checks, ({ http }) => [
+    { applies: !/^https:/i.test(http), names: ["ca", "verify"], when: "without https" },
+  ]);
 }
 
 /** Checks that set the same tag must use the same values. Otherwise they would overwrite each other. */

@@ -11,6 +11,7 @@ import { availableServices, keepSilentOption, SilentMembers } from "../../../ser
 import { startWaitOption } from "../../files/file-options.ts";
 import { KnownMembers, saveTimes } from "../../members/known-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../../plugin.ts";
+import { describeIgnored } from "../../text/ignored-options.ts";
 import { Forwarder } from "./forwarder.ts";
 import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
@@ -116,6 +117,10 @@ export const plugin = definePlugin({
   options,
   actions: { zone: { usage: "", doc: "Prints all names and their records as a zone file.", open: true } },
   checkOptions,
+  describeIgnored: (given) =>
+    describeIgnored(options, given, [
+      { applies: !given.forward, names: ["resolvers", "forwardTimeoutMs"], when: "without forward=true" },
+    ]),
   async start(context) {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
     await known.readInstances();

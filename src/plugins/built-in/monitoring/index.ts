@@ -12,6 +12,7 @@ import { KnownMembers } from "../../members/known-members.ts";
 import { memberTest, serviceOption, statusOption, tagOption } from "../../members/member-choice.ts";
 import { oncePerMachine } from "../../members/once-per-machine.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../../plugin.ts";
+import { describeIgnored } from "../../text/ignored-options.ts";
 import { nagiosFile } from "./nagios.ts";
 import { prometheusFile } from "./prometheus.ts";
 import { withTagsOf } from "./targets.ts";
@@ -79,6 +80,7 @@ export const plugin = definePlugin({
   options,
   actions: { render: previewAction },
   checkOptions,
+  describeIgnored: describeIgnoredOfMonitoring,
   start: async (context) => {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
     const { options } = context;
@@ -159,6 +161,16 @@ function checkOptions(given: Options): string | undefined {
   if (reserved !== undefined)
     return `label_tags: labels that begin with "__", such as ${reserved}, are those of Prometheus`;
   return nagiosProblem(given);
+}
+
+function describeIgnoredOfMonitoring(given: Options): string[] {
+  const forNagios = ["nagiosUse", "nagiosGroupPrefix", "nagiosServices", "nagiosCheck", "nagiosReload"] as const;
+  const hasTargets = given.prometheusFile !== "";
+  return describeIgnored(options, given, [
+    { applies: given.nagiosFile === "", names: forNagios, when: "without nagios_file" },
+    { applies: !hasTargets, names: ["port", "portTag"], when: "without prometheus_file" },
+    { applies: hasTargets && given.service !== "", names: ["port", "portTag"], when: "with service" },
+  ]);
 }
 
 /** Checks the options for Nagios. Each value must fit into one line of the Nagios file. */

@@ -54,6 +54,11 @@ export function includesIn(text: string) {
   );
 }
 
+/** Adds the semicolon that an operator may leave out in the option `directives`. */
+export function completeDirective(line: string): string {
+  return line.trim().replace(/[^;{}]$/, "$&;");
+}
+
 /** Returns the directives that are in no block. If a directive opens a block, its `text` is the whole block. */
 export function outerDirectivesIn(text: string): Directive[] {
   const outer: Directive[] = [];

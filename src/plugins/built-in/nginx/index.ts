@@ -11,6 +11,7 @@ import { blocksOf } from "./blocks.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { siteVariables } from "./frontends.ts";
+import { describeIgnoredOfNginx } from "./ignored-options.ts";
 import { KeepAliveSupport } from "./keep-alive.ts";
 import { Nginx, type NginxProcess } from "./nginx.ts";
 import {
@@ -35,6 +36,7 @@ export const plugin = definePlugin({
     template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
   },
   checkOptions: checkNginxOptions,
+  describeIgnored: describeIgnoredOfNginx,
   start: async (context) => {
     const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`nginx has ended: ${why}`));

@@ -11,7 +11,7 @@
  */
 
 import { forgeableHeaders, isForwarded } from "../../balancer/site-options.ts";
-import { type Directive, directivesIn, outerDirectivesIn, timeMsOf } from "./config-text.ts";
+import { completeDirective, type Directive, directivesIn, outerDirectivesIn, timeMsOf } from "./config-text.ts";
 import { isNeutral } from "./neutral-directives.ts";
 import { type NginxOptions, type TemplatePool, timeoutDefaults } from "./options.ts";
 
@@ -63,7 +63,7 @@ export class PoolLocations {
     this.pool = pool;
     this.scheme = scheme;
     this.around = around;
-    this.ownLines = pool.directives.map((line) => line.trim().replace(/[^;{}]$/, "$&;"));
+    this.ownLines = pool.directives.map(completeDirective);
     this.own = outerDirectivesIn(this.ownLines.join("\n"));
   }
 

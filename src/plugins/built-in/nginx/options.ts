@@ -14,7 +14,7 @@ import { paceOptions } from "../../files/file-options.ts";
 
 const failPauseMsDefault = 10_000;
 
-const poolFields = {
+export const poolFields = {
   ...poolOptions,
   balance: option(
     choice("roundrobin", "leastconn", "random", "source"),

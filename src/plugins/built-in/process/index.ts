@@ -3,7 +3,7 @@
 import { crashingTagPrefix } from "../../../base/cluster/services.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { definePlugin, type PluginContext, type RunningPlugin } from "../../plugin.ts";
-import { checkProcessOptions, type ProcessOptions, processOptions } from "./options.ts";
+import { checkProcessOptions, describeIgnoredOfProcess, type ProcessOptions, processOptions } from "./options.ts";
 import { endOrphans, recordProcesses } from "./orphans.ts";
 import { SupervisedProgram } from "./supervised-program.ts";
 
@@ -17,6 +17,7 @@ export const plugin = definePlugin({
   description: "Runs, checks and restarts programs next to the agent",
   options: processOptions,
   checkOptions: checkProcessOptions,
+  describeIgnored: describeIgnoredOfProcess,
   actions: {
     status: {
       usage: "",

@@ -9,6 +9,7 @@ import {
   texts,
 } from "../../../base/options/options.ts";
 import { readEndpoint } from "../../text/endpoint.ts";
+import { describeIgnoredInList } from "../../text/ignored-options.ts";
 
 const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;
 /** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */
@@ -110,6 +111,17 @@ export function checkProcessOptions({ programs }: ProcessOptions): string | unde
   }
   if (new Set(programs.map(({ name }) => name)).size < programs.length) return "programs: two have the same name";
   return undefined;
+}
+
+export function describeIgnoredOfProcess({ programs }: ProcessOptions): string[] {
+  return describeIgnoredInList("programs", programOptions, programs, ({ check, checkHttp, checkTcp, onExit }) => [
+    {
+      applies: check === "" && checkTcp === "" && checkHttp === "",
+      names: ["checkEveryMs", "checkTimeoutMs", "checkFailures"],
+      when: "without check, check_tcp or check_http",
+    },
+    { applies: onExit === "leave", names: ["restartMinMs", "restartMaxMs"], when: "with on_exit=leave" },
+  ]);
 }
 
 function checkProgram(program: ProgramOptions): string | undefined {

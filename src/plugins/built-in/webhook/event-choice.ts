@@ -29,6 +29,11 @@ export function readChoices(
   return { matches: (event) => choices.some((choice) => isChosen(event, choice)) };
 }
 
+export function choosesOutages(entries: readonly string[]): boolean {
+  const choices = readChoices(entries);
+  return "matches" in choices && choices.matches({ kind: "service-down" });
+}
+
 function isChosen(event: Choosable, { kind, name }: Choosable): boolean {
   if (outageKinds.includes(event.kind)) return kind === "outage";
   return kind === "*" || (kind === event.kind && (name === undefined || name === event.name));

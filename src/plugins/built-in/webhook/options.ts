@@ -14,8 +14,9 @@ import {
   texts,
 } from "../../../base/options/options.ts";
 import { readEndpoint } from "../../text/endpoint.ts";
+import { describeIgnored } from "../../text/ignored-options.ts";
 import { chatFormats } from "./chat-message.ts";
-import { readChoices } from "./event-choice.ts";
+import { choosesOutages, readChoices } from "./event-choice.ts";
 
 /** The options of one URL. */
 export const targetOptions = {
@@ -143,6 +144,25 @@ export function checkWebhookOptions(options: WebhookOptions): string | undefined
   if (token.length < tokenLengthMin) return `listen needs a token of at least ${tokenLengthMin} characters`;
   if (!/^[\x21-\x7e]+$/.test(token)) return "token: must be printable ASCII without spaces, as it goes into a header";
   return undefined;
+}
+
+const listenerOptions = [
+  "tlsCert",
+  "tlsKey",
+  "token",
+  "eventsAllowed",
+  "queriesAllowed",
+  "bodyBytesMax",
+  "rate",
+  "trace",
+] as const;
+
+export function describeIgnoredOfWebhook(options: WebhookOptions): string[] {
+  const postsOutages = options.urls.some(({ events }) => choosesOutages(events));
+  return describeIgnored(webhookOptions, options, [
+    { applies: options.listen === "", names: listenerOptions, when: "without listen" },
+    { applies: !postsOutages, names: ["repeatMs"], when: "without a URL whose events include outage" },
+  ]);
 }
 
 function checkTarget({ url, events, tags, headers, retryMinMs, retryMaxMs }: TargetOptions): string | undefined {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { compileMemberFilter } from "../../../base/cluster/member-filter.ts";
 import type { PluginContext } from "../../plugin.ts";
 import { Delivery, type DeliveryDeps, type KeptPost } from "./delivery.ts";
-import { readChoices } from "./event-choice.ts";
+import { choosesOutages, readChoices } from "./event-choice.ts";
 import { type Notice, renderJson, renderSentence } from "./notices.ts";
 import type { TargetOptions, WebhookOptions } from "./options.ts";
 import { postByHttp } from "./post.ts";
@@ -27,7 +27,7 @@ export class WebhookTarget {
   }
 
   get wantsOutages(): boolean {
-    return "matches" in this.choices && this.choices.matches({ kind: "service-down" });
+    return choosesOutages(this.options.events);
   }
 
   /** Identifies the receiver in the saved state, which must not contain its URL. */

@@ -1,0 +1,37 @@
+/** Describes options that an operator has set, but that other options leave without an effect. */
+
+import { differsFromDefault, keyOf } from "../../base/options/keyed-options.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
+
+/** A situation in which some options have no effect. */
+export interface IgnoreRule<D extends OptionDeclarations> {
+  readonly applies: boolean;
+  readonly names: readonly (keyof D & string)[];
+  /** The end of the sentence "... has no effect", such as "without listen". */
+  readonly when: string;
+}
+
+/** Returns a sentence for each rule that applies to an option with another value than its default. */
+export function describeIgnored<D extends OptionDeclarations>(
+  declarations: D,
+  options: NoInfer<ResolvedOptions<D>>,
+  rules: readonly NoInfer<IgnoreRule<D>>[],
+): string[] {
+  return rules.flatMap(({ applies, names, when }) => {
+    const set = names.filter((name) => applies && differsFromDefault(declarations[name]!, options[name]));
+    const keys = set.map((name) => keyOf(name, declarations[name]!));
+    return keys.length === 0 ? [] : `${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect ${when}`;
+  });
+}
+
+/** Like `describeIgnored`, for each object of the list option `key`. */
+export function describeIgnoredInList<D extends OptionDeclarations>(
+  key: string,
+  fields: D,
+  entries: readonly NoInfer<ResolvedOptions<D>>[],
+  rulesFor: (entry: ResolvedOptions<D>) => readonly NoInfer<IgnoreRule<D>>[],
+): string[] {
+  return entries.flatMap((entry, index) =>
+    describeIgnored(fields, entry, rulesFor(entry)).map((sentence) => `${key}, entry ${index + 1}: ${sentence}`),
+  );
+}

@@ -55,6 +55,7 @@ const publicContracts = [
         "signed-versions",
       ]
     : []),
+  ...(isAtLeast(version, "1.0.0") ? ["restart-rollback"] : []),
 ];
 
 /** These test the release's own clone, packages and tools. */
@@ -88,6 +89,8 @@ const exclude = [
   ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
   // Its agents run on a copy of this system, where they cannot note that they are today's build.
   "test/interop/**/docker-plugin.test.ts",
+  // It tests a private function of the release.
+  "test/interop/balancers/haproxy-socket.test.ts",
   // The pages use the default ports.
   ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
 ];

@@ -20,8 +20,8 @@ export interface Image {
   readonly digests: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   /**
-   * Equal for images with the same files and settings. Their IDs can differ, because the image store of containerd
-   * includes the details of each build in the ID.
+   * Equal for images with the same files and settings. Their IDs can differ, because a label can have the version, and
+   * because the image store of containerd includes the details of each build in the ID.
    */
   readonly content: string;
 }
@@ -76,7 +76,8 @@ export class Docker {
     const [found] = v.parse(imagesSchema, JSON.parse(await this.inspect("image", [image])));
     if (found === undefined) return undefined;
     const { Config, Id, RepoDigests, RootFS } = found;
-    const content = JSON.stringify([RootFS.Layers ?? Id, Config]);
+    // `Config.Image` is the ID of the build's previous step.
+    const content = JSON.stringify([RootFS.Layers ?? Id, { ...Config, Image: undefined, Labels: undefined }]);
     return { id: Id, digests: RepoDigests, labels: Config.Labels, content };
   }
 

@@ -3,6 +3,8 @@
  * images, before any container changes.
  */
 
+import { type Stats, statSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { groupBy } from "../../base/group-by.ts";
 import { hasVersionInTag } from "./config.ts";
 import type { Image } from "./docker.ts";
@@ -28,15 +30,18 @@ export async function expectRunningCode(project: Project): Promise<void> {
       );
 
     // The operator may have changed the version by hand, with "docker compose up". The agent does not know of that.
-    const replaced = running.filter((one) => one.part === part);
+    const ofPart = containers.filter((one) => one.part === part);
+    const isStoppedApplication = plan.own.has(part) && ofPart.every(({ isStopped }) => isStopped);
+    const replaced = isStoppedApplication ? ofPart : ofPart.filter(({ isStopped }) => !isStopped);
     if (replaced.length === 0 || replaced.some((one) => one.image === image || one.imageId === tagged.id)) continue;
-    const { image: runningImage, name } = replaced[0]!;
-    if (plan.own.has(part))
+    const { image: presentImage, name } = replaced.at(-1)!;
+    // A dependency can have the application's code, as php-fpm does behind nginx.
+    if (plan.own.has(part) || plan.needed.includes(part))
       throw new Error(
-        `${name} runs ${runningImage}, but a restart would start ${image}. To keep ${runningImage}, deploy its version with "serf deploy". To start ${image}, run ${deploy}`,
+        `${name} has the image ${presentImage}, but a restart would start ${image}. To keep ${presentImage}, deploy its version with "serf deploy". To start ${image}, run ${deploy}`,
       );
     // The FAQ shows how to give a worker alone another version. That must not block the restart of the application.
-    script.say(`Warning: ${name} runs ${runningImage}, and the restart gives it ${image}.`);
+    script.say(`Warning: ${name} runs ${presentImage}, and the restart gives it ${image}.`);
   }
 }
 
@@ -64,29 +69,62 @@ export function readImagesInUse(project: Project): Promise<ImageInUse[]> {
 }
 
 /**
- * Call it when a rollback has fetched its images. Resolves to a refusal if they are the images that run now, because the
- * bad code would then serve under the name of the good version. `built` has the parts whose images were built.
+ * Call it when a rollback has fetched its images. Resolves to a refusal if it has got the images that run now, and nothing
+ * else can bring back the previous code. The bad code would then serve under the name of the good version.
  */
 export async function whyRollbackKeepsCode(
-  { config, docker, envFile, plan, script, version }: Project,
+  project: Project,
   before: readonly ImageInUse[],
-  built: readonly string[],
+  hasBuilt: boolean,
 ): Promise<string | undefined> {
-  if (before.length === 0) return undefined;
+  const { docker, envFile, script, version } = project;
   const fetched = await Promise.all(before.map(({ name }) => docker.findImage(name)));
   const images = before.map((one, at) => ({ ...one, content: fetched[at]?.content }));
-  if (!images.every(({ content, replaced }) => replaced.some((one) => one.content === content))) return undefined;
+  const unchanged = images.filter(({ content, replaced }) => replaced.some((one) => one.content === content));
+  if (unchanged.length === 0) return undefined;
 
-  const refusal = `the image for ${version} is the one that runs now, so the rollback would not change the code. Restore the files or the image of ${version}, and repeat the rollback. If the image is right, run "serf deploy ${script.service} ${version}"`;
-  const named = images.filter(({ hasVersionInName }) => hasVersionInName);
-  // Two versions can really have the same image. That is known if the machine already had it under both names.
-  if (named.length > 0) return named.every(({ content, tagged }) => tagged?.content === content) ? undefined : refusal;
-  // After a failed deploy, `.env` still has the previous version, and the containers may still have its code.
-  if (envFile.hasVersion(version)) return undefined;
-  // A pulled image such as "node" serves all versions if the Compose file selects the code, for example by a command.
-  if (built.length === 0 && !plan.ignoresVersion) return undefined;
-  const mountsFiles = (part: string) => config.services[part]!.volumes.some(({ type }) => type === "bind");
-  if (!plan.versioned.some(mountsFiles)) return refusal;
-  script.say(`Warning: the image stays the same, so only the mounted files can bring back the code of ${version}.`);
+  // The machine may have had this very image for the previous version. Two versions can share an image, and after a
+  // failed deploy, the previous version can still run. `.env` says which version an image without one in its name has.
+  const hadImageForVersion = ({ content, hasVersionInName, tagged }: (typeof images)[number]) =>
+    tagged?.content === content && (hasVersionInName || envFile.hasVersion(version));
+  const mayRestoreCode =
+    unchanged.length < images.length ||
+    unchanged.every(hadImageForVersion) ||
+    hasEditedComposeFile(project) ||
+    (images.every(({ hasVersionInName }) => !hasVersionInName) && hasCodeOutsideImage(project, hasBuilt));
+  if (!mayRestoreCode)
+    return `the image for ${version} is the one that runs now, so the rollback would not change the code. Restore the project's files or the registry's tag of ${version}, and repeat the rollback. To give the running code the name ${version} anyway, run "serf deploy ${script.service} ${version}"`;
+  for (const { name } of unchanged)
+    script.say(
+      `Warning: ${name} is the image that runs now. Check that the rollback has brought back version ${version}.`,
+    );
   return undefined;
+}
+
+/** Whether a Compose file has changed since the application started. A release can differ only in its settings. */
+function hasEditedComposeFile({ plan }: Project): boolean {
+  return plan.old.some(({ createdMs, files }) => files.some((path) => (statOf(path)?.mtimeMs ?? 0) > createdMs));
+}
+
+/**
+ * Whether the code can come from a mounted folder, or the version selects it by a setting such as `command`. If an image
+ * is built from the project's files, a variable with the version most likely only displays it.
+ */
+function hasCodeOutsideImage({ config, other, plan }: Project, hasBuilt: boolean): boolean {
+  const ignored = { build: null, labels: null, ...(hasBuilt && { environment: null }) };
+  // A path that the agent cannot see may be a folder too.
+  const mayBeFolder = (path: string) => statOf(path)?.isDirectory() ?? true;
+  return plan.versioned.some((name) => {
+    const part = config.services[name]!;
+    const usesVersion = !isDeepStrictEqual({ ...part, ...ignored }, { ...other.services[name], ...ignored });
+    return usesVersion || part.volumes.some(({ source, type }) => type === "bind" && mayBeFolder(source));
+  });
+}
+
+function statOf(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch {
+    return undefined;
+  }
 }

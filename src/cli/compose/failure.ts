@@ -7,6 +7,7 @@ import type { CutoverResult } from "../../client/runs/cutover.ts";
 import { type Container, describeExit } from "./container.ts";
 import type { Images } from "./images.ts";
 import { reloadOwn, reportOtherProjects } from "./neighbours.ts";
+import { findJobs } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { findDisplaced, restore } from "./restore.ts";
 import { isNew, listNew, listParts, remove, renewDependents, showLog, stop } from "./steps.ts";
@@ -55,7 +56,7 @@ function adviseRestart(project: Project, containers: readonly Container[]): void
   const { deployStatus, plan, script, startsFirst } = project;
   if (!startsFirst || plan.old.length === 0 || deployStatus.isFirst || deployStatus.isRestart) return;
   const started = containers.filter((one) => isNew(project, one) && one.status !== "created");
-  const jobs = plan.migrations.filter((job) => started.some(({ part }) => part === job));
+  const jobs = [...plan.migrations, ...findJobs(project)].filter((job) => started.some(({ part }) => part === job));
   if (jobs.length === 0) return;
   const command = ["serf", "restart", `-node=${exactly(deployStatus.node)}`, script.service].map(shellQuote).join(" ");
   script.say(

@@ -5,13 +5,26 @@ import { launch, sh, until } from "../../engines/programs.ts";
 import { completed, job, web, worker } from "../comparison/case.ts";
 import { build, deploy, image, projects, startAgent, startEngine, writeProject } from "../machine.ts";
 
-const names = ["named", "unnamed", "git-named", "git-unnamed", "moved", "pruned", "by-hand", "worker", "forced", "job"];
+const names = [
+  "settings",
+  "named",
+  "unnamed",
+  "git-named",
+  "git-unnamed",
+  "moved",
+  "pruned",
+  "by-hand",
+  "worker",
+  "forced",
+  "job",
+];
 const ok = /^1 ok: web-1\nexit 0$/m;
 const refusal = /the image for 1 is the one that runs now.*exit 1$/s;
 const repository = `${projects}/repository`;
 
-/** Writes the files of an image that answers with `code`. */
-const writeCode = (code: string) => `printf 'FROM ${image}:base\\nENV RELEASE=${code}\\n' >Dockerfile`;
+/** Writes the files of an image that answers with `code`. As many do, it copies `.env`, and has its version in a label. */
+const writeCode = (code: string) =>
+  `printf '%s\\n' 'FROM ${image}:base' 'COPY . /app' 'ENV RELEASE=${code}' 'ARG VERSION' 'LABEL version=$VERSION' >Dockerfile`;
 
 function createSite(name: string, application: object, others: object = {}) {
   const labels = { "serf.service": `${name}:8000/health` };
@@ -52,7 +65,7 @@ test.each([
   ["named", { image: `built:\${VERSION}`, pull_policy: "never" }],
   ["unnamed", { image: undefined }],
 ])("a rollback that builds an image (%s) fails until the files are restored", async (name, naming) => {
-  const site = createSite(name, { ...naming, build: "." });
+  const site = createSite(name, { ...naming, build: { context: ".", args: ["VERSION"] } });
   await site.run(writeCode("good"));
   await site.deploy("1");
   await site.run(writeCode("bad"));
@@ -75,6 +88,17 @@ test.each([
   for (const version of ["1", "2"]) await site.deploy(version);
   if (name === "git-named") await site.run("docker rmi from-git:1");
   expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
+});
+
+test("a rollback with the same image restores the settings of the previous version", async () => {
+  const withSetting = (RELEASE: string) =>
+    createSite("settings", { image: undefined, build: ".", environment: { RELEASE } });
+  await withSetting("good").run(`echo FROM ${image}:base >Dockerfile`);
+  await withSetting("good").deploy("1");
+  await withSetting("bad").deploy("2");
+  const site = withSetting("good");
+  expect(await site.serf("rollback")).toMatch(/Warning: \S+ is the image that runs now.*exit 0$/s);
+  expect(await site.servedCode()).toBe("good");
 });
 
 test("a rollback uses the machine's image if its tag has moved in the registry", async () => {
@@ -105,7 +129,7 @@ test("a restart refuses after a return by hand, and works after the deploy that 
   await build("2", "bad");
   await site.deploy("2");
   await site.run("echo VERSION=1 >.env; docker compose up --detach --wait");
-  expect(await site.serf("restart")).toMatch(/runs \S+:1, but a restart would start \S+:2.*exit 1$/s);
+  expect(await site.serf("restart")).toMatch(/image \S+:1, but a restart would start \S+:2.*exit 1$/s);
   await site.deploy("1");
   expect([await site.serf("restart"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
 });

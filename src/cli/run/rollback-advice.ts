@@ -64,7 +64,7 @@ export async function describeRollback(report: RunReport, given: Flags, client: 
     const commands = rollback ? [rollback] : steps.map((step) => formatDeployCommand(step, flags));
     return [escapeUnprintable(`${purpose}:`), ...commands.map((command) => `  ${command}`)];
   });
-  return [...lines, ...serving.map(describeServing)].join("\n");
+  return [...serving.map(describeServing), ...lines].join("\n");
 }
 
 /** Returns a `serf rollback` that would carry out exactly these steps, if there is one. It may also cover `serving`. */

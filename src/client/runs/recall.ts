@@ -142,7 +142,7 @@ function reportOf(
 
 function describeUnreported(targets: number, reported: number, silent: readonly string[]): string {
   const cause = silent.length > 0 ? ` No answer from ${listAbridged(silent, namedMembersMax)}.` : "";
-  return `All ${targets} targets were ok, but the result of ${targets - reported} is missing now.${cause}`;
+  return `All ${targets} targets were ok, but only ${reported} reported it.${cause}`;
 }
 
 /**

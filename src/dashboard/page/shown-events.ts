@@ -28,7 +28,7 @@ export function describeForPage(event: ClusterEvent, instances: readonly ListedI
     const { names, payload = "", text } = describeEvent({ ...run, summary: reword(run.summary) });
     return {
       names: names.map((name) => reword(name)),
-      text: by ? `${text}, by ${reword(by)}` : text,
+      text: by ? `${text.replace(/\.$/, "")}, by ${reword(by)}` : text,
       payload: reword(payload),
     };
   }

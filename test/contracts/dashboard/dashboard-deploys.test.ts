@@ -79,7 +79,7 @@ test("a dashboard that starts while a member is down names the missing result of
   await agents[1]!.shutdown();
   const { close, url } = await serveAgent({ address: agents[0]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(close);
-  const note = "All 2 targets were ok, but the result of 1 is missing now. No answer from web-2.";
+  const note = "All 2 targets were ok, but only 1 reported it. No answer from web-2.";
   const entry = { state: "ok", summary: `1 ok. ${note}` };
   await expect.poll(() => askJson(`${url}/v1/history?topic=runs`), soon).toMatchObject({ entries: [{ event: entry }] });
   for (const path of ["runs", "deploys", "deploys/shop"])

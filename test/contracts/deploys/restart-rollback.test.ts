@@ -155,7 +155,7 @@ test("a finished deploy keeps its size, its state and its exit code while a memb
   const { id } = (await client.listRuns()).runs[0]!;
   expect((await command("run", "-list")).stdout).toMatch(/ ok +shop 1: 3 ok\n$/);
   await agents[2]!.shutdown();
-  const note = "All 3 targets were ok, but the result of 1 is missing now. No answer from web-3.";
+  const note = "All 3 targets were ok, but only 2 reported it. No answer from web-3.";
   expect(await command("run", "-result", id)).toMatchObject({ code: 0, stdout: expect.stringContaining(note) });
   expect((await command("run", "-list")).stdout).toContain(`ok     shop 1: 2 ok. ${note}\n`);
   expect((await client.listRuns()).runs).toMatchObject([{ ok: true, problem: "", state: "ok", notes: [note] }]);

@@ -353,14 +353,16 @@ test("the action test fails if a URL refuses the post", async () => {
   await bench.stop();
 });
 
-test("a deleted Discord webhook is asked once for an outage, and the heartbeat pauses", async () => {
+test("a deleted Discord webhook is asked once for each start, and the heartbeat pauses", async () => {
   const { base, chat, received, start } = await setUp({ name: "chat", format: "discord", events: ["outage"] });
   Object.assign(chat, { status: 404, body: '{"message": "Unknown Webhook", "code": 10015}' });
-  const bench = await start(web("down"), { heartbeat: `${base}/heartbeat` });
-  await pass(bench, 70);
-  expect(received.splice(0).filter(({ path }) => path === "/chat")).toHaveLength(1);
-  await pass(bench, 180);
-  expect(received).toEqual([]);
-  expect(bench.problem).toMatch(/Unknown Webhook.*the heartbeat pauses/);
-  await bench.stop();
+  for (const _ of ["first start", "restart"]) {
+    const bench = await start(web("down"), { heartbeat: `${base}/heartbeat` });
+    await pass(bench, 70);
+    expect(received.splice(0).filter(({ path }) => path === "/chat")).toHaveLength(1);
+    await pass(bench, 180);
+    expect(received).toEqual([]);
+    expect(bench.problem).toMatch(/Unknown Webhook.*the heartbeat pauses/);
+    await bench.stop();
+  }
 });

@@ -53,9 +53,9 @@ export class Outbox {
     return this.lacks.filter((post) => this.tries.get(post)?.dueMs !== Infinity).length;
   }
 
-  /** Whether the last attempt at a waiting alert has failed. No alert waits for a deleted webhook, but none arrives. */
+  /** Whether the last attempt at a waiting alert has failed. */
   get isFailing(): boolean {
-    return this.target.delivery.isDeleted || this.lacks.some(({ failure }) => failure !== undefined);
+    return this.lacks.some(({ failure }) => failure !== undefined);
   }
 
   /** Describes the alerts that a failure holds up, if there are any. */
@@ -83,9 +83,18 @@ export class Outbox {
     if (nowMs < this.target.delivery.retryAtMs) return;
     const subjects = new Set<string>();
     for (const post of this.lacks) {
-      if (!subjects.has(post.subject) && nowMs >= (this.tries.get(post)?.dueMs ?? 0)) this.queue(post, answered);
+      if (!subjects.has(post.subject) && this.isDue(post, nowMs)) this.queue(post, answered);
       subjects.add(post.subject);
     }
+  }
+
+  /**
+   * Discord restricts an address that keeps posting to a deleted webhook, so that denial is not followed by a retry. The
+   * alert still waits, so that the doctor and the heartbeat show that no one has got it, even after a restart.
+   */
+  private isDue(post: Post, nowMs: number): boolean {
+    if (post.failure === "denied" && this.target.delivery.isDeleted) return false;
+    return nowMs >= (this.tries.get(post)?.dueMs ?? 0);
   }
 
   /** If the clock was set back, moves all times back with it, so that no alert waits longer. */

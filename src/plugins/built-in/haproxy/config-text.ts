@@ -36,6 +36,8 @@ export interface ConfigText {
   readonly canMarkDown: boolean;
   /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
   readonly persists: boolean;
+  /** The backends that have `option persist`, or inherit it. `persists` is also true if only `base` has such a backend. */
+  readonly persisting: ReadonlySet<string>;
   /** Whether a health check needs more than the plugin's plain test connection, such as an HTTP answer or TLS. */
   readonly hasDeepChecks: boolean;
   /** With `source`, HAProxy connects from another address than the plugin, so a firewall can tell the two apart. */
@@ -64,15 +66,20 @@ export function readConfig(text: string, base = ""): ConfigText {
   const others = new Set<string>();
   const backends = new Set<string>();
   const sticky = new Set<string>();
+  const persisting = new Set<string>();
   const section = new Section();
+  const noteBackend = (backend: string): void => {
+    backends.add(backend);
+    if (section.isSticky) sticky.add(backend);
+    if (section.persists) persisting.add(backend);
+  };
   for (const line of base.split("\n")) section.read(line);
   for (const line of text.split("\n")) {
     if (isEmpty(line)) continue;
     section.read(line);
     const { backend } = section;
     const [keyword = "", name = "", count = ""] = wordsOf(line);
-    if (backend !== undefined) backends.add(backend);
-    if (backend !== undefined && section.isSticky) sticky.add(backend);
+    if (backend !== undefined) noteBackend(backend);
     const server =
       backend === undefined || keyword !== "server" ? undefined : readServer(backend, line, section.defaults);
     const key = serverKey(backend ?? "", name);
@@ -91,6 +98,7 @@ export function readConfig(text: string, base = ""): ConfigText {
     others,
     backends,
     sticky,
+    persisting,
     hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
     canMarkDown: !/^[^#\n]*[ \t](on-marked-down|track)[ \t]/m.test(whole),
     persists: /^[ \t]*option[ \t]+persist\b/m.test(whole),
@@ -136,9 +144,10 @@ class Section {
   /** The default settings of its servers. */
   defaults: readonly string[] = [];
   isSticky = false;
+  persists = false;
   private ownName: string | undefined;
   /** The default settings by the name of their section `defaults`. The key "" stands for the latest such section. */
-  private readonly known = new Map<string, Pick<Section, "defaults" | "isSticky">>();
+  private readonly known = new Map<string, Pick<Section, "defaults" | "isSticky" | "persists">>();
 
   read(line: string): void {
     const [keyword = "", ...given] = wordsOf(line);
@@ -151,13 +160,17 @@ class Section {
       const inherited = parent === undefined ? undefined : this.known.get(parent);
       this.defaults = inherited?.defaults ?? [];
       this.isSticky = inherited?.isSticky ?? false;
+      this.persists = inherited?.persists ?? false;
     } else if (keyword === "default-server") {
       this.defaults = [...this.defaults, ...given];
     } else if (stickyKeywords.has(keyword)) {
       this.isSticky = true;
+    } else if (keyword === "option" && given[0] === "persist") {
+      this.persists = true;
     }
-    const { ownName, defaults, isSticky } = this;
-    if (ownName !== undefined) this.known.set(ownName, { defaults, isSticky }).set("", { defaults, isSticky });
+    const { ownName, defaults, isSticky, persists } = this;
+    const settings = { defaults, isSticky, persists };
+    if (ownName !== undefined) this.known.set(ownName, settings).set("", settings);
   }
 }
 

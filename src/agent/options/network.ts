@@ -19,7 +19,7 @@ export const networkOptions = {
   interface: {
     type: text(),
     default: "",
-    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface. It can have a label such as eth0:1.",
+    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface. It can have a label such as eth0:1, which begins with the interface and a colon.",
     flag: "iface",
     valueName: "interface",
     key: "interface",

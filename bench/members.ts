@@ -1,162 +1,97 @@
-// `npm run bench -- members [COUNT ...]`: what a large cluster costs one real agent, beside HashiCorp's. This process
-// plays all other members, by default 10,000 and then 40,000. It needs Linux and haproxy, and
-// runs in a network of its own.
+// `npm run bench -- members [COUNT ...] [--runs 3] [--skip plugins,restart] [--beside FOLDER ...]`: what a large cluster
+// costs one real agent, beside HashiCorp Serf. This process plays all other members, by default 10,000. `--beside` adds
+// the agent of another built checkout, such as a release. It needs Linux and haproxy, and runs in a network of its own.
 
 import { spawnSync } from "node:child_process";
-import { writeFile } from "node:fs/promises";
 import { cpus } from "node:os";
-import { join } from "node:path";
-import { connectSerf } from "../src/client/index.ts";
-import type { Agent } from "../test/support/agents/agent.ts";
-import type { Kind } from "../test/support/agents/serf-command.ts";
+import { basename, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { programOf } from "../test/support/agents/serf-command.ts";
+import { median } from "../test/support/measuring/median.ts";
 import { inSandbox, type Sandbox } from "../test/support/sandbox.ts";
-import { sleep, waitFor } from "../test/support/wait-for.ts";
-import { PlayedCluster } from "./members/played-cluster.ts";
-import { cpuMs, highestMB } from "./support/process-figures.ts";
-import { formatTable, type Row } from "./support/table.ts";
+import { type Figures, measurePlugin, measureRestart, measureWork, type SetUp } from "./members/scenarios.ts";
+import { markdownTable, withUnit } from "./support/table.ts";
 
-const inOwnNetwork = "--in-own-network";
-const [, , first, ...given] = process.argv;
-if (first !== inOwnNetwork) {
-  const again = [process.execPath, ...process.execArgv, process.argv[1]!, inOwnNetwork, ...process.argv.slice(2)];
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    runs: { type: "string", default: "3" },
+    skip: { type: "string", default: "" },
+    beside: { type: "string", multiple: true, default: [] },
+    "in-own-network": { type: "boolean", default: false },
+  },
+});
+if (!values["in-own-network"]) {
+  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1), "--in-own-network"];
   const words = ["--map-root-user", "--net", "sh", "-c", 'PATH=$PATH:/sbin ip link set lo up && exec "$@"', "sh"];
   process.exit(spawnSync("unshare", [...words, ...again], { stdio: "inherit" }).status ?? 1);
 }
 
-const pluginOptions = { dashboard: {}, dns: {}, haproxy: { bind: ["127.0.0.1:8080"], service: "shop" } };
-type PluginName = keyof typeof pluginOptions;
+interface Contender extends Omit<SetUp, "count"> {
+  readonly title: string;
+}
+type Scenario = (sandbox: Sandbox, setUp: SetUp) => Promise<Figures>;
+/** For the title of each row, the figures of each contender's runs. */
+type Results = Map<string, Map<Contender, number[]>>;
 
-const rows: Row[] = [];
-for (const count of given.length > 0 ? given.map(Number) : [10_000, 40_000]) {
-  const add = (what: string, unit: string, ours: number, reference?: number) =>
-    rows.push({ what: `${count.toLocaleString("en-US")} members: ${what}`, unit, ours, reference });
-  const both = async <T>(measure: (kind: Kind) => Promise<T>) =>
-    [await measure("ours"), await measure("debian")] as const;
+const runs = Number(values.runs);
+const skipped = values.skip.split(",");
+const own: Contender = { title: "serf-ts", kind: "ours", command: programOf("ours") };
+const reference: Contender = { title: "HashiCorp Serf", kind: "debian", command: programOf("debian") };
+const contenders = [own, ...values.beside.map(describeCheckout), reference];
 
-  const [ours, theirs] = await both((kind) => measurePushPulls({ kind, count }));
-  const [oursShort, theirsShort] = await both((kind) => measurePushPulls({ kind, count, hasShortAddresses: true }));
-  const dashboard = await inSandbox((sandbox) => startAndJoin(sandbox, { kind: "ours", count, plugin: "dashboard" }));
-  add("slowest answer to a ping, during the join", "ms", ours.joinPingMs, theirs.joinPingMs);
-  add("slowest answer to a ping, during five push/pulls", "ms", ours.pingMs, theirs.pingMs);
-  add("CPU for five push/pulls", "ms", ours.usedMs, theirs.usedMs);
-  add("the same with 4-byte addresses", "ms", oursShort.usedMs, theirsShort.usedMs);
-  add("CPU in the 20 s after the join", "ms", ours.afterJoinCpuMs, theirs.afterJoinCpuMs);
-  add("the same with an unwatched dashboard", "ms", dashboard.afterJoinCpuMs);
-  add("highest memory", "MB", ours.highestMB, theirs.highestMB);
-  const [plain, reference] = await both((kind) => measureTagChanges({ kind, count }));
-  const dns = await measureTagChanges({ kind: "ours", count, plugin: "dns" });
-  const haproxy = await measureTagChanges({ kind: "ours", count, plugin: "haproxy" });
-  for (const rate of [100, 1] as const) {
-    add(`CPU for a tag change, ${rate} a second`, "ms", plain[rate], reference[rate]);
-    add("the same with dns", "ms", dns[rate]);
-    add("the same with haproxy", "ms", haproxy[rate]);
+for (const count of positionals.length > 0 ? positionals.map(Number) : [10_000]) {
+  const results: Results = new Map();
+  await collect(results, count, contenders, measureWork);
+  for (const plugin of skipped.includes("plugins") ? [] : (["dns", "haproxy", "dashboard"] as const))
+    await collect(results, count, [own], (sandbox, setUp) => measurePlugin(sandbox, setUp, plugin));
+  if (!skipped.includes("restart")) await collect(results, count, contenders, measureRestart);
+  const machine = `Node ${process.version}, ${cpus().length} x ${cpus()[0]?.model.trim()}`;
+  console.log(`${new Date().toISOString().slice(0, 10)}, ${machine}, runs: ${runs}\n\n${render(results, count)}\n`);
+}
+
+function describeCheckout(folder: string): Contender {
+  return { title: basename(folder), kind: "ours", command: [process.execPath, resolve(folder, "dist/serf.cjs")] };
+}
+
+/** Runs the scenario with the contenders alternately, until each has every figure `runs` times. */
+async function collect(results: Results, count: number, all: readonly Contender[], scenario: Scenario): Promise<void> {
+  const unfinished = new Set(all);
+  for (let run = 1; unfinished.size > 0; run++) {
+    if (run > runs + 20) throw new Error("The agent's own push/pulls have disturbed a phase in 20 runs.");
+    for (const contender of unfinished) {
+      process.stderr.write(`${count} members, ${contender.title}, run ${run} ...\n`);
+      const figures = await inSandbox((sandbox) => scenario(sandbox, { ...contender, count }));
+      const counts = Object.entries(figures).map(([title, figure]) => addFigure(results, title, contender, figure));
+      if (Math.min(...counts) === runs) unfinished.delete(contender);
+    }
   }
-  add("push/pulls in a restart", "", ...(await both((kind) => countRestartPushPulls({ kind, count }))));
-}
-const machine = `Node ${process.version}, ${cpus().length} x ${cpus()[0]?.model.trim()}`;
-console.log(`${new Date().toISOString().slice(0, 10)}, ${machine}:\n\n${formatTable(rows)}`);
-
-interface SetUp {
-  readonly kind: Kind;
-  readonly count: number;
-  readonly plugin?: PluginName;
-  /** HashiCorp's agents send an IPv4 address in 16 bytes, unless they were started with `-bind`. */
-  readonly hasShortAddresses?: boolean;
 }
 
-function measurePushPulls(setUp: SetUp) {
-  return inSandbox(async (sandbox) => {
-    const { agent, cluster, joinPingMs, afterJoinCpuMs } = await startAndJoin(sandbox, setUp);
-    let usedMs = 0;
-    const pingMs = await cluster.slowestPingMs(async () => {
-      usedMs = await cpuOf(agent, async () => {
-        for (let round = 0; round < 5; round++) await cluster.pushPull();
-        // The agent merges a state after it has answered.
-        await sleep(500);
-      });
-    });
-    return { joinPingMs, afterJoinCpuMs, pingMs, usedMs, highestMB: highestMB(agent.process.pid) };
+/** Keeps the first `runs` figures of a cell. Returns how many the cell has. */
+function addFigure(results: Results, title: string, contender: Contender, figure: number | undefined): number {
+  const row = results.get(title) ?? new Map<Contender, number[]>();
+  const cell = row.get(contender) ?? [];
+  results.set(title, row.set(contender, cell));
+  if (figure !== undefined && cell.length < runs) cell.push(figure);
+  return cell.length;
+}
+
+function render(results: Results, count: number): string {
+  const head = [`${count.toLocaleString("en-US")} members`, ...contenders.map(({ title }) => title), "Ratio"];
+  const rows = [...results].map(([title, row]) => {
+    const [ours, theirs] = [row.get(own)!, row.get(reference)];
+    const ratio = theirs === undefined ? "" : (median(ours) / median(theirs)).toFixed(2);
+    return [title, ...contenders.map((contender) => renderCell(row.get(contender))), ratio];
   });
+  return markdownTable(head, rows);
 }
 
-/** Resolves to the CPU time of one change, by the number of changes in a second. */
-function measureTagChanges(setUp: SetUp) {
-  return inSandbox(async (sandbox) => {
-    const { agent, cluster } = await startAndJoin(sandbox, setUp);
-    const measure = async (rate: number) => {
-      const changes = 20 * rate;
-      const usedMs = await cpuOf(agent, async () => {
-        for (let turn = 0; turn < changes; turn++) {
-          cluster.changeTag(turn);
-          await sleep(1_000 / rate);
-        }
-        // Plugins save after a quiet time.
-        await sleep(1_000);
-      });
-      return usedMs / changes;
-    };
-    const figures = { 100: await measure(100), 1: await measure(1) };
-    // A plugin that has failed would look cheap.
-    await awaitPlugin(agent, setUp);
-    return figures;
-  });
-}
-
-function countRestartPushPulls(setUp: SetUp) {
-  return inSandbox(async (sandbox) => {
-    const snapshot = `-snapshot=${await sandbox.folder()}/snapshot`;
-    const { agent, cluster, options } = await startAndJoin(sandbox, setUp, snapshot);
-    agent.process.signal("SIGTERM");
-    await agent.process.exited;
-    cluster.pushPullCount = 0;
-    const restarted = await sandbox.launchAgent({ ...options, place: agent.place });
-    // An agent that overloads itself may never finish. The count then shows that.
-    await awaitMembers(restarted, setUp).catch(() => process.stderr.write("The restarted agent has not joined.\n"));
-    await sleep(5_000);
-    return cluster.pushPullCount;
-  });
-}
-
-async function startAndJoin(sandbox: Sandbox, setUp: SetUp, ...flags: string[]) {
-  const { kind, count, plugin, hasShortAddresses } = setUp;
-  process.stderr.write(`${count} members, ${kind}${plugin ? `, with ${plugin}` : ""} ...\n`);
-  if (plugin) {
-    const folder = await sandbox.folder();
-    await writeFile(
-      join(folder, `${plugin}.json`),
-      JSON.stringify({ plugin, enabled: true, options: pluginOptions[plugin] }),
-    );
-    flags.push(`-plugin-dir=${folder}`);
-  }
-  const options = { kind, name: "real", profile: "lan", args: ["-log-level=warn", ...flags] } as const;
-  const agent = await sandbox.startAgent(options);
-  await awaitPlugin(agent, setUp);
-  const cluster = new PlayedCluster(count, agent.place.bindPort, hasShortAddresses ? {} : { isAddressLong: true });
-  sandbox.onClose(async () => cluster.close());
-  const joinPingMs = await cluster.slowestPingMs(async () => {
-    await agent.command(["join", cluster.address]);
-    await awaitMembers(agent, setUp);
-  });
-  return { agent, cluster, options, joinPingMs, afterJoinCpuMs: await cpuOf(agent, () => sleep(20_000)) };
-}
-
-async function awaitPlugin(agent: Agent, { plugin }: SetUp): Promise<void> {
-  if (plugin === undefined) return;
-  const client = await connectSerf({ address: agent.rpcAddress });
-  const runs = async () =>
-    (await client.plugin("list", {})).plugins.some(
-      (one) => one.plugin === plugin && one.state === "running" && one.restarts === 0,
-    );
-  await waitFor(runs, { what: `${plugin} to run`, witnesses: [agent] }).finally(() => client.close());
-}
-
-async function awaitMembers(agent: Agent, { count }: SetUp): Promise<void> {
-  const knowsAll = async () => (await agent.command(["info"])).stdout.includes(`members = ${count + 1}\n`);
-  await waitFor(knowsAll, { what: "the agent to list all members", deadlineMs: 45_000, witnesses: [agent] });
-}
-
-async function cpuOf(agent: Agent, work: () => Promise<unknown>): Promise<number> {
-  const before = cpuMs(agent.process.pid);
-  await work();
-  return cpuMs(agent.process.pid) - before;
+/** The median, with the range of the runs if they differ. */
+function renderCell(figures: readonly number[] | undefined): string {
+  if (figures === undefined) return "";
+  const [middle, lowest, highest] = [median(figures), Math.min(...figures), Math.max(...figures)].map((figure) =>
+    withUnit(figure, "").trim(),
+  );
+  return lowest === highest ? middle! : `${middle} (${lowest} to ${highest})`;
 }

@@ -5,65 +5,79 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { emptyBytes } from "../../src/base/bytes.ts";
 import { isRejected } from "../../src/base/rejected.ts";
-import { encodeTags } from "../../src/serf/members/tags.ts";
-import { encodePushPull } from "../../src/serf/push-pull-message.ts";
+import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import { encodeMessage } from "../../src/wire/codecs.ts";
-import { compress } from "../../src/wire/compression.ts";
 import { createLabel } from "../../src/wire/label.ts";
-import type { AddressForm, NodeStateRecord } from "../../src/wire/messages.ts";
-import { openPacket } from "../../src/wire/packet-envelope.ts";
-import { encodeStateExchange } from "../../src/wire/state-exchange.ts";
+import type { NodeStateRecord, PacketMessage } from "../../src/wire/messages.ts";
+import { type Opening, openPacket, type Sealing, sealPacket } from "../../src/wire/packet-envelope.ts";
 import { StreamDecoder } from "../../src/wire/stream-decoder.ts";
-import { createVersionVector } from "../../src/wire/versions.ts";
+import { sealStreamMessage } from "../../src/wire/stream-envelope.ts";
+import { createRecord, encodeState, playedPort } from "./played-members.ts";
 
-const port = 8946;
+export const clusterKey = Buffer.alloc(32, 7);
 const pingIntervalMs = 20;
 /** A ping is shorter. The agent's state is not decoded, because that would delay this process's own measurements. */
-const pingBytesMax = 200;
-const plain = { label: createLabel(""), keys: [], verifyIncoming: true };
-const versions = createVersionVector(2, { min: 2, max: 5, current: 5 });
-const ackOf = (sequence: number) => encodeMessage({ kind: "ack", sequence, payload: emptyBytes });
+const pingBytesMax = 300;
+const envelope: Opening & Sealing = {
+  label: createLabel(""),
+  keys: [clusterKey],
+  verifyIncoming: true,
+  encryptionVersion: 1,
+  compress: true,
+  random: new SeededRandom(1),
+};
+const createAck = (sequence: number): PacketMessage => ({ kind: "ack", sequence, payload: emptyBytes });
 
 /** It listens on all addresses, so it needs a network of its own. */
 export class PlayedCluster {
-  readonly address = `127.1.0.1:${port}`;
+  readonly address = `127.1.0.1:${playedPort}`;
   /** The number of push/pulls that the agent has begun. */
   pushPullCount = 0;
-  private readonly records: NodeStateRecord[];
+  private records: NodeStateRecord[];
   private readonly agentPort: number;
+  /** The answer to the agent's own push/pulls. */
   private readonly state: Uint8Array;
-  private readonly udp = createSocket({ type: "udp4", recvBufferSize: 4 << 20 }).bind(port);
-  private readonly tcp = createServer((socket) => this.answer(socket)).listen(port);
+  private readonly udp = createSocket({ type: "udp4", recvBufferSize: 4 << 20 }).bind(playedPort);
+  private readonly tcp = createServer((socket) => this.answer(socket)).listen(playedPort);
   private readonly unanswered = new Map<number, number>();
   private sequence = 0;
   private slowestMs = 0;
 
-  constructor(count: number, agentPort: number, form: AddressForm) {
+  constructor(count: number, agentPort: number) {
     this.agentPort = agentPort;
-    this.records = Array.from({ length: count }, (_, index) => ({ ...recordOf(index, 1), ...form }));
-    this.state = compress(encodeState(this.records));
+    this.records = Array.from({ length: count }, (_, index) => createRecord(index, 1));
+    this.state = this.sealState();
     this.udp.on("message", (packet, from) =>
-      openPacket(packet, plain, (message) => {
-        if (message.kind === "ping") this.udp.send(ackOf(message.sequence), from.port, from.address);
+      openPacket(packet, envelope, (message) => {
+        if (message.kind === "ping") this.send(createAck(message.sequence), from.port, from.address);
         if (message.kind === "ack") this.recordAck(message.sequence);
       }),
     );
   }
 
-  /** Gives the agent the state of all members, and waits for its own. */
-  async pushPull(): Promise<void> {
+  /** Returns the state of all members for `pushPull`, in a new random order. */
+  sealState(): Uint8Array {
+    return sealStreamMessage(encodeState(this.records, envelope.random), envelope);
+  }
+
+  /** Gives the agent a state, and waits for its own. */
+  async pushPull(state: Uint8Array): Promise<void> {
     const socket = connect(this.agentPort, "127.0.0.1");
-    socket.write(this.state);
+    socket.write(state);
     await once(socket.resume(), "close");
   }
 
   /** Announces a new value of a member's tag `build`. */
   changeTag(turn: number): void {
     const index = turn % this.records.length;
-    const before = this.records[index]!;
-    const record = { ...before, ...recordOf(index, before.incarnation + 1) };
+    const record = createRecord(index, this.records[index]!.incarnation + 1);
     this.records[index] = record;
-    this.udp.send(encodeMessage({ ...record, kind: "alive", node: record.name }), this.agentPort, "127.0.0.1");
+    this.send({ ...record, kind: "alive", node: record.name });
+  }
+
+  /** Changes the tag `build` of every member without an announcement, so that only the next state has the news. */
+  changeAllTags(): void {
+    this.records = this.records.map(({ incarnation }, index) => createRecord(index, incarnation + 1));
   }
 
   /** Pings the agent during `work`, and returns its slowest answer. One that is still missing counts too. */
@@ -80,11 +94,14 @@ export class PlayedCluster {
     this.tcp.close();
   }
 
+  private send(message: PacketMessage, port = this.agentPort, address = "127.0.0.1"): void {
+    this.udp.send(sealPacket([encodeMessage(message)], envelope, true), port, address);
+  }
+
   private ping(): void {
     const sequence = ++this.sequence;
-    const ping = encodeMessage({ kind: "ping", sequence, node: "", sourceAddress: "", sourcePort: 0, sourceNode: "" });
     this.unanswered.set(sequence, performance.now());
-    this.udp.send(ping, this.agentPort, "127.0.0.1");
+    this.send({ kind: "ping", sequence, node: "", sourceAddress: "", sourcePort: 0, sourceNode: "" });
   }
 
   private recordAck(sequence: number): void {
@@ -95,38 +112,12 @@ export class PlayedCluster {
   private answer(socket: Socket): void {
     socket.on("error", () => undefined);
     socket.once("data", (first: Buffer) => {
-      const decoder = new StreamDecoder(plain);
+      const decoder = new StreamDecoder(envelope);
       if (first.length <= pingBytesMax) decoder.push(first);
       const message = decoder.next();
       const isPing = message !== undefined && !isRejected(message) && message.kind === "ping";
       if (!isPing) this.pushPullCount += 1;
-      socket.write(isPing ? ackOf(message.sequence) : this.state);
+      socket.write(isPing ? sealStreamMessage(encodeMessage(createAck(message.sequence)), envelope) : this.state);
     });
   }
-}
-
-function recordOf(index: number, incarnation: number): NodeStateRecord {
-  return {
-    name: `web-${index}.zone-${index % 3}.example`,
-    address: `127.1.${Math.floor(index / 250)}.${(index % 250) + 1}`,
-    port,
-    meta: encodeTags({ build: String(incarnation), role: "web", zone: `zone-${index % 3}` }, 5),
-    incarnation,
-    state: "alive",
-    versions,
-  };
-}
-
-function encodeState(nodes: readonly NodeStateRecord[]): Uint8Array {
-  const userState = encodePushPull({
-    kind: "push-pull",
-    lamportTime: 2,
-    statusTimes: new Map(nodes.map(({ name }) => [name, 1])),
-    leftMembers: [],
-    eventTime: 1,
-    events: [],
-    queryTime: 1,
-    eventSums: emptyBytes,
-  });
-  return encodeStateExchange({ join: false, nodes, userState });
 }

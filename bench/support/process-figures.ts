@@ -5,10 +5,20 @@ import { readFileSync } from "node:fs";
 
 /** CPU time spent since it started, user and system, in milliseconds. The kernel counts in ticks, usually of 10 ms. */
 export function cpuMs(pid: number): number {
+  return readTimesMs(pid, 11);
+}
+
+/** Like `cpuMs`, for all child processes of this process that have ended. */
+export function endedChildrenCpuMs(): number {
+  return readTimesMs(process.pid, 13);
+}
+
+/** Adds the user time in this field of the process's `stat` and the system time in the next one. */
+function readTimesMs(pid: number, userField: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   // Fields count from behind the command's closing parenthesis: it may hold spaces.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return ((Number(fields[11]) + Number(fields[12])) * 1000) / ticksPerSecond;
+  return ((Number(fields[userField]) + Number(fields[userField + 1])) * 1000) / ticksPerSecond;
 }
 
 /** Memory that is resident now, in MiB. */

@@ -5,11 +5,13 @@ import type { KeyReport } from "../../base/cluster/key-report.ts";
 import { unreachable } from "../../base/errors.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
+import type { AgentMember } from "../../rpc/agent-member.ts";
 import type { Body, MemberRecord } from "../../rpc/commands.ts";
-import { encodeFrame, uint64 } from "../../rpc/framing.ts";
+import { uint64 } from "../../rpc/framing.ts";
 import { type AgentMetric, encodeCoordinate, encodeMember } from "../../rpc/views.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
+import { encodeMemberList } from "./member-list-frame.ts";
 
 /**
  * Encodes the member list only when it has changed, because clients request it repeatedly. `Serf` returns the same
@@ -17,28 +19,33 @@ import type { SerfMember } from "../../serf/members/member.ts";
  */
 export class MemberListEncoder {
   private members: readonly SerfMember[] = [];
-  private encoded = encodeFrame(membersBody([]));
+  private encoded = encodeMemberList([]);
 
   encode(members: readonly SerfMember[], suspects: readonly SuspectedMember[]): Uint8Array {
-    if (suspects.length > 0) return encodeFrame(membersBody(members, suspects));
+    if (suspects.length > 0) return encodeMemberList(addSuspicions(members, suspects));
     const known = this.members;
     if (members.length !== known.length || members.some((member, i) => member !== known[i])) {
-      this.encoded = encodeFrame(membersBody(members));
+      this.encoded = encodeMemberList(members);
       this.members = [...members];
     }
     return this.encoded;
   }
 }
 
-export function membersBody(members: readonly SerfMember[], suspects: readonly SuspectedMember[] = []) {
-  if (suspects.length === 0) return { Members: members.map(encodeMember) };
+export function membersBody(members: readonly AgentMember[]) {
+  return { Members: members.map(encodeMember) };
+}
+
+export function addSuspicions(
+  members: readonly AgentMember[],
+  suspects: readonly SuspectedMember[],
+): readonly AgentMember[] {
+  if (suspects.length === 0) return members;
   const suspicions = new Map(suspects.map(({ name, sinceMs, accusers }) => [name, { sinceMs, accusers }]));
-  return {
-    Members: members.map((member) => {
-      const suspicion = suspicions.get(member.name);
-      return encodeMember(suspicion === undefined ? member : { ...member, suspicion });
-    }),
-  };
+  return members.map((member) => {
+    const suspicion = suspicions.get(member.name);
+    return suspicion === undefined ? member : { ...member, suspicion };
+  });
 }
 
 /**

@@ -40,11 +40,11 @@ export async function measureWork(sandbox: Sandbox, setUp: SetUp): Promise<Figur
   const first = await measurePhase(running, () => pushPullAll(cluster, states));
   const later = await measurePhase(running, () => pushPullAll(cluster, states));
   // HashiCorp Serf's command asks every kind of agent, so that all get the same request.
-  const lists = await measurePhase(running, () => listFiveTimes(agent, "debian"));
+  const lists = await measurePhase(running, () => listFiveTimes(running, "debian"));
   const tags = await measurePhase(running, () => changeTags(cluster));
   const memoryMB = highestMB(agent.process.pid);
   const beforeCommandsMs = endedChildrenCpuMs();
-  await listFiveTimes(agent, setUp.kind, setUp.command);
+  await listFiveTimes(running, setUp.kind, setUp.command);
   const commandMs = (endedChildrenCpuMs() - beforeCommandsMs) / 5;
   const changedStates = repeatFiveTimes(() => {
     cluster.changeAllTags();
@@ -139,8 +139,10 @@ async function pushPullAll(cluster: PlayedCluster, states: readonly Uint8Array[]
   for (const state of states) await cluster.pushPull(state);
 }
 
-async function listFiveTimes(agent: Agent, kind: Kind, program?: readonly string[]): Promise<void> {
+/** A member changes before each list, because a large cluster is rarely unchanged. */
+async function listFiveTimes({ agent, cluster }: Running, kind: Kind, program?: readonly string[]): Promise<void> {
   for (let turn = 0; turn < 5; turn++) {
+    cluster.changeTag(turn);
     const command = startCommand(kind, ["members", `-rpc-addr=${agent.rpcAddress}`], {}, [], program);
     if ((await command.exited) !== 0) throw new Error(command.describe());
   }

@@ -10,36 +10,29 @@ import type { Body, MemberRecord } from "../../rpc/commands.ts";
 import { uint64 } from "../../rpc/framing.ts";
 import { type AgentMetric, encodeCoordinate, encodeMember } from "../../rpc/views.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
-import type { SerfMember } from "../../serf/members/member.ts";
 import { encodeMemberList } from "./member-list-frame.ts";
 
 /**
- * Encodes the member list only when it has changed, because clients request it repeatedly. `Serf` returns the same
- * object for an unchanged member, so comparing the objects is enough.
+ * Encodes only the members that have changed since the last list, because clients request it repeatedly. `Serf` returns
+ * the same object for an unchanged member, so comparing the objects is enough.
  */
 export class MemberListEncoder {
-  private members: readonly SerfMember[] = [];
-  private encoded = encodeMemberList([]);
+  private latest = encodeMemberList([]);
 
-  encode(members: readonly SerfMember[], suspects: readonly SuspectedMember[]): Uint8Array {
-    if (suspects.length > 0) return encodeMemberList(addSuspicions(members, suspects));
-    const known = this.members;
-    if (members.length !== known.length || members.some((member, i) => member !== known[i])) {
-      this.encoded = encodeMemberList(members);
-      this.members = [...members];
-    }
-    return this.encoded;
+  encode(members: readonly AgentMember[], suspects: readonly SuspectedMember[]): Uint8Array {
+    const listed = addSuspicions(members, suspects);
+    const known = this.latest.members;
+    if (listed.length !== known.length || listed.some((member, i) => member !== known[i]))
+      this.latest = encodeMemberList([...listed], this.latest);
+    return this.latest.bytes;
   }
 }
 
-export function membersBody(members: readonly AgentMember[]) {
-  return { Members: members.map(encodeMember) };
+export function membersBody(members: readonly AgentMember[], suspects: readonly SuspectedMember[] = []) {
+  return { Members: addSuspicions(members, suspects).map(encodeMember) };
 }
 
-export function addSuspicions(
-  members: readonly AgentMember[],
-  suspects: readonly SuspectedMember[],
-): readonly AgentMember[] {
+function addSuspicions(members: readonly AgentMember[], suspects: readonly SuspectedMember[]): readonly AgentMember[] {
   if (suspects.length === 0) return members;
   const suspicions = new Map(suspects.map(({ name, sinceMs, accusers }) => [name, { sinceMs, accusers }]));
   return members.map((member) => {

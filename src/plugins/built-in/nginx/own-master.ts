@@ -1,9 +1,8 @@
 /** Finds the master process of the nginx that reads a given file. A machine and its containers can run several. */
 
 import { readFile, stat } from "node:fs/promises";
-import { commandOf } from "../../balancer/child-program.ts";
 import { type ConfigTree, placeIn, readTree } from "./config-tree.ts";
-import { findMasters } from "./workers.ts";
+import { type FoundMaster, findMasters } from "./master-search.ts";
 
 interface Master {
   readonly pid: number;
@@ -13,12 +12,13 @@ interface Master {
 
 /** `defaultConfig` is the file that nginx reads without `-c`. */
 export async function readMasters(file: string, defaultConfig: string | undefined): Promise<readonly Master[]> {
-  const treeOf = async (pid: number) => {
-    const place = placeIn((await commandOf(pid)).replaceAll("\0", " "), defaultConfig);
+  const treeOf = async ({ pid, command }: FoundMaster) => {
+    if (command === undefined) return undefined;
+    const place = placeIn(command.replaceAll("\0", " "), defaultConfig);
     return place && readTree(place.main, file, await rootOf(pid));
   };
   const masters = await findMasters();
-  return Promise.all(masters.map(async (pid) => ({ pid, tree: await treeOf(pid).catch(() => undefined) })));
+  return Promise.all(masters.map(async (one) => ({ pid: one.pid, tree: await treeOf(one).catch(() => undefined) })));
 }
 
 /**

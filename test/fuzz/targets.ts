@@ -32,6 +32,7 @@ import { encodeStateExchange } from "../../src/wire/state-exchange.ts";
 import { StreamDecoder } from "../../src/wire/stream-decoder.ts";
 import { anyExchange, anyMessage } from "../properties/wire-arbitraries.ts";
 import { channelTargets } from "./channel-targets.ts";
+import { directCodecTargets } from "./direct-codec-targets.ts";
 import { fileTargets } from "./file-targets.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 import { labelTargets } from "./label-targets.ts";
@@ -119,6 +120,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
     isRefusal: (result) => typeof result === "object",
     resultBytesMax: (bytes) => 1000 + 20 * bytes,
   },
+  ...directCodecTargets,
   ...channelTargets,
   ...runTargets,
   ...labelTargets,

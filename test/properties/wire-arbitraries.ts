@@ -67,6 +67,11 @@ const anyRecord: fc.Arbitrary<NodeStateRecord> = fc.record({
   versions,
 });
 
+/** Also has IPv4 addresses that are sent in 16 bytes. */
+export const anyRecordOfEitherForm: fc.Arbitrary<NodeStateRecord> = fc
+  .tuple(anyRecord, fc.boolean())
+  .map(([record, isLong]) => (isLong && !record.address.includes(":") ? { ...record, isAddressLong: true } : record));
+
 export const anyExchange: fc.Arbitrary<StateExchange> = fc.record({
   kind: fc.constant("push-pull" as const),
   join: fc.boolean(),

@@ -154,3 +154,8 @@ describe("RPC framing", () => {
     expect(hex({ LTime: uint64(2 ** 40) })).toBe("81a54c54696d65d30000010000000000");
   });
 });
+
+test("tags named constructor and toJSON are encoded like any others", () => {
+  const frame = { Tags: { constructor: "a", toJSON: "b" } };
+  expect(JSON.stringify(decodeFrame(encodeFrame(frame)))).toBe(JSON.stringify(frame));
+});

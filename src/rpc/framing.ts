@@ -19,7 +19,8 @@ const depthMax = 8;
 /** The buffer size of an idle reader. A larger buffer is released once its bytes are read. */
 const idleBufferBytes = 16 * 1024;
 
-const packr = new Packr({ useRecords: false, variableMapSize: true });
+// Without `useToJSON: false`, msgpackr would try to call a tag named toJSON if there is also one named constructor.
+const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, int64AsType: "auto" });
 
 /** Writes keys in the order of the object's properties. HashiCorp Serf writes them alphabetically. */

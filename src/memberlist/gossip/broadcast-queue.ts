@@ -1,4 +1,5 @@
 import { retransmitLimit } from "../scaling.ts";
+import { BroadcastTier } from "./broadcast-tier.ts";
 
 /**
  * Where a broadcast began. "here": at this node, so no other node has it yet. "elsewhere": another node sent it.
@@ -60,7 +61,7 @@ export class BroadcastQueue {
    * `tiers[n]` holds the entries that were sent n times. Each tier is sorted by length and then id, so that the best
    * choice is the rightmost entry that fits.
    */
-  private readonly tiers: Entry[][] = [];
+  private readonly tiers: BroadcastTier<Entry>[] = [];
   private readonly byKey = new Map<string, Entry>();
   private count = 0;
   private lastId = 0;
@@ -113,12 +114,8 @@ export class BroadcastQueue {
     let bytesLeft = bytesMax - overheadBytes;
     for (const tier of this.tiers) {
       while (bytesLeft > 0) {
-        const index = countUpTo(tier, bytesLeft, Number.POSITIVE_INFINITY) - 1;
-        if (index < 0) break;
-        const entry = tier[index]!;
-        // The entry is nearly always the last of its tier, and unlike `splice`, `pop` allocates nothing.
-        if (index === tier.length - 1) tier.pop();
-        else tier.splice(index, 1);
+        const entry = tier.takeLastUpTo(bytesLeft, Number.POSITIVE_INFINITY);
+        if (entry === undefined) break;
         taken.push(entry);
         messages.push(entry.broadcast.message);
         bytesLeft -= entry.bytes + overheadBytes;
@@ -137,7 +134,7 @@ export class BroadcastQueue {
 
   /** Drops all broadcasts, and calls their `finished` callbacks. */
   clear(): void {
-    const entries = this.tiers.flat();
+    const entries = this.tiers.flatMap((tier) => tier.list());
     this.tiers.length = 0;
     this.byKey.clear();
     this.count = 0;
@@ -167,25 +164,26 @@ export class BroadcastQueue {
 
   private removeWorst(lengthMax: number): Entry[] {
     const removed: Entry[] = [];
-    for (let transmits = this.tiers.length - 1; transmits >= 0 && this.count > lengthMax; transmits--) {
-      const worst = this.tiers[transmits]!.splice(0, this.count - lengthMax);
-      for (const entry of worst) this.forgetKey(entry);
-      this.count -= worst.length;
-      this.drops += worst.length;
-      removed.push(...worst);
+    for (let transmits = this.tiers.length - 1; transmits >= 0; transmits--) {
+      while (this.count > lengthMax) {
+        const worst = this.tiers[transmits]!.takeFirst();
+        if (worst === undefined) break;
+        this.forgetKey(worst);
+        this.count -= 1;
+        this.drops += 1;
+        removed.push(worst);
+      }
     }
     return removed;
   }
 
   private insert(entry: Entry): void {
-    while (this.tiers.length <= entry.transmits) this.tiers.push([]);
-    const tier = this.tiers[entry.transmits]!;
-    tier.splice(countUpTo(tier, entry.bytes, entry.id), 0, entry);
+    while (this.tiers.length <= entry.transmits) this.tiers.push(new BroadcastTier());
+    this.tiers[entry.transmits]!.insert(entry);
   }
 
   private remove(entry: Entry): void {
-    const tier = this.tiers[entry.transmits]!;
-    tier.splice(countUpTo(tier, entry.bytes, entry.id) - 1, 1);
+    this.tiers[entry.transmits]!.takeLastUpTo(entry.bytes, entry.id);
     this.forgetKey(entry);
     this.count -= 1;
   }
@@ -193,19 +191,6 @@ export class BroadcastQueue {
   private forgetKey({ broadcast }: Entry): void {
     if (broadcast.key !== undefined) this.byKey.delete(broadcast.key);
   }
-}
-
-/** The number of entries in a sorted tier that are shorter than `bytes`, or as long and not newer than `id`. */
-function countUpTo(tier: readonly Entry[], bytes: number, id: number): number {
-  let low = 0;
-  let high = tier.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    const entry = tier[middle]!;
-    if (entry.bytes < bytes || (entry.bytes === bytes && entry.id <= id)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Call this only when the queue is in a consistent state, because `finished` may queue broadcasts. */

@@ -1,5 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { EnvFile, withVersion } from "./env-file.ts";
 
@@ -36,4 +37,16 @@ test("the file stays the same file, so that it keeps its owner and its access li
     await file.saveVersion(version);
     expect([readFileSync(file.path, "utf8"), statSync(file.path).ino]).toEqual([`VERSION=${version}\nA=b`, ino]);
   }
+});
+
+test("an edit that is made while the file has another version stays", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "env-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, ".env"), 'VERSION="2"\r\nPASSWORD=old\r\n');
+  const file = new EnvFile(folder);
+  await file.whileVersion("1", async () => {
+    writeFileSync(file.path, readFileSync(file.path, "utf8").replace("old", "new"));
+    expect(file.version).toBe("1");
+  });
+  expect(readFileSync(file.path, "utf8")).toBe("VERSION=2\r\nPASSWORD=new\r\n");
 });

@@ -52,20 +52,27 @@ export class EnvFile {
     this.names = namesIn(this.read());
   }
 
-  hasVersion(version: string): boolean {
-    const text = this.read();
-    return withVersion(text, version) === text;
+  /** The value of VERSION that the file has now, or undefined if it has none. */
+  get version(): string | undefined {
+    const [whole, start = ""] =
+      [...this.read().matchAll(assignment)].findLast(([, , name]) => name === "VERSION") ?? [];
+    return whole?.slice(start.length).replace(/["'\s]/g, "");
   }
 
   saveVersion(version: string): Promise<void> {
     return this.write(withVersion(this.read(), version));
   }
 
-  /** Sets VERSION in the file while `work` runs, and then restores the file as it was. */
+  /** Sets VERSION in the file while `work` runs, and then restores it. An edit by the operator in that time stays. */
   async whileVersion(version: string, work: () => Promise<void>): Promise<void> {
     const before = existsSync(this.path) ? this.read() : undefined;
+    const formerVersion = this.version;
     await this.saveVersion(version);
-    await work().finally(() => (before === undefined ? removeFile(followLinks(this.path)) : this.write(before)));
+    const written = this.read();
+    await work().finally(() => {
+      if (this.read() !== written) return formerVersion === undefined ? undefined : this.saveVersion(formerVersion);
+      return before === undefined ? removeFile(followLinks(this.path)) : this.write(before);
+    });
   }
 
   private read(): string {

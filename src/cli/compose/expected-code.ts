@@ -3,11 +3,10 @@
  * images, before any container changes.
  */
 
-import { type Stats, statSync } from "node:fs";
-import { isDeepStrictEqual } from "node:util";
 import { groupBy } from "../../base/group-by.ts";
 import { hasVersionInTag } from "./config.ts";
 import type { Image } from "./docker.ts";
+import { changesSettings, mountsFolder } from "./outside-image.ts";
 import type { Project } from "./project.ts";
 
 /** Throws if a restart lacks an image, or would start other code than runs now. */
@@ -29,20 +28,30 @@ export async function expectRunningCode(project: Project): Promise<void> {
         `${image} has changed since ${last.name} started. To use the new image, run ${deploy}. To keep the old one, run "docker tag ${last.imageId} ${image}"`,
       );
 
-    // The operator may have changed the version by hand, with "docker compose up". The agent does not know of that.
-    const ofPart = containers.filter((one) => one.part === part);
-    const isStoppedApplication = plan.own.has(part) && ofPart.every(({ isStopped }) => isStopped);
-    const replaced = isStoppedApplication ? ofPart : ofPart.filter(({ isStopped }) => !isStopped);
-    if (replaced.length === 0 || replaced.some((one) => one.image === image || one.imageId === tagged.id)) continue;
-    const { image: presentImage, name } = replaced.at(-1)!;
-    // A dependency can have the application's code, as php-fpm does behind nginx.
-    if (plan.own.has(part) || plan.needed.includes(part))
-      throw new Error(
-        `${name} has the image ${presentImage}, but a restart would start ${image}. To keep ${presentImage}, deploy its version with "serf deploy". To start ${image}, run ${deploy}`,
-      );
-    // The FAQ shows how to give a worker alone another version. That must not block the restart of the application.
-    script.say(`Warning: ${name} runs ${presentImage}, and the restart gives it ${image}.`);
+    expectSameVersion(project, part, tagged);
   }
+}
+
+/** The operator may have changed the version by hand, with "docker compose up". The agent does not know of that. */
+function expectSameVersion(project: Project, part: string, tagged: Image): void {
+  const { config, containers, envFile, plan, script, version } = project;
+  const { image } = config.services[part]!;
+  const all = containers.filter((one) => one.part === part);
+  const running = all.filter(({ isStopped }) => !isStopped);
+  const replaced = running.length > 0 ? running : all;
+  if (replaced.some((one) => one.image === image || one.imageId === tagged.id)) return;
+
+  const remedy = `To keep that, deploy its version with "serf deploy". To start ${image}, run "serf deploy -force ${script.service} ${version}"`;
+  const other = replaced.at(-1);
+  if (other && plan.own.has(part))
+    throw new Error(`${other.name} has the image ${other.image}, but a restart would start ${image}. ${remedy}`);
+  // The code can also be in a dependency, as php-fpm is behind nginx, and "docker compose down" leaves no container. But a
+  // dependency may have another image on purpose, so only `.env` shows that the whole project has another version.
+  const hasApplicationCode = plan.own.has(part) || (other !== undefined && plan.needed.includes(part));
+  if (hasApplicationCode && hasVersionInTag(project, part) && (envFile.version ?? version) !== version)
+    throw new Error(`.env has VERSION=${envFile.version}, but a restart would start ${image}. ${remedy}`);
+  if (other && !other.isStopped)
+    script.say(`Warning: ${other.name} runs ${other.image}, and the restart gives it ${image}.`);
 }
 
 /** An image that the rollback's containers will get, as things were before the rollback pulled or built it. */
@@ -86,45 +95,16 @@ export async function whyRollbackKeepsCode(
   // The machine may have had this very image for the previous version. Two versions can share an image, and after a
   // failed deploy, the previous version can still run. `.env` says which version an image without one in its name has.
   const hadImageForVersion = ({ content, hasVersionInName, tagged }: (typeof images)[number]) =>
-    tagged?.content === content && (hasVersionInName || envFile.hasVersion(version));
+    tagged?.content === content && (hasVersionInName || envFile.version === version);
+  // An image without the version in its name can be just a runtime, such as "node", with the code in a mount.
+  const carriesCode = images.some(({ hasVersionInName }) => hasVersionInName) || (hasBuilt && !mountsFolder(project));
   const mayRestoreCode =
-    unchanged.length < images.length ||
-    unchanged.every(hadImageForVersion) ||
-    hasEditedComposeFile(project) ||
-    (images.every(({ hasVersionInName }) => !hasVersionInName) && hasCodeOutsideImage(project, hasBuilt));
+    !carriesCode || unchanged.length < images.length || unchanged.every(hadImageForVersion) || changesSettings(project);
   if (!mayRestoreCode)
-    return `the image for ${version} is the one that runs now, so the rollback would not change the code. Restore the project's files or the registry's tag of ${version}, and repeat the rollback. To give the running code the name ${version} anyway, run "serf deploy ${script.service} ${version}"`;
+    return `the image for ${version} is the one that runs now, so the rollback would not change the code. Restore the project's files or the registry's tag of ${version}, and repeat the rollback. If ${version} really has the same image, run "serf deploy ${script.service} ${version}"`;
   for (const { name } of unchanged)
     script.say(
       `Warning: ${name} is the image that runs now. Check that the rollback has brought back version ${version}.`,
     );
   return undefined;
-}
-
-/** Whether a Compose file has changed since the application started. A release can differ only in its settings. */
-function hasEditedComposeFile({ plan }: Project): boolean {
-  return plan.old.some(({ createdMs, files }) => files.some((path) => (statOf(path)?.mtimeMs ?? 0) > createdMs));
-}
-
-/**
- * Whether the code can come from a mounted folder, or the version selects it by a setting such as `command`. If an image
- * is built from the project's files, a variable with the version most likely only displays it.
- */
-function hasCodeOutsideImage({ config, other, plan }: Project, hasBuilt: boolean): boolean {
-  const ignored = { build: null, labels: null, ...(hasBuilt && { environment: null }) };
-  // A path that the agent cannot see may be a folder too.
-  const mayBeFolder = (path: string) => statOf(path)?.isDirectory() ?? true;
-  return plan.versioned.some((name) => {
-    const part = config.services[name]!;
-    const usesVersion = !isDeepStrictEqual({ ...part, ...ignored }, { ...other.services[name], ...ignored });
-    return usesVersion || part.volumes.some(({ source, type }) => type === "bind" && mayBeFolder(source));
-  });
-}
-
-function statOf(path: string): Stats | undefined {
-  try {
-    return statSync(path);
-  } catch {
-    return undefined;
-  }
 }

@@ -109,3 +109,12 @@ test.each([
     { numRuns: 100, endOnFailure: true },
   );
 });
+
+test("a filtered list does not displace the bytes of the whole list", () => {
+  const member = { address: "10.0.0.1", port: 1, tags: {}, status: "alive", versions: unknownVersions } as const;
+  const members = ["a", "b"].map((name): AgentMember => ({ ...member, name }));
+  const encoder = new MemberListEncoder();
+  const whole = encoder.encode(members, []);
+  expect(encoder.encode(members.slice(1), [], "filtered")).not.toEqual(whole);
+  expect(encoder.encode(members, [])).toBe(whole);
+});

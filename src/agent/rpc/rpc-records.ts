@@ -17,14 +17,19 @@ import { encodeMemberList } from "./member-list-frame.ts";
  * the same object for an unchanged member, so comparing the objects is enough.
  */
 export class MemberListEncoder {
-  private latest = encodeMemberList([]);
+  /** Each kind has its own last list. Otherwise one client's filter would displace the whole list that another polls. */
+  private readonly latest = { whole: encodeMemberList([]), filtered: encodeMemberList([]) };
 
-  encode(members: readonly AgentMember[], suspects: readonly SuspectedMember[]): Uint8Array {
+  encode(
+    members: readonly AgentMember[],
+    suspects: readonly SuspectedMember[],
+    kind: "whole" | "filtered" = "whole",
+  ): Uint8Array {
     const listed = addSuspicions(members, suspects);
-    const known = this.latest.members;
+    const known = this.latest[kind].members;
     if (listed.length !== known.length || listed.some((member, i) => member !== known[i]))
-      this.latest = encodeMemberList([...listed], this.latest);
-    return this.latest.bytes;
+      this.latest[kind] = encodeMemberList([...listed], this.latest[kind]);
+    return this.latest[kind].bytes;
   }
 }
 

@@ -62,6 +62,18 @@ describe.skipIf(process.platform !== "linux")("the search for nginx's masters", 
     await expect.poll(() => countOpenFiles(proc)).toBe(3);
   });
 
+  test("does not take a pause of the agent for a read that blocks", async () => {
+    const proc = await sandbox.folder();
+    const release = addBlockingProcess(proc, 1, "backup");
+    addProcess(proc, 2, "web-server", title);
+    const search = findMasters(proc);
+    await expect.poll(() => countOpenFiles(proc), { interval: 1 }).toBe(1 + 1);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+    // The read ends just after the timers that became due in the pause.
+    setTimeout(release, 20);
+    expect(await search).toEqual([{ pid: 2, command: title }]);
+  });
+
   test("reports a blocking process named nginx without its command, until the read has ended", async () => {
     const proc = await sandbox.folder();
     const release = addBlockingProcess(proc, 1, "nginx");

@@ -48,10 +48,14 @@ function isNamedNginx(folder: string): boolean {
 function readInTime(file: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     if (blockedFiles.has(file)) return resolve(undefined);
-    const timer = setTimeout(() => {
+    const giveUp = (): void => {
       blockedFiles.add(file);
       resolve(undefined);
-    }, readMsMax);
+    };
+    // The wait has two halves. If the whole agent was paused, one timer would be due before the read has had any time.
+    let timer = setTimeout(() => {
+      timer = setTimeout(giveUp, readMsMax / 2);
+    }, readMsMax / 2);
     // A process that has ended has no command line.
     const reading = readBeginning(file).catch(() => "");
     void reading.then((text) => {

@@ -52,8 +52,7 @@ interface Entry {
  * The pending broadcasts. As in HashiCorp's memberlist, each is sent a limited number of times. `take` prefers the
  * broadcasts sent least often. Among these, it prefers the longest that still fits the packet, and then the newest.
  *
- * There is one sorted array for each number of transmissions, and a binary search finds an entry. With a few thousand
- * entries, inserting into an array is faster than using a tree.
+ * There is one sorted tier for each number of transmissions, and a binary search finds an entry.
  */
 export class BroadcastQueue {
   private readonly options: BroadcastQueueOptions;

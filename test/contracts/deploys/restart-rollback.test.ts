@@ -1,7 +1,8 @@
 /** `serf restart` and `serf rollback` with real agents. */
 
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { CalledCutover } from "../../../src/client/runs/cutover.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { quick, readRollbackMarks, startSites } from "./deploy-cluster.ts";
 
@@ -107,6 +108,20 @@ test("a member marks a deploy as a rollback, but not a plain return or a deploy 
   await rollback();
   await client.deploy("shop", "1", { ...quick, force: true, purpose: "rollback" });
   await expect.poll(() => readRollbackMarks(path("d1"))).toEqual([false, false, false, false, true, false]);
+});
+
+test("a script that asks its agent learns that the deploy is a rollback", async () => {
+  const script = 'echo "$SERF_RUN_ID" >"id-$v"; while [ -e hold ]; do sleep 0.05; done';
+  const { client, command, deploy, path } = await startSites(script, 1);
+  for (const version of ["1", "2"]) await deploy("shop", version);
+  rmSync(path("id-1"));
+  writeFileSync(path("hold"), "");
+  const rollback = command("rollback", "-drain=50ms", "shop");
+  const readId = () => readFileSync(path("id-1"), "utf8");
+  await expect.poll(readId).toMatch(/\n$/);
+  const options = { id: readId().trim(), token: "", say: () => undefined, signal: new AbortController().signal };
+  const status = await new CalledCutover(client.agentLink, options).look().finally(() => rmSync(path("hold")));
+  expect([status.isRollback, (await rollback).code]).toEqual([true, 0]);
 });
 
 describe("the advice after a failed deploy", () => {

@@ -58,7 +58,7 @@ export const runOptions = {
   maxFailures: {
     type: integer(0, 2 ** 31 - 1),
     default: 0,
-    doc: "Stop the run when more than this number of members have a result other than ok. If you set neither this flag nor -batch, failures do not stop the run.",
+    doc: "Stop the run when more than this number of members have a result other than ok. Without this flag, -batch or -drain, failures do not stop the run.",
     valueName: "number",
     flag: "max-failures",
     refusesEmpty: true,

@@ -16,7 +16,7 @@ export const sendEvent = defineRoute({
   path: "/v1/events/{name}",
   summary: "Send a user event to all members",
   description:
-    "The request body is the payload. If several events of the same name arrive in quick succession, agents may deliver only the newest. Set `coalesce=false` to have each event delivered. If the agent has not joined its cluster yet, it sends the event to the other members when it joins. The answer then has the header `Serf-Warning`.",
+    "The request body is the payload. If several events of the same name arrive in quick succession, agents may deliver only the newest. Set `coalesce=false` to have each event delivered. If the agent has not joined its cluster yet, it keeps the event for up to 10 minutes, and sends it to the other members when it joins. The answer then has the header `Serf-Warning`.",
   changes: true,
   query: { coalesce: v.optional(flag) },
   body: "payload",

@@ -43,10 +43,7 @@ export class Progress {
 
   /** Runs a whole command, and resolves to its exit code. */
   async follow(work: () => Promise<void>): Promise<number> {
-    this.terminal.onInterrupt(() => {
-      this.printFailure("Interrupted.", ["Repeat the command to finish."]);
-      process.exit(130);
-    });
+    this.terminal.onInterrupt(() => this.exitAsInterrupted());
     try {
       await work();
       return 0;
@@ -55,6 +52,12 @@ export class Progress {
       this.printFailure(`Error: ${messageOf(error)}`, remedy);
       return 1;
     }
+  }
+
+  /** Reports that the operator has pressed Ctrl-C, and ends the process. */
+  exitAsInterrupted(): never {
+    this.printFailure("Interrupted.", ["Repeat the command to finish."]);
+    process.exit(130);
   }
 
   private printFailure(problem: string, remedy: readonly string[]): void {

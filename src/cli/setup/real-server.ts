@@ -28,12 +28,13 @@ const agentUserMsMax = 120_000;
 
 export function onThisMachine({ runCommandLine }: Pick<Invocation, "runCommandLine">, terminal: Terminal): Setup {
   const searchPath = `${terminal.environment["PATH"] ?? systemPath}:${systemPath}`;
+  const progress = new Progress(terminal);
   const server: Server = {
     path: (absolute) => absolute,
     isRoot: process.geteuid?.() === 0,
     patienceMs: 30_000,
     hasProgram: (name) => searchPath.split(":").some((folder) => existsSync(join(folder, name))),
-    run: (command, options = {}) => runProgram(command, options, searchPath),
+    run: (command, options = {}) => runProgram(command, options, searchPath, progress),
     runSerfCommand: (words, { rpcAddress, rpcAuthKey }) =>
       runCommandLine(words, {
         ...terminal,
@@ -51,13 +52,14 @@ export function onThisMachine({ runCommandLine }: Pick<Invocation, "runCommandLi
     lookUp: async (host) => (await lookUpName(host).catch(() => [])).map(({ address }) => address),
     readStandardInput,
   };
-  return { server, progress: new Progress(terminal) };
+  return { server, progress };
 }
 
 async function runProgram(
   [name = "", ...words]: readonly string[],
   { asAgentUser, input = "", showsOutput }: ProgramOptions,
   searchPath: string,
+  progress: Progress,
 ): Promise<ProgramResult> {
   const [program = "", ...args] = [
     ...(asAgentUser ? becomeAgentUser : []),
@@ -75,7 +77,14 @@ async function runProgram(
   });
   child.stdin?.on("error", () => undefined).end(input);
   const read = (pipe: Readable | null) => (pipe === null ? "" : text(pipe));
-  const [stdout, stderr, [code]] = await Promise.all([read(child.stdout), read(child.stderr), once(child, "close")]);
+  const [stdout, stderr, [code, signal]] = await Promise.all([
+    read(child.stdout),
+    read(child.stderr),
+    once(child, "close"),
+  ]);
+  // Ctrl-C sends SIGINT to both the program and this process. Node.js can report the program's end before it reports
+  // this process's own signal, and the interruption would then look like a failure of the program.
+  if (signal === "SIGINT") progress.exitAsInterrupted();
   return { code: code ?? 1, stdout, stderr };
 }
 

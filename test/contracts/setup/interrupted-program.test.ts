@@ -1,0 +1,35 @@
+/** How a set-up command ends when a real program of one of its steps ends early. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { onThisMachine } from "../../../src/cli/setup/real-server.ts";
+import { runOrFail } from "../../../src/cli/setup/server.ts";
+
+/** Runs `script` as the command's only step. Resolves to the exit code, and to the lines printed until the exit. */
+function runStep(script: string): Promise<{ exitCode: unknown; lines: string[] }> {
+  const lines: string[] = [];
+  const terminal = { environment: process.env, printError: (line: string) => lines.push(line), onInterrupt() {} };
+  const { server, progress } = onThisMachine({} as never, terminal as never);
+  const work = async () => {
+    progress.noteChange("wrote a file");
+    await runOrFail(server, ["sh", "-c", script]);
+  };
+  return new Promise((resolve, reject) => {
+    const end = (exitCode: unknown) => resolve({ exitCode, lines: [...lines] });
+    const exit = vi.spyOn(process, "exit").mockImplementation(end as never);
+    onTestFinished(() => exit.mockRestore());
+    progress.follow(work).then(end, reject);
+  });
+}
+
+test("Ctrl-C that ends a program interrupts the command, even before the command's own signal arrives", async () => {
+  expect(await runStep("kill -INT $$")).toEqual({
+    exitCode: 130,
+    lines: ["Interrupted.", "Changed so far:", "  - wrote a file", "Repeat the command to finish."],
+  });
+});
+
+test.each(["exit 1", "kill -KILL $$"])("a program that ends with `%s` fails the command", async (script) => {
+  const { exitCode, lines } = await runStep(script);
+  expect(exitCode).toBe(1);
+  expect(lines[0]).toContain('Error: "sh -c" failed');
+});

@@ -1,13 +1,16 @@
-/** How a set-up command ends when a real program of one of its steps ends early. */
+/** How a set-up command ends after Ctrl-C, or when a real program of one of its steps fails. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { onThisMachine } from "../../../src/cli/setup/real-server.ts";
 import { runOrFail } from "../../../src/cli/setup/server.ts";
 
 /** Runs `script` as the command's only step. Resolves to the exit code, and to the lines printed until the exit. */
-function runStep(script: string): Promise<{ exitCode: unknown; lines: string[] }> {
+function runStep(
+  script: string,
+  onInterrupt = (_interrupt: () => void) => {},
+): Promise<{ exitCode: unknown; lines: string[] }> {
   const lines: string[] = [];
-  const terminal = { environment: process.env, printError: (line: string) => lines.push(line), onInterrupt() {} };
+  const terminal = { environment: process.env, printError: (line: string) => lines.push(line), onInterrupt };
   const { server, progress } = onThisMachine({} as never, terminal as never);
   const work = async () => {
     progress.noteChange("wrote a file");
@@ -21,11 +24,17 @@ function runStep(script: string): Promise<{ exitCode: unknown; lines: string[] }
   });
 }
 
+const interruption = {
+  exitCode: 130,
+  lines: ["Interrupted.", "Changed so far:", "  - wrote a file", "Repeat the command to finish."],
+};
+
+test("Ctrl-C interrupts the command while a step is running, and lists the changes", async () => {
+  expect(await runStep("exit 0", queueMicrotask)).toEqual(interruption);
+});
+
 test("Ctrl-C that ends a program interrupts the command, even before the command's own signal arrives", async () => {
-  expect(await runStep("kill -INT $$")).toEqual({
-    exitCode: 130,
-    lines: ["Interrupted.", "Changed so far:", "  - wrote a file", "Repeat the command to finish."],
-  });
+  expect(await runStep("kill -INT $$")).toEqual(interruption);
 });
 
 test.each(["exit 1", "kill -KILL $$"])("a program that ends with `%s` fails the command", async (script) => {

@@ -12,8 +12,8 @@ test("a deploy accepts only its own token, which its record does not reveal", ()
   expect(JSON.stringify(record)).not.toContain(token.slice(-32));
 });
 
-test("a deploy that 0.6.0 has started needs no token while its script runs", () => {
-  expect([acceptsToken(running(), ""), acceptsToken({ ...running(), phase: "done" }, "")]).toEqual([true, false]);
+test("a running deploy whose record has no token accepts none", () => {
+  expect(["", issueToken(running())].map((token) => acceptsToken(running(), token))).toEqual([false, false]);
 });
 
 test("a token in the output is masked, wherever the chunks end", () => {

@@ -19,12 +19,9 @@ export function issueToken(record: StoredRun): string {
   return token;
 }
 
-/**
- * Whether the token is that of the run's script. A script started by serf-ts 0.6.0 has no token. Any token is
- * accepted while such a script runs, so that an upgrade of the agent does not fail the deploy.
- */
-export function acceptsToken({ phase, tokenHash }: StoredRun, token: string): boolean {
-  return tokenHash === undefined ? phase === "running" : tokenHash === sha256Hex(utf8Encode(token));
+/** Whether the token is that of the run's script. */
+export function acceptsToken({ tokenHash }: StoredRun, token: string): boolean {
+  return tokenHash === sha256Hex(utf8Encode(token));
 }
 
 /**

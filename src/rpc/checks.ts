@@ -2,12 +2,6 @@
 
 import * as v from "valibot";
 
-/**
- * The end of the error message when the asked member is too old to report its checks, or is not an agent. Clients
- * compare this text and released agents send it, so it must not change.
- */
-export const checksUnsupported = "does not report its checks to other members";
-
 /** One health check of a node. */
 export interface CheckView {
   readonly name: string;

@@ -3,7 +3,7 @@
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { noProblem, SerfError } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
-import { type CheckView, checksUnsupported, readChecks } from "../../rpc/checks.ts";
+import { type CheckView, readChecks } from "../../rpc/checks.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { answerQuestion, askQuestion, type Question, type Reply } from "../../services/question.ts";
 
@@ -25,6 +25,6 @@ export async function askForChecks(serf: Serf, timers: Timers, node: string): Pr
   const checks = "answer" in reply ? readChecks(utf8Decode(reply.answer)) : undefined;
   if (checks !== undefined) return checks;
   const { problem, isUnknown } = "problem" in reply ? reply : { problem: noProblem, isUnknown: false };
-  if (isUnknown) throw new SerfError("NOT_SUPPORTED", `${node} ${checksUnsupported}`);
+  if (isUnknown) throw new SerfError("NOT_SUPPORTED", `${node} does not report its checks to other members`);
   throw new SerfError("SEND_FAILED", `cannot get the checks of ${node}: ${problem || "the answer is invalid"}`);
 }

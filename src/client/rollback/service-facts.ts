@@ -22,7 +22,7 @@ export interface ServiceFacts {
    * By member: the final record of its list of runs. It shows whether the member has answered, and has its last
    * deploys.
    */
-  readonly answers: ReadonlyMap<string, Pick<RunRecord, "Deploys" | "Reason" | "Status" | "Version">>;
+  readonly answers: ReadonlyMap<string, Pick<RunRecord, "Deploys" | "Reason" | "Status">>;
   readonly instances: readonly ListedInstance[];
 }
 

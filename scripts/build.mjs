@@ -68,6 +68,14 @@ const callsLeftOut = {
   },
 };
 
+/** With DEBUG=* in the environment, the libraries for proxies would log the proxy's password and a webhook's secrets. */
+const debugLeftOut = {
+  name: "debug-left-out",
+  setup(bundle) {
+    bundle.onLoad({ filter: /node_modules[/\\]debug[/\\]/ }, () => ({ contents: "export default () => () => {};" }));
+  },
+};
+
 /**
  * Functions that the agent's bundle loads on the first call. Many agents run no handlers or plugins, write no files and
  * receive no regular expressions. Each of these modules costs 0.1 to 1 MB of memory. For instance, re2js contains
@@ -177,7 +185,7 @@ for (const name of ["re2js", "dns-packet"])
   });
 await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
   supported: {}, // import() stays: a plugin may be a module
-  plugins: [partsApart],
+  plugins: [partsApart, debugLeftOut],
 });
 await bundle("src/plugins/index.ts", "serf-plugins");
 await bundle("src/client/index.ts", "serf-client");

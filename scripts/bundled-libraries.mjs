@@ -1,16 +1,23 @@
 // The libraries that each bundle may contain. A stray import would cost every agent or embedded node memory.
 
-/** By the name of a bundle of the command, or by an entry point of the library. Others may contain none. */
+/** By the name of a bundle of the command, or by an entry point of the library.  */
 const permitted = {
   "serf-agent": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-re2js": ["re2js"],
   "serf-dns-packet": ["@leichtgewicht/ip-codec", "dns-packet"],
   "serf-plugin-thread": [
     "@leichtgewicht/ip-codec",
+    "agent-base",
+    "debug",
     "diff",
     "dns-packet",
     "handlebars",
+    "http-proxy-agent",
+    "https-proxy-agent",
     "jsonc-parser",
+    "parse-ms",
+    "pretty-ms",
+    "proxy-agent-negotiate",
     "re2js",
     "source-map",
     "valibot",
@@ -46,18 +53,27 @@ const permitted = {
   "src/testing/index.ts": ["jsonc-parser", "re2js", "valibot"],
 };
 
+/** Any bundle may contain these, because it uses only a few lines of them. */
+const permittedEverywhere = ["@exodus/bytes"];
+
 /** The libraries of the dashboard's page, which runs in a browser. */
-const ofPage = ["anser", "preact"];
+const ofPage = ["anser", "preact", "pretty-ms"];
 
 /** All packages that the build of the command imports. `./serf` installs only these, and their dependencies. */
-export const importedByBuild = new Set(["esbuild", ...ofPage, ...Object.values(permitted).flat()]);
+export const importedByBuild = new Set([
+  "esbuild",
+  ...ofPage,
+  ...permittedEverywhere,
+  ...Object.values(permitted).flat(),
+]);
 
 /** Throws if an entry point of an esbuild result loads a library that is not in its list. */
 export function checkLibraries({ outputs }, bundle) {
   for (const [path, { entryPoint }] of Object.entries(outputs)) {
     if (entryPoint === undefined) continue;
     const name = bundle ?? entryPoint.replace(/^.*src\//, "src/");
-    const strays = librariesOf(path, outputs).filter((library) => !permitted[name]?.includes(library));
+    const allowed = [...permittedEverywhere, ...(permitted[name] ?? [])];
+    const strays = librariesOf(path, outputs).filter((library) => !allowed.includes(library));
     if (strays.length > 0)
       throw new Error(`${name} contains ${strays.join(", ")}. If it should, add that to scripts/bundled-libraries.mjs`);
   }

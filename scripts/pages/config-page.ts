@@ -34,7 +34,7 @@ ${exampleConfig}
 \`\`\`
 
 - A key with a dot stands for a nested object, like \`mdns.disable_ipv6\` above. Keys are case-insensitive.
-- The agent refuses unknown keys. Save files as UTF-8 or UTF-16.
+- The agent refuses unknown keys. Save files as UTF-8.
 - In a directory, the agent reads the \`.json\` files in alphabetical order. It skips the files that you have set as \`keyring_file\`,
   \`tags_file\` or \`snapshot_path\`, and editors' temporary files (\`.#agent.json\`, \`._agent.json\`).
 - On SIGHUP, the agent reads its configuration again, and applies changes to the options that are marked "Reloads" in the tables below.

@@ -54,7 +54,7 @@ export function probeHttp(
 ): Promise<ProbeResult> {
   // Some servers refuse a request without User-Agent. Without Accept-Encoding, a server may compress.
   const headers = { "User-Agent": "serf-ts", Accept: "*/*", "Accept-Encoding": "identity", ...request.headers };
-  return readHttp({ ...request, headers, isDirect: true }, async (response, limit) => {
+  return readHttp({ ...request, headers }, async (response, limit) => {
     onResponse?.(response);
     const { statusCode: status = 0 } = response;
     const result = describeHttpStatus(status);

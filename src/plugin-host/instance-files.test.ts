@@ -41,9 +41,9 @@ test("invalid plugin instance files are reported with the cause", () => {
   expect(configs).toEqual([]);
   const problems = broken.map(({ name, problem }) => problem.replaceAll(`${join(folder, name)}.json`, name));
   expect(problems).toEqual([
-    "a: the text is not UTF-8 but an older encoding, such as Latin-1 or Windows-1252 (byte 0xFC at line 3, column 27). Save the file as UTF-8",
+    "a: the text is not UTF-8, or is damaged. Save the file as UTF-8",
     'b: not JSON at line 3, column 1: unexpected "}"',
-    "c: not JSON at line 1, column 19: unexpected zero byte. The file is damaged, perhaps by a power failure",
+    "c: the text is not UTF-8, or is damaged. Save the file as UTF-8",
     "d: open d: no such file or directory",
   ]);
 });

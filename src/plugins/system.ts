@@ -3,7 +3,7 @@
 export { replaceFile } from "../host/files/replace-file.ts";
 export { forEachLimited } from "../host/for-each-limited.ts";
 export { readBodyStart, readHttp, requestHttp } from "../host/network/http-request.ts";
-export { delegateLookups, lookUpName } from "../host/network/lookup.ts";
+export { delegateLookups, lookUpName, lookup } from "../host/network/lookup.ts";
 export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";
 export { ChildProcesses } from "../host/processes/child-processes.ts";

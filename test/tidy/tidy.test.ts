@@ -115,6 +115,7 @@ const banned: readonly (readonly [pattern: RegExp, instead: string])[] = [
 /** The modules that the core may import, each in one file. They only compute: no I/O, clock or random numbers. */
 const modulesAllowed: Readonly<Record<string, string>> = {
   "src/base/text/json-problem.ts": "jsonc-parser",
+  "src/base/text/text-encoding.ts": "@exodus/bytes/encoding-lite.js",
   "src/wire/checksum.ts": "node:zlib",
   "src/wire/cipher.ts": "node:crypto",
   "src/base/cluster/member-filter.ts": "re2js",

@@ -39,7 +39,6 @@ describe("a configuration file", () => {
     ["UTF-8 with a byte-order mark", `\ufeff${sample}`],
     ["UTF-16, little endian", Buffer.from(`\ufeff${sample}`, "utf16le")],
     ["UTF-16, big endian", Buffer.from(`\ufeff${sample}`, "utf16le").swap16()],
-    ["UTF-16 without a mark", Buffer.from(sample, "utf16le")],
     ["UTF-8 with Windows line ends", sample.replaceAll("\n", "\r\n")],
     ["UTF-8 with the line ends of old Macs", sample.replaceAll("\n", "\r")],
     ["UTF-8 with empty lines around it", `\n\n${sample}\n\n`],
@@ -49,18 +48,15 @@ describe("a configuration file", () => {
     expect(notices).toEqual([]);
   });
 
-  test("a Latin-1 configuration file is rejected with the invalid byte and its position", () => {
-    const path = file("a.json", Buffer.from(sample, "latin1"));
+  test.each([
+    ["in Latin-1", Buffer.from(sample, "latin1")],
+    ["in UTF-16 without a mark", Buffer.from('{"node_name": "a"}', "utf16le")],
+    ["with zero bytes", new Uint8Array(4096)],
+  ])("a configuration file %s is rejected with its path and the next step", (_, content) => {
+    const path = file("a.json", content);
     expect(problemOf(path)).toContain(
-      `Error decoding '${path}': the text is not UTF-8 but an older encoding, such as Latin-1 or Windows-1252 (byte 0xFC at line 2, column 18). Save the file as UTF-8`,
+      `Error decoding '${path}': the text is not UTF-8, or is damaged. Save the file as UTF-8`,
     );
-  });
-
-  test("a configuration file with zero bytes is rejected as damaged", () => {
-    expect(problemOf(file("a.json", new Uint8Array(4096)))).toContain(
-      "not JSON at line 1, column 1: unexpected zero byte. The file is damaged, perhaps by a power failure",
-    );
-    expect(problemOf(file("b.json", `${sample}\0\0\0`))).toContain("line 6, column 1: unexpected zero byte");
   });
 
   test("a duplicate configuration key causes a warning, even in another letter case, except for tag names", () => {

@@ -24,7 +24,6 @@ test.each([
   ["{“a”: 1}", 'line 1, column 2: unexpected "“". Put strings in straight double quotes: "'],
   ['{"a":\u00a01}', "line 1, column 6: unexpected U+00A0"],
   ['{"a": 1}\ufeff{}', "line 1, column 9: unexpected U+FEFF"],
-  ['{"a": "x\0\0', "line 1, column 9: unexpected zero byte. The file is damaged, perhaps by a power failure"],
   ["[🐟]", 'line 1, column 2: unexpected "🐟"'],
 ])("the JSON error message explains the mistake in %j", (text, problem) => {
   expect(parseJson(text)).toEqual({ problem: `not JSON at ${problem}` });

@@ -72,7 +72,6 @@ function toLineAndColumn(text: string, offset: number): { readonly line: number;
 
 function describeFound(code: number | undefined): Pick<JsonProblem, "found" | "hint"> {
   if (code === undefined) return { found: "unexpected end" };
-  if (code === 0) return { found: "unexpected zero byte", hint: ". The file is damaged, perhaps by a power failure" };
   const character = String.fromCodePoint(code);
   // Other kinds of spaces, combining marks and control characters would be invisible in a message.
   const isVisible = code < 0x80 || /[\p{L}\p{N}\p{P}\p{S}]/u.test(character);

@@ -18,11 +18,8 @@ describe("decoding text", () => {
   test.each([
     ["in UTF-8", utf8Encode(sample)],
     ["in UTF-8 with a byte-order mark", utf8Encode(`\ufeff${sample}`)],
-    ["in UTF-8 with two of them", utf8Encode(`\ufeff\ufeff${sample}`)],
     ["in UTF-16, little endian, with a mark", utf16(`\ufeff${sample}`, "little")],
     ["in UTF-16, big endian, with a mark", utf16(`\ufeff${sample}`, "big")],
-    ["in UTF-16, little endian, without a mark", utf16(sample, "little")],
-    ["in UTF-16, big endian, without a mark", utf16(sample, "big")],
   ])("text is decoded %s", (_, bytes) => {
     expect(decodeText(bytes)).toEqual({ text: sample });
   });
@@ -36,33 +33,21 @@ describe("decoding text", () => {
     );
     expect(decodeText(new Uint8Array(0))).toEqual({ text: "" });
   });
-
-  test("text with zero bytes that do not indicate UTF-16 is decoded as UTF-8", () => {
-    expect(decodeText(utf8Encode("a\0b"))).toEqual({ text: "a\0b" });
-    expect(decodeText(utf8Encode("a\0b\0\0\0"))).toEqual({ text: "a\0b\0\0\0" });
-    expect(decodeText(new Uint8Array(4))).toEqual({ text: "\0\0\0\0" });
-  });
 });
 
 describe("rejecting text in other encodings", () => {
   test.each([
-    [latin1('{\n  "a": "München"}'), "FC", "line 2, column 10"],
-    [latin1("café"), "E9", "line 1, column 4"],
-    [Uint8Array.of(0xef, 0xbb, 0xbf, 0x41, 0x80), "80", "line 1, column 2"],
-    [Uint8Array.of(0xef, 0xbf, 0xbd, 0x0a, 0xc3, 0xbc, 0xe4), "E4", "line 2, column 2"],
-  ])("text that is not UTF-8 is rejected with the first invalid byte and its position", (bytes, byte, place) => {
-    expect(decodeText(bytes)).toEqual({
-      problem: `the text is not UTF-8 but an older encoding, such as Latin-1 or Windows-1252 (byte 0x${byte} at ${place}). Save the file as UTF-8`,
-    });
-  });
-
-  test("UTF-32 and damaged UTF-16 text is rejected with the name of the encoding", () => {
-    expect(decodeText(Uint8Array.of(0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0))).toEqual({
-      problem: "the text is UTF-32. Save the file as UTF-8",
-    });
-    const damaged = { problem: "the text is UTF-16, and damaged or cut off. Save the file as UTF-8" };
-    expect(decodeText(utf16("\ufeff{}", "little").subarray(0, 5))).toEqual(damaged);
-    expect(decodeText(Uint8Array.of(0xfe, 0xff, 0xd8, 0x00, 0x00, 0x41))).toEqual(damaged);
+    ["in Latin-1", latin1('{"a": "München"}')],
+    ["in Latin-1 after a byte-order mark", Uint8Array.of(0xef, 0xbb, 0xbf, 0x41, 0x80)],
+    ["in UTF-16, little endian, without a mark", utf16("{}", "little")],
+    ["in UTF-16, big endian, without a mark", utf16("{}", "big")],
+    ["in UTF-16 that is cut off", utf16("\ufeff{}", "little").subarray(0, 5)],
+    ["in UTF-16 with half a character", Uint8Array.of(0xfe, 0xff, 0xd8, 0x00, 0x00, 0x41)],
+    ["in UTF-32, little endian", Uint8Array.of(0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0)],
+    ["in UTF-32, big endian", Uint8Array.of(0, 0, 0xfe, 0xff, 0, 0, 0, 0x7b)],
+    ["that a power failure has filled with zero bytes", utf8Encode("{}\0\0\0")],
+  ])("text %s is rejected with the next step", (_, bytes) => {
+    expect(decodeText(bytes)).toEqual({ problem: "the text is not UTF-8, or is damaged. Save the file as UTF-8" });
   });
 
   test("the text decoder never throws on arbitrary bytes", () => {

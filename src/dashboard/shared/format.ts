@@ -1,3 +1,5 @@
+import prettyMs from "pretty-ms";
+
 /**
  * Returns a text such as "1,204". It avoids `toLocaleString`, whose locale data would cost the server megabytes of
  * memory.
@@ -49,28 +51,15 @@ export function fullTime(timeMs: number): string {
   return dateAndTime(timeMs);
 }
 
-const units = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["min", 60_000],
-] as const;
-
-/** "4 s ago", "12 min ago" */
+/** "4s ago", "12m ago" */
 export function formatAge(timeMs: number, nowMs = Date.now()): string {
-  const passedMs = Math.max(0, nowMs - timeMs); // the clock of the server may be ahead
-  const [unit, lengthMs] = units.find(([, length]) => passedMs >= length) ?? ["s", 1_000];
-  return `${Math.floor(passedMs / lengthMs)} ${unit} ago`;
+  const passedMs = Math.max(1_000, nowMs - timeMs); // the clock of the server may be ahead
+  return `${prettyMs(passedMs, { compact: true })} ago`;
 }
 
-/** "45 s", "12 min 5 s", "3 h 20 min" */
+/** "45s", "12m 5s", "3h 20m" */
 export function formatLength(ms: number): string {
-  const all = [...units, ["s", 1_000] as const];
-  const at = all.findIndex(([, unitMs]) => ms >= unitMs);
-  if (at < 0) return "less than 1 s";
-  const [unit, unitMs] = all[at]!;
-  const [smaller, smallerMs] = all[at + 1] ?? ["", Infinity];
-  const rest = Math.floor((ms % unitMs) / smallerMs);
-  return `${Math.floor(ms / unitMs)} ${unit}${rest > 0 ? ` ${rest} ${smaller}` : ""}`;
+  return prettyMs(ms, { unitCount: 2, secondsDecimalDigits: 0 });
 }
 
 /** Begins a sentence with a capital, unless its first word is a name or a URL. */

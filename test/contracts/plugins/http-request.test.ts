@@ -5,11 +5,12 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, createServer as createTcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { requestHttp } from "../../../src/host/network/http-request.ts";
+import { routeByProxy as route } from "../../../src/plugins/built-in/webhook/proxy-route.ts";
 import { listenAtRefusedPort } from "../../support/network/refused-port.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 
@@ -120,15 +121,35 @@ describe("HTTP requests through a proxy", () => {
     const { port, asked } = await startProxy();
     vi.stubEnv("http_proxy", `http://me:p%40ss@127.0.0.1:${port}`);
     const url = "http://user:hush@ci.example:81/hook?a=b";
-    const answer = await requestHttp({ url, method: "POST", body: "x", timeoutMs, bodyBytesMax: 100 });
+    const answer = await requestHttp({ url, method: "POST", body: "x", timeoutMs, route, bodyBytesMax: 100 });
     expect([answer.status, answer.body.toString()]).toEqual([200, "by the proxy"]);
     expect(asked).toEqual([`POST http://ci.example:81/hook?a=b ci.example:81 Basic ${btoa("me:p@ss")}`]);
   });
 
-  test("a request with isDirect bypasses the HTTP proxy", async () => {
+  test("the header Host does not change where a proxy sends the request", async () => {
     const { port, asked } = await startProxy();
     vi.stubEnv("http_proxy", `http://127.0.0.1:${port}`);
-    await expect(requestHttp({ url: "http://ci.invalid/", isDirect: true, timeoutMs })).rejects.toThrow("ci.invalid");
+    await requestHttp({ url: "http://ci.example/hook", headers: { Host: "other.example" }, timeoutMs, route });
+    expect(asked).toEqual(["GET http://ci.example/hook other.example undefined"]);
+  });
+
+  test.each(["http", "https"])(
+    "an %s request to a silent proxy times out, and closes its connection",
+    async (scheme) => {
+      const proxy = createTcpServer((socket) => socket.resume().once("close", () => proxy.close()));
+      await once(proxy.listen(0, "127.0.0.1"), "listening");
+      const closed = once(proxy, "close");
+      vi.stubEnv(`${scheme}_proxy`, `127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+      const request = requestHttp({ url: `${scheme}://ci.example/`, timeoutMs: 500, route });
+      await expect(request).rejects.toThrow(/^no answer in 500 ms$/);
+      await closed;
+    },
+  );
+
+  test("a request without a route bypasses the HTTP proxy", async () => {
+    const { port, asked } = await startProxy();
+    vi.stubEnv("http_proxy", `http://127.0.0.1:${port}`);
+    await expect(requestHttp({ url: "http://ci.invalid/", timeoutMs })).rejects.toThrow("ci.invalid");
     expect(asked).toEqual([]);
   });
 
@@ -140,7 +161,13 @@ describe("HTTP requests through a proxy", () => {
     vi.stubEnv("HTTPS_PROXY", `127.0.0.1:${port}`);
 
     const ask = (host: string) =>
-      requestHttp({ url: `https://${host}:${securePort}/hook`, timeoutMs, bodyBytesMax: 100, tls: { ca: cert } });
+      requestHttp({
+        url: `https://${host}:${securePort}/hook`,
+        timeoutMs,
+        route,
+        bodyBytesMax: 100,
+        tls: { ca: cert },
+      });
     const answer = await ask("ci.example");
     expect([answer.status, answer.body.toString()]).toEqual([200, "for /hook"]);
     expect(asked).toEqual([`CONNECT ci.example:${securePort} ci.example:${securePort} undefined`]);
@@ -161,7 +188,7 @@ describe("HTTP requests through a proxy", () => {
       const port = await listen(createSecureServer({ ...makeCertificate("localhost"), SNICallback }));
       vi.stubEnv(`${scheme}_proxy`, `https://localhost:${port}`);
       // Nobody here trusts its certificate, which is looked at after the name was sent.
-      await expect(requestHttp({ url: `${scheme}://ci.example/`, timeoutMs })).rejects.toThrow(
+      await expect(requestHttp({ url: `${scheme}://ci.example/`, timeoutMs, route })).rejects.toThrow(
         "self-signed certificate",
       );
       expect(names).toEqual(["localhost"]);

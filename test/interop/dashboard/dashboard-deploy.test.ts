@@ -174,7 +174,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
     .getByText(/\d+ (s|min)$/)
     .first()
     .waitFor();
-  await outages.getByRole("img", { name: /down for \d+ (s|min).*, 2 deploys/ }).waitFor();
+  await outages.getByRole("img", { name: /down for \d+[sm].*, 2 deploys/ }).waitFor();
   await go("events");
   await see("shop on web-1 is up");
   await page.locator(".events code").getByText("exit code 1").first().waitFor();

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { connectSerf } from "../../../src/client/index.ts";
 import { askAgent, fastest } from "../../support/agents/ask-agent.ts";
 import { useSandbox } from "../../support/sandbox.ts";
@@ -67,4 +67,27 @@ test("the webhook plugin takes events and queries by HTTP, posts cluster events,
   expect(views).toContain(`listens at 127.0.0.1:${port}; 1 URL: 3 sent, 0 waiting, 0 dropped`);
   for (const output of [views, a.log]) for (const word of ["hush-", token]) expect(output).not.toContain(word);
   expect(await readFile(join(folder, "webhook.json"), "utf8")).toContain(token);
+});
+
+test("with DEBUG=*, a post through a proxy logs neither the proxy's password nor the webhook's URL", async () => {
+  const asked: unknown[] = [];
+  const proxy = createServer((request, response) => {
+    asked.push(request.url);
+    response.end();
+  });
+  onTestFinished(() => void proxy.close());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const env = { DEBUG: "*", http_proxy: `http://me:hush-password@127.0.0.1:${(proxy.address() as AddressInfo).port}` };
+  const agent = await sandbox.startAgent({
+    kind: "ours",
+    name: "c",
+    env,
+    args: [`-plugin-dir=${await sandbox.folder()}`],
+  });
+  const urls = [{ name: "chat", url: "http://chat.example/hush-url", events: ["user"] }];
+  await askAgent(agent, "plugin", "install", "webhook", `urls=${JSON.stringify(urls)}`);
+  await askAgent(agent, "event", "deploy");
+  await waitFor(() => expect(asked).toEqual([urls[0].url]), { what: "the post", witnesses: [agent] });
+  await agent.leave();
+  expect(agent.log).not.toContain("hush-");
 });

@@ -247,7 +247,7 @@ describe("outages", () => {
     observer.skip(-3_600);
     observer.isReceiverAway = false;
     expect(observer.watch(60, empty)).toEqual(["shop is down: it has no instance"]);
-    expect(observer.watch(30, web())).toEqual(["shop is up again after 2 minutes"]);
+    expect(observer.watch(30, web())).toEqual(["shop is up again after 1 minute 50 seconds"]);
   });
 
   test("a service that a deploy has drained and lost is down", () => {
@@ -315,6 +315,7 @@ describe("outages", () => {
 
   test.each([
     [40_000, "40 seconds"],
+    [119 * 60_000 + 5_000, "1 hour 59 minutes"],
     [3 * 3_600_000, "3 hours"],
     [3 * day * 1000, "3 days"],
   ])("%d ms are written as %s", (downMs, text) => {

@@ -2,6 +2,7 @@ import { messageOf } from "../../../base/errors.ts";
 import type { PluginContext } from "../../plugin.ts";
 import { readBodyStart, readHttp } from "../../system.ts";
 import type { WebhookOptions } from "./options.ts";
+import { routeByProxy } from "./proxy-route.ts";
 
 /**
  * The monitor expects a request every minute. A request that is due waits up to 2 s for the next review of the
@@ -42,7 +43,8 @@ export class Heartbeat {
   /** Never rejects. */
   async send(): Promise<this> {
     const { options, signal } = this.context;
-    const request = { url: options.heartbeat, headers: { "User-Agent": "serf-ts" }, timeoutMs, signal };
+    const headers = { "User-Agent": "serf-ts" };
+    const request = { url: options.heartbeat, headers, timeoutMs, signal, route: routeByProxy };
     this.problem = await readHttp(request, async (response) => {
       const { statusCode: status = 0 } = response;
       const body = String(await readBodyStart(response, 64)).trim();

@@ -1,7 +1,7 @@
 /** Renders an event as JSON or as text for a chat. */
 
 import { isUtf8 } from "node:buffer";
-import { plural } from "../../../base/text/plural.ts";
+import prettyMs from "pretty-ms";
 import type { PluginMember, PluginMemberEvent, PluginQueryResult, PluginUserEvent } from "../../plugin.ts";
 import { oneLine } from "../../text/plain-text.ts";
 import type { OutageNotice } from "./alerts.ts";
@@ -104,9 +104,5 @@ export function renderSentence(notice: Notice): string {
 }
 
 function describeSpan(ms: number): string {
-  const minutes = ms / 60_000;
-  if (minutes < 1) return plural(Math.round(ms / 1000), "second");
-  if (minutes < 120) return plural(Math.round(minutes), "minute");
-  const hours = minutes / 60;
-  return hours < 48 ? plural(Math.round(hours), "hour") : plural(Math.round(hours / 24), "day");
+  return prettyMs(ms, { verbose: true, unitCount: 2, secondsDecimalDigits: 0 });
 }

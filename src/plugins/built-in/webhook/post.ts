@@ -3,6 +3,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { escapeUnprintable } from "../../../base/text/unprintable.ts";
 import { requestHttp } from "../../system.ts";
+import { routeByProxy } from "./proxy-route.ts";
 
 export const retryAfterMsMax = 86_400_000;
 const reasonLengthMax = 200;
@@ -28,7 +29,8 @@ export type SendPost = (request: PostRequest) => Promise<PostResponse>;
 
 /** Does not follow redirects, because the signature is meant for the original host. */
 export const postByHttp: SendPost = async (post) => {
-  const { status, headers, body } = await requestHttp({ ...post, method: "POST", refusalBytesMax: 4096 });
+  const request = { ...post, method: "POST", refusalBytesMax: 4096, route: routeByProxy };
+  const { status, headers, body } = await requestHttp(request);
   const retryAfterMs = readRetryAfter(headers, Date.now());
   const reason = readReason(body.toString(), post);
   return { status, ...(retryAfterMs !== undefined && { retryAfterMs }), ...(reason !== "" && { reason }) };

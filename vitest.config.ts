@@ -1,5 +1,6 @@
 import { defineConfig, type TestUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/runner/longest-first.ts";
+import { ShuffledFiles } from "./test/support/runner/shuffled-files.ts";
 import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
 /** `npm test` leaves out the projects with "-slow" in their names. These lists draw the line. */
@@ -98,7 +99,7 @@ const projects: Record<string, TestUserConfig> = {
 export default defineConfig({
   test: {
     reporters: ["default", new SummaryReporter()],
-    sequence: { sequencer: LongestFirst },
+    sequence: { sequencer: process.argv.includes("--sequence.shuffle.files") ? ShuffledFiles : LongestFirst },
     coverage: {
       provider: "v8",
       include: ["src/**/*.ts"],

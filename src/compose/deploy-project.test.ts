@@ -9,12 +9,13 @@ import {
   healthy,
   migrated,
   needs,
-  root,
   shop,
-  startProject,
   unnamedVolume,
+  useProjects,
   versioned,
 } from "../../test/support/fakes/compose-project.ts";
+
+const { root, startProject } = useProjects();
 
 // A deploy watches each restarted worker for two seconds, so these tests run concurrently.
 describe.concurrent("the order of the steps", () => {

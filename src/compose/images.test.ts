@@ -4,15 +4,9 @@ import { utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import {
-  ended,
-  migrated,
-  needs,
-  root,
-  shop,
-  startProject,
-  versioned,
-} from "../../test/support/fakes/compose-project.ts";
+import { ended, migrated, needs, shop, useProjects, versioned } from "../../test/support/fakes/compose-project.ts";
+
+const { root, startProject } = useProjects();
 
 describe("a restart", () => {
   const status = { isForced: true, isRestart: true };

@@ -9,9 +9,6 @@ import type { DeployScript } from "../../../src/compose/deploy-script.ts";
 import { readProject } from "../../../src/compose/project.ts";
 import { FakeEngine } from "./compose-engine.ts";
 
-export const root = realpathSync(mkdtempSync(join(tmpdir(), "compose-")));
-afterAll(() => rmSync(root, { recursive: true }));
-
 export const versioned = { image: "example/shop:VERSION" };
 export const shop = { ...versioned, labels: { "serf.service": "shop:8000/health" } };
 export const needs = (part: string, condition = "service_started") => ({
@@ -23,8 +20,15 @@ export const ended = (ExitCode: number) => ({ Status: "exited", ExitCode });
 export const crashing = { Status: "restarting", ExitCode: 1 };
 export const healthy = { Health: { Status: "healthy" } };
 
+/** Fake projects for the tests of one file. Their folder `root` is removed after the file's last test. */
+export function useProjects() {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), "compose-")));
+  afterAll(() => rmSync(root, { recursive: true }));
+  return { root, startProject: startProject.bind(undefined, root) };
+}
+
 /** Starts a fake project in version 1. `fates` maps "PART VERSION" to the state of such a container after its start. */
-export function startProject(parts: object, fates: Record<string, object> = {}) {
+function startProject(root: string, parts: object, fates: Record<string, object> = {}) {
   const engine = new FakeEngine();
   const folder = mkdtempSync(join(root, "shop-"));
   const said: string[] = [];

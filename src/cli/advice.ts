@@ -33,8 +33,8 @@ export const commandErrors = {
 const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? chooseUnitCommand() : "serf agent";
 
 /**
- * The alias `serf` exists only while the unit is enabled. An installation with SERF_START=no leaves the unit disabled,
- * so `systemctl start serf` would fail.
+ * The alias `serf` exists only while the unit is enabled. A first installation leaves the unit disabled, so
+ * `systemctl start serf` would fail.
  */
 function chooseUnitCommand(): string {
   return existsSync("/etc/systemd/system/serf.service") ? "sudo systemctl start serf" : "sudo serf init";

@@ -62,16 +62,14 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all(servers.map((one) => one.kill())));
 
-test("the agents on two Nomad clients find each other without an encryption key", async () => {
+test("without the variable that has the key, Nomad starts no agent", async () => {
   await sh(`nomad job run -detach ${job}`);
-  await until(`${serf("one")} members | grep -c alive`, /^2$/, ...servers);
-  expect(await sh(`${serf("one")} info`)).toContain("encrypted = false");
-  await sh("nomad job stop -detach -purge serf");
-  await until(`echo ${container("one")} ${container("two")}`, /^$/);
+  await until("nomad operator api /v1/job/serf/allocations", /Missing: nomad\.var\.block/, ...servers);
+  expect(await sh(`echo ${container("one")} ${container("two")}`)).toBe("");
 });
 
 test("agents read their key from a Nomad variable, and neither the job nor the container shows it", async () => {
-  await sh(`echo ${oldKey} | nomad var put nomad/jobs/serf encrypt_key=-; nomad job run -detach ${job}`);
+  await sh(`echo ${oldKey} | nomad var put nomad/jobs/serf encrypt_key=-`);
   await until(`${serf("one")} keys -list`, new RegExp(`${oldKey} +\\[2/2\\]`), ...servers);
   expect(await sh(`nomad job inspect serf; ${docker("one")} inspect ${container("one")}`)).not.toContain(oldKey);
 });

@@ -16,7 +16,7 @@ function interruptAt(step: string, edited = command): Promise<string> {
   return run("web-1", `rm -f typescript; { ${typist}; } | script -qfec ${quote(edited)} typescript || true`);
 }
 
-test("after SERF_START=no, neither an upgrade nor a hint starts an agent without a key", async () => {
+test("after the installation, neither an upgrade nor a hint starts an agent without a key", async () => {
   await follow(stepsOf(/^1/));
   const state = "systemctl is-enabled serf-ts || true; systemctl is-active serf-ts || true";
   expect(await run("web-1", `dpkg -i serf-ts_*.deb >/dev/null 2>&1; ${state}`)).toBe("disabled\ninactive");

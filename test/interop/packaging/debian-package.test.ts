@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { useSandbox } from "../../support/sandbox.ts";
 import { SpareSystem, whyNoSpareSystem } from "../../support/system/spare-system.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -69,7 +69,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", { timeout }, () =>
 
   test("the Debian package replaces the package serf, whose remaining files can be purged", () => {
     const hadSerf = system.run("dpkg -s serf").status === 0;
-    run(install);
+    run(`SERF_START=yes ${install}`);
     expect(run("serf version")).toContain(`${version}\n`);
     if (hadSerf) {
       expect(run("dpkg -s serf")).toMatch(/^Status: .* config-files$/m);
@@ -147,6 +147,20 @@ describe.skipIf(obstacle !== undefined)("the Debian package", { timeout }, () =>
     expect(system.changes().filter((path) => path.includes("serf"))).toEqual([]);
     const ownedByNobody = "find /etc /usr /var -xdev \\( -nouser -o -nogroup \\) -newer /package.deb";
     expect(run(ownedByNobody)).toBe("");
+  });
+
+  test.each([
+    ["", "disabled"],
+    ["echo {} >/etc/serf/serf.json;", "enabled"],
+    ["echo SERF_LOG_LEVEL=warn >/etc/default/serf;", "enabled"],
+    ["echo {} >/etc/serf/serf.json; SERF_START=no", "disabled"],
+  ])("after %j, a first installation leaves the unit %s, and so does an upgrade", (before, state) => {
+    onTestFinished(() => void run("dpkg --purge serf-ts; rm -f /etc/serf/serf.json /etc/default/serf"));
+    const readState = () => system.run("systemctl is-enabled serf-ts").output.trim();
+    const output = run(`mkdir -p /etc/serf; ${before} ${install}`);
+    expect([readState(), output.includes('"serf init"')]).toEqual([state, state === "disabled"]);
+    run(install);
+    expect(readState()).toBe(state);
   });
 
   test("after a purge, the next system user gets neither the key nor a file of a handler", () => {

@@ -34,7 +34,20 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
 
   afterAll(() => system?.close());
 
-  test("installing the Debian package starts the service as the user serf, also under the alias serf", async () => {
+  test("a first installation without a configuration starts no agent, and neither does its upgrade", () => {
+    run("dpkg -i /package.deb");
+    expect([show("ActiveState"), show("UnitFileState")]).toEqual(["inactive", "disabled"]);
+  });
+
+  test("an upgrade restarts an agent that was started by hand", () => {
+    run("systemctl start serf-ts");
+    const before = show("MainPID");
+    run("dpkg -i /package.deb");
+    expect([show("ActiveState"), show("MainPID") === before]).toEqual(["active", false]);
+  });
+
+  test("SERF_START=yes starts the service as the user serf, also under the alias serf", async () => {
+    run("dpkg --purge serf-ts && SERF_START=yes dpkg -i /package.deb");
     await answers();
     expect([show("ActiveState"), show("UnitFileState")]).toEqual(["active", "enabled"]);
     expect(run("systemctl is-active serf")).toBe("active\n");

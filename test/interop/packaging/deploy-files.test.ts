@@ -147,6 +147,22 @@ describe("Kubernetes manifests", () => {
     expect(status).toBe(0);
   });
 
+  test("a Kubernetes pod runs the image's command, but only with a key from its secret", async () => {
+    const [{ command, env }] = named("StatefulSet")["spec"].template.spec.containers;
+    const key = env.find(({ name }: { name: string }) => name === "SERF_ENCRYPT_KEY");
+    expect(key.valueFrom.secretKeyRef).toEqual({ name: "serf", key: "encrypt-key" });
+    const folder = await sandbox.folder();
+    writeFileSync(join(folder, "tini"), '#!/bin/sh\necho tini "$@"', { mode: 0o755 });
+    const startWith = (SERF_ENCRYPT_KEY: string) =>
+      spawnSync(command[0], [...command.slice(1), "-tag=a=b"], {
+        env: { PATH: `${folder}:/bin`, SERF_ENCRYPT_KEY },
+        encoding: "utf8",
+      });
+    const entrypoint = JSON.parse(/^ENTRYPOINT (.*)/m.exec(read("Dockerfile"))![1]!);
+    expect(startWith("key").stdout).toBe(`${entrypoint.join(" ")} -tag=a=b\n`);
+    expect(startWith("")).toMatchObject({ stdout: "", stderr: expect.stringContaining("empty encrypt-key") });
+  });
+
   test("the Kubernetes pods join by the headless service's SRV records, and set only known options", () => {
     const service = named("Service");
     const set = named("StatefulSet");

@@ -12,24 +12,6 @@ const optionTypes = [
   { path: "agent/options/agent-options", type: "AgentOptions", declarations: "agentOptions" },
 ];
 
-/** Options that earlier releases lack. They are optional, so that a program's complete set of options still compiles. */
-const laterOptions = {
-  MemberlistOptions: ["fallbackStreamsMax", "nameWaitMs"],
-  SerfOptions: ["callBytesMax", "leaveCallsTimeoutMs"],
-  AgentOptions: [
-    "allowUnencryptedRuns",
-    "dataDir",
-    "fallbackStreamsMax",
-    "gossipIntervalMs",
-    "packetBytesMax",
-    "pluginAccess",
-    "probeIntervalMs",
-    "probeTimeoutMs",
-    "services",
-    "suspicionMult",
-  ],
-};
-
 /** `folder` holds the declarations of the compiler, and `entries` are paths in it. */
 export async function improveDeclarations(folder, entries) {
   for (const { path, type, declarations } of optionTypes) {
@@ -59,8 +41,7 @@ function describeOptions(text, type, declarations, options) {
   );
   const properties = Object.entries(options).map(([name, option]) => {
     if (!types.has(name)) throw new Error(`the type of the option ${name} is not found in the declarations`);
-    const mark = laterOptions[type].includes(name) ? "?" : "";
-    return `    /** ${explain(option)} */\n    readonly ${name}${mark}: ${types.get(name)};\n`;
+    return `    /** ${explain(option)} */\n    readonly ${name}: ${types.get(name)};\n`;
   });
   return text.replace(block, "").replace(derived, () => `export type ${type} = {\n${properties.join("")}};`);
 }

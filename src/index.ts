@@ -10,8 +10,7 @@
 
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { expectList } from "./api-helpers/arguments.ts";
-import { warnOfWrongTypes } from "./api-helpers/wrong-types.ts";
+import { expectList, expectOptions } from "./api-helpers/arguments.ts";
 import { type Endpoint, memberPortDefault, parseEndpoint } from "./base/address.ts";
 import { programTag } from "./base/cluster/services.ts";
 import { SerfError } from "./base/errors.ts";
@@ -145,7 +144,7 @@ export interface CreateSerfOptions extends GivenSerfOptions {
  * such as ADDRESS_IN_USE. All its resources are then released.
  */
 export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfNode> {
-  warnOfWrongTypes("createSerf", options);
+  expectOptions("createSerf", options);
   const { agent = false, host: given, join = [], ...others } = withoutUndefined(options);
   expectList("join", join);
   const { tags, memberlist } = others;

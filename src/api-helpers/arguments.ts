@@ -4,7 +4,9 @@
 
 import { base64Encode, copyBytes, emptyBytes, isBytes, utf8Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
-import { isRecord, warnUnlessRecord } from "./wrong-types.ts";
+
+const objectOptions = new Set(["tags", "filterTags", "memberlist"]);
+const booleanOptions = new Set(["coalesce", "prune", "replay", "requestAck"]);
 
 /** Returns the bytes of a payload as a copy, so that the caller can reuse its buffer. An undefined payload is empty. */
 export function payloadBytes(payload: Uint8Array | string | undefined): Uint8Array {
@@ -50,11 +52,26 @@ export function expectTexts(name: string, value: Readonly<Record<string, string>
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!isMap || !Object.values(value).every((entry) => typeof entry === "string"))
     throw new SerfError("INVALID_OPTION", `${name} must be an object of strings, is ${kindOf(value)}`);
-  warnUnlessRecord(name, value);
+  expectRecord(name, value);
+}
+
+/** Whether the value is an object that holds its data in properties. False for a Map or a promise, for example. */
+export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return ["Object", "Module"].includes(typeNameOf(value));
 }
 
 export function expectRecord(name: string, value: unknown): void {
-  if (!isRecord(value)) throw new SerfError("INVALID_OPTION", `${name} must be a plain object, is ${kindOf(value)}`);
+  if (!isRecord(value)) throw wrongTypeError(name, "a plain object", value);
+}
+
+/** Checks the options of a method, and those of them whose wrong type would otherwise go unnoticed. */
+export function expectOptions(method: string, options: object): void {
+  expectRecord(`the options of ${method}`, options);
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || value === null) continue;
+    if (objectOptions.has(name)) expectRecord(name, value);
+    if (booleanOptions.has(name) && typeof value !== "boolean") throw wrongTypeError(name, "true or false", value);
+  }
 }
 
 export function expectFunction(name: string, value: unknown): void {
@@ -71,6 +88,15 @@ export function expectNumber(name: string, value: number, min: number, max = Num
 export function expectCount(name: string, value: number): void {
   if (!Number.isInteger(value) || value < 1)
     throw new SerfError("INVALID_OPTION", `${name} must be an integer of at least 1, is ${kindOf(value)}`);
+}
+
+/** Shows only the type of the value, because the value can be an encryption key. */
+function wrongTypeError(name: string, wanted: string, value: unknown): SerfError {
+  return new SerfError("INVALID_OPTION", `${name} must be ${wanted}, is ${typeNameOf(value)}`);
+}
+
+function typeNameOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 function kindOf(value: unknown): string {

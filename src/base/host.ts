@@ -203,8 +203,6 @@ export interface Logger {
   enabled(level: LogLevel): boolean;
   /** Logs one message without a line end. Must not throw. */
   log(level: LogLevel, message: string): void;
-  /** @deprecated Never called. */
-  logLater?(level: LogLevel, message: () => string): void;
 }
 
 /** Metrics have the dotted names that HashiCorp Serf sends to statsd: "memberlist.udp.sent", "serf.queue.Event". */

@@ -1,5 +1,4 @@
-import { expectNumber, expectText } from "../api-helpers/arguments.ts";
-import { warnOfWrongTypes } from "../api-helpers/wrong-types.ts";
+import { expectNumber, expectOptions, expectText } from "../api-helpers/arguments.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
 import { SerfClient } from "./client.ts";
 import type { RpcConnection } from "./connection.ts";
@@ -13,7 +12,7 @@ import { ReconnectingLink, type ReconnectSettings, realTimersAndRandom } from ".
  * ("Invalid authentication token") or INVALID_OPTION, or with the reason of the signal.
  */
 export function connectSerf(options: ConnectOptions = {}): Promise<SerfClient> {
-  warnOfWrongTypes("connectSerf", options);
+  expectOptions("connectSerf", options);
   return connectWithDialer(dial, options);
 }
 

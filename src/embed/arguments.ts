@@ -1,7 +1,6 @@
 /** Checks the tags and filters that programs pass to a node. A wrong argument throws INVALID_OPTION at the call. */
 
-import { expectList } from "../api-helpers/arguments.ts";
-import { warnUnlessRecord } from "../api-helpers/wrong-types.ts";
+import { expectList, expectRecord } from "../api-helpers/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 import { pairs } from "../base/options/options.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
@@ -13,7 +12,7 @@ import { encodeFilters, FilterCompiler } from "../serf/queries/query-filter.ts";
 export function toTags(name: string, tags: Tags): Tags {
   const checked = pairs().check(withoutUndefined(tags));
   if ("problem" in checked) throw new SerfError("INVALID_OPTION", `${name} ${checked.problem}`);
-  warnUnlessRecord(name, tags);
+  expectRecord(name, tags);
   return checked.value;
 }
 

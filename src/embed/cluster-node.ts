@@ -1,8 +1,7 @@
 import { untilAborted } from "../api-helpers/abort.ts";
-import { expectCount, expectList, expectText, keyText, payloadBytes } from "../api-helpers/arguments.ts";
+import { expectCount, expectList, expectOptions, expectText, keyText, payloadBytes } from "../api-helpers/arguments.ts";
 import { completed } from "../api-helpers/completed.ts";
 import { type MissedEvents, Subscription } from "../api-helpers/subscription.ts";
-import { warnOfWrongTypes } from "../api-helpers/wrong-types.ts";
 import type { JoinStatus } from "../base/cluster/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/cluster/key-report.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
@@ -106,7 +105,7 @@ export abstract class ClusterNode extends CallingNode {
   events(
     options: { readonly waitingMax?: number | undefined; readonly signal?: AbortSignal | undefined } = {},
   ): Subscription<NodeEvent | MissedEvents> {
-    warnOfWrongTypes("events", options);
+    expectOptions("events", options);
     const { waitingMax = waitingMaxDefault, signal } = options;
     expectCount("waitingMax", waitingMax);
     signal?.throwIfAborted();
@@ -130,7 +129,7 @@ export abstract class ClusterNode extends CallingNode {
    * Throws QUERY_TOO_LARGE, TOO_MANY_QUERIES, NOT_SUPPORTED, INVALID_OPTION, NOT_RUNNING, or the reason of the signal.
    */
   ask(name: string, payload: Uint8Array | string = "", options: QueryOptions = {}): QueryResults {
-    warnOfWrongTypes("ask", options);
+    expectOptions("ask", options);
     const { signal, ...params } = options;
     expectText("the name of a query", name);
     expectQueryParams(params);
@@ -183,7 +182,7 @@ export abstract class ClusterNode extends CallingNode {
 
   /** Resolves even if no address was reached. */
   protected async tryJoin(addresses: readonly string[], options: JoinOptions): Promise<JoinResult> {
-    warnOfWrongTypes("join", options);
+    expectOptions("join", options);
     const { replay = false, signal } = options;
     expectList("addresses", addresses);
     const failures = addresses.filter(isSeedCommand).map((address) => ({ address, reason: commandRefusal }));

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { onAbort, untilAborted } from "../api-helpers/abort.ts";
+import { expectOptions } from "../api-helpers/arguments.ts";
 import { captureContext } from "../api-helpers/own-context.ts";
-import { warnOfWrongTypes } from "../api-helpers/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";
@@ -73,30 +73,21 @@ export abstract class NodeEmitter extends Emitter {
     this.setMaxListeners(0);
   }
 
-  /**
-   * Calls `listener` for every event of this kind. To remove the listener, call `off`, call the returned function, or
-   * use the signal. The returned function also has the node's methods, so that calls can be chained.
-   */
+  /** Calls `listener` for every event of this kind. To remove the listener, call `off`, or use the signal. */
   override on<K extends SerfEvent["kind"]>(
     kind: K,
     listener: (event: EventOf<K, NodeEvent>) => void,
     options?: ListenOptions,
-  ): this & (() => void);
+  ): this;
   /** Calls `listener` when the node has ended. */
-  override on(kind: "ended", listener: (end: NodeEnd) => void, options?: ListenOptions): this & (() => void);
-  override on(kind: string, listener: (event: never) => void, options: ListenOptions = {}): this & (() => void) {
-    warnOfWrongTypes("on", options);
+  override on(kind: "ended", listener: (end: NodeEnd) => void, options?: ListenOptions): this;
+  override on(kind: string, listener: (event: never) => void, options: ListenOptions = {}): this {
+    expectOptions("on", options);
     const { signal } = options;
-    if (signal?.aborted) return this.makeChainable(() => undefined);
+    if (signal?.aborted) return this;
     super.on(kind, listener as Listener);
-    const stopListening = this.removeOnAbort(kind, listener, signal, () => stop());
-    let isListening = true;
-    const stop = (): void => {
-      stopListening();
-      if (isListening) this.off(kind, listener as Listener);
-      isListening = false;
-    };
-    return this.makeChainable(stop);
+    if (signal !== undefined) this.removeOnAbort(kind, listener as Listener, signal);
+    return this;
   }
 
   /** Calls `listener` for the next event of this kind. */
@@ -146,28 +137,24 @@ export abstract class NodeEmitter extends Emitter {
     }
   }
 
-  /** Calls `stop` when the signal fires, unless the listener was removed. Returns a function that cancels this. */
-  private removeOnAbort(
-    kind: string,
-    listener: unknown,
-    signal: AbortSignal | undefined,
-    stop: () => void,
-  ): () => void {
-    if (signal === undefined) return () => undefined;
-    const forgetSignal = onAbort(signal, stop);
+  /** Removes the listener when the signal fires. If `off` comes first, the signal no longer refers to this node. */
+  private removeOnAbort(kind: string, listener: Listener, signal: AbortSignal): void {
+    const forgetSignal = onAbort(signal, () => {
+      cancel();
+      this.off(kind, listener);
+    });
     const cancel = (): void => {
       forgetSignal();
       this.off("removeListener", review);
     };
     const review = (_kind: unknown, removed: unknown): void => {
-      if (removed === listener && this.listenerCount(kind, listener as Listener) === 0) cancel();
+      if (removed === listener && this.listenerCount(kind, listener) === 0) cancel();
     };
     super.on("removeListener", review);
-    return cancel;
   }
 
   private async waitForEvent(kind: string, options: ListenOptions): Promise<unknown> {
-    warnOfWrongTypes("once", options);
+    expectOptions("once", options);
     let stop = (): void => undefined;
     const wait = (): Promise<unknown> =>
       new Promise((resolve, reject) => {
@@ -196,17 +183,6 @@ export abstract class NodeEmitter extends Emitter {
 
   /** Whether the node has ended, so that no more events follow. */
   protected abstract isOver(): boolean;
-
-  /** Returns `stop` as a function that also has all properties of this node, so that `node.on(…).on(…)` works. */
-  private makeChainable(stop: () => void): this & (() => void) {
-    return new Proxy(stop, {
-      get: (target, key) => {
-        const source = key in this ? this : target;
-        const value: unknown = Reflect.get(source, key, source);
-        return typeof value === "function" ? value.bind(source) : value;
-      },
-    }) as this & (() => void);
-  }
 }
 
 /** Returns a set whose functions are called when the node has ended. */

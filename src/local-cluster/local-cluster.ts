@@ -173,7 +173,7 @@ export class LocalCluster {
         );
         void agent.ended.then(() => done(agent));
       }
-      void sender.userEvent(name, utf8Encode(payload), false).catch(() => undefined);
+      void sender.userEvent(name, utf8Encode(payload), { coalesce: false }).catch(() => undefined);
     });
     for (const stop of missing.values()) stop();
     return { ms: performance.now() - startedMs, missing: missing.size };

@@ -68,8 +68,6 @@ export interface PingDelegate {
   ackPayload(): Uint8Array;
   /** A direct ping was answered. `payload` is from the other node's `ackPayload`. */
   pingCompleted(member: Member, roundTripMs: number, payload: Uint8Array): void;
-  /** @deprecated Without effect: a node finds out by itself which members keep streams open. */
-  keepsStreams?(payload: Uint8Array): boolean;
 }
 
 /** The callbacks through which a memberlist works with the layer above it, such as Serf. All are optional. */

@@ -41,7 +41,7 @@ export class AgentServices {
     const { agent } = this;
     switch (request.name) {
       case "send-event":
-        return agent.userEvent(request.input.name, request.input.payload, request.input.coalesce);
+        return agent.userEvent(request.input.name, request.input.payload, { coalesce: request.input.coalesce });
       case "ask-query":
         return this.askQuery(request.input);
       case "update-tags":

@@ -1,6 +1,6 @@
 /**
- * The errors of plugin commands that `serf plugin` recognizes, each with its writer and its reader. RPC carries only
- * the text of an error, and the command also talks to agents of older releases. So the wording must not change.
+ * The error of plugin commands that `serf plugin` recognizes, with its writer and its reader. RPC carries only the text
+ * of an error, and the command also talks to agents of 1.1.0. So the wording must not change.
  */
 
 import { suggestWord } from "../base/text/nearest-word.ts";
@@ -14,9 +14,4 @@ export function describeUnknownInstance(name: string, installed: readonly string
 /** Whether the message is from `describeUnknownInstance`, and the agent has found no similar name to suggest. */
 export function isUnknownInstanceWithoutSuggestion(message: string): boolean {
   return /^No plugin instance named .* shows all instances$/.test(message);
-}
-
-/** Returns the error for a request that the agent does not know, such as "upgrade" before serf-ts 0.9.0. */
-export function describeUnknownAction(action: string): string {
-  return `Unknown plugin action "${action}"`;
 }

@@ -21,7 +21,7 @@ export interface HostedAgent {
   /** The catalog reports each change of a member at once. `onEvent` is slower, because events are coalesced. */
   readonly catalog: Pick<Catalog, "onChange" | "inPools" | "describe" | "keepListsCurrent" | "whenComplete" | "isKept">;
   onEvent(listener: (event: SerfEvent) => void): () => void;
-  userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;
+  userEvent(name: string, payload: Uint8Array, options: { readonly coalesce: boolean }): Promise<void>;
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery;
   updateTagsForPlugin(set: Tags, remove: readonly string[]): Promise<void>;
   announceBalancer(instance: string, balancer: AnnouncedBalancer | undefined): void;

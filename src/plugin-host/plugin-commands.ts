@@ -13,7 +13,6 @@ import type {
   PluginFound,
 } from "../rpc/plugin-actions.ts";
 import { problemTexts } from "../services/consumers/problem-codes.ts";
-import { describeUnknownAction } from "./error-texts.ts";
 import { searchPackages } from "./npm.ts";
 import { actionRules, findRefusal, hidePossibleSecrets } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
@@ -96,7 +95,7 @@ export class PluginCommands {
    * PLUGIN_REFUSED if the caller may not use the action.
    */
   async perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown> {
-    if (!Object.hasOwn(inputs, action)) throw new SerfError("INVALID_OPTION", describeUnknownAction(action));
+    if (!Object.hasOwn(inputs, action)) throw new SerfError("INVALID_OPTION", `Unknown plugin action "${action}"`);
     const known = action as PluginActionName;
     const read = v.safeParse(inputs[known] as v.GenericSchema<unknown, never>, input);
     if (!read.success) throw new SerfError("INVALID_OPTION", `plugin ${action}: ${read.issues[0].message}`);

@@ -87,8 +87,7 @@ export interface PluginActions {
     readonly input: { readonly what: string; readonly as: string; readonly options: Texts };
     readonly output: PluginChange;
   };
-  /** Older agents lack this action. */
-  readonly upgrade?: {
+  readonly upgrade: {
     /** `source` is a package, the absolute path of a tarball, or "" for the latest version in the registry. */
     readonly input: { readonly name: string; readonly source: string };
     readonly output: PluginChange;
@@ -110,6 +109,6 @@ export interface PluginActions {
 /** The name of an action. */
 export type PluginActionName = keyof PluginActions;
 /** The input of an action. */
-export type PluginActionInput<A extends PluginActionName> = Required<PluginActions>[A]["input"];
+export type PluginActionInput<A extends PluginActionName> = PluginActions[A]["input"];
 /** The output of an action. */
-export type PluginActionOutput<A extends PluginActionName> = Required<PluginActions>[A]["output"];
+export type PluginActionOutput<A extends PluginActionName> = PluginActions[A]["output"];

@@ -52,7 +52,7 @@ test("a fake node receives user events and answers queries", async () => {
 test("a fake node's query returns the responses that the test provides", async () => {
   const node = createFakeNode({ answer: (name, payload) => ({ "db-1": `${name} ${payload}` }) });
   const answers: string[] = [];
-  for await (const answer of node.query("count", "users"))
+  for await (const answer of node.ask("count", "users"))
     if (answer.kind === "response") answers.push(`${answer.from}: ${Buffer.from(answer.payload)}`);
   expect(answers).toEqual(["db-1: count users"]);
 });

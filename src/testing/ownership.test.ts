@@ -52,10 +52,11 @@ test("a program can wipe the keys that it gave to a node or got from it", async 
 test("a removed listener does not get the other events of the same packet", async () => {
   const node = createFakeNode();
   const names: string[] = [];
-  const stop = node.on("user", ({ name }) => {
+  const listener = ({ name }: { name: string }) => {
     names.push(name);
-    stop();
-  });
+    node.off("user", listener);
+  };
+  node.on("user", listener);
   for (const name of ["1", "2", "3"]) node.receiveUserEvent(name);
   await node.shutdown();
   expect(names).toEqual(["1"]);

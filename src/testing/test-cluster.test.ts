@@ -45,7 +45,7 @@ describe("test cluster", () => {
     const [a, b] = nodes;
     b.on("query", (query) => query.respond("42"));
     const answers = [];
-    const results = a.query("count", "", { filterTags: { role: "^db$" } });
+    const results = a.ask("count", "", { filterTags: { role: "^db$" } });
     for await (const answer of results) answers.push(answer);
     expect(answers.map(({ from }) => from)).toEqual(["b"]);
     expect(await results.ended).toBe("complete");

@@ -49,9 +49,9 @@ new Memberlist({ nodeName: "a" }, host).join(["10.0.0.5"], ({ joined }) => conso
 new Memberlist({ nodeName: "b" }, new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" })).start();
 
 const agent = await createAgent({ rpcAddress: "127.0.0.1:0" });
-agent.onEvent((event) => console.log(event.kind));
+agent.on("user", (event) => console.log(event.kind));
 const client = await connectSerf({ address: agent.rpcAddress });
-for await (const event of await client.stream("user")) if (event.kind === "user") console.log(event.payload.length);
+for await (const event of client.events()) if (event.kind === "user") console.log(event.payload.length);
 
 for (const one of [node, agent, client]) {
   defineEvent<string>("said").on(one, (text) => console.log(text.length));

@@ -80,11 +80,11 @@ export interface ServedAgent {
   /** @internal */
   askForRoutes?(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]>;
   /** Also resolves if no address was reached. Then `joined` is 0. */
-  join(addresses: readonly string[], replay: boolean): Promise<JoinResult>;
+  join(addresses: readonly string[], options: { readonly replay: boolean }): Promise<JoinResult>;
   /** Leaves the cluster. After it resolves, the agent closes the RPC server and exits with code 0. */
   leave(): Promise<void>;
-  forceLeave(name: string, prune: boolean): Promise<void>;
-  userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;
+  forceLeave(name: string, options: { readonly prune: boolean }): Promise<void>;
+  userEvent(name: string, payload: Uint8Array, options: { readonly coalesce: boolean }): Promise<void>;
   /** Throws if the query cannot be sent. The listener receives the replies. */
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery;
   /**

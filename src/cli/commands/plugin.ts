@@ -4,7 +4,7 @@ import { boolean, type ResolvedOptions, resolveOptions, text } from "../../base/
 import { nearestWord, suggestWord } from "../../base/text/nearest-word.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { describeUnknownAction, isUnknownInstanceWithoutSuggestion } from "../../plugin-host/error-texts.ts";
+import { isUnknownInstanceWithoutSuggestion } from "../../plugin-host/error-texts.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
 import type { PluginChange } from "../../rpc/plugin-actions.ts";
 import { adviseOnNodeFlag } from "../advice.ts";
@@ -331,18 +331,14 @@ async function showLogs(
 }
 
 /**
- * Returns a clearer error in three cases: the name of an unknown plugin instance is probably a misspelled subcommand,
- * the agent is too old to upgrade plugins, or the agent is HashiCorp Serf, which has no plugins.
+ * Returns a clearer error in two cases: the name of an unknown plugin instance is probably a misspelled subcommand,
+ * or the agent is HashiCorp Serf, which has no plugins.
  */
 function clarifyError(error: unknown, instance: string | undefined): unknown {
   if (!(error instanceof SerfError)) return error;
   const isMissing = instance !== undefined && isUnknownInstanceWithoutSuggestion(error.message);
   if (isMissing && nearestWord(instance, Object.keys(subcommands)) !== undefined)
     return new SerfError("PLUGIN_UNKNOWN", describeUnknownSubcommand(instance), { cause: error });
-  if (error.message === describeUnknownAction("upgrade"))
-    return new SerfError("NOT_SUPPORTED", "This agent cannot upgrade plugins. It needs serf-ts 0.9.0", {
-      cause: error,
-    });
   if (error.message !== rpcErrors.unsupportedCommand) return error;
   return new SerfError("NOT_SUPPORTED", "This agent has no plugins, because it is not a serf-ts agent", {
     cause: error,

@@ -1,7 +1,13 @@
 /** Checks the arguments of a run. All functions throw INVALID_OPTION. */
 
-import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../api-helpers/arguments.ts";
-import { warnOfWrongTypes } from "../../api-helpers/wrong-types.ts";
+import {
+  expectFunction,
+  expectList,
+  expectNumber,
+  expectOptions,
+  expectText,
+  payloadBytes,
+} from "../../api-helpers/arguments.ts";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/text/or-list.ts";
@@ -68,7 +74,7 @@ const optionChecks: OptionChecks = {
  * once.
  */
 export function checkRunOptions(options: RunOptions): void {
-  warnOfWrongTypes("a run", options);
+  expectOptions("a run", options);
   for (const [name, value] of Object.entries(options)) {
     expect(Object.hasOwn(optionChecks, name), `unknown option "${name}". Use ${orList(Object.keys(optionChecks))}`);
     if (value !== undefined) optionChecks[name as keyof OptionChecks](name, value as never);

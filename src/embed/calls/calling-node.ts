@@ -1,7 +1,6 @@
-import { expectCount } from "../../api-helpers/arguments.ts";
+import { expectCount, expectOptions } from "../../api-helpers/arguments.ts";
 import { completed } from "../../api-helpers/completed.ts";
 import type { Payload } from "../../api-helpers/payload.ts";
-import { warnOfWrongTypes } from "../../api-helpers/wrong-types.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host, Logger } from "../../base/host.ts";
 import type { Gate } from "../../serf/calls/dispatcher.ts";
@@ -117,7 +116,7 @@ export abstract class CallingNode extends NodeEmitter {
 function createGate(options: ServeOptions = {}): Gate | undefined {
   if (typeof options !== "object" || options === null)
     throw new SerfError("INVALID_OPTION", "the options of serve must be an object, as in { concurrency: 32 }");
-  warnOfWrongTypes("serve", options);
+  expectOptions("serve", options);
   const { concurrency = Number.POSITIVE_INFINITY, ...others } = options;
   for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use concurrency`);
   if (concurrency === Number.POSITIVE_INFINITY) return undefined;

@@ -1,7 +1,6 @@
 /** The instances that a program provides: reads their options, and runs their checks. */
 
-import { expectRecord } from "../../api-helpers/arguments.ts";
-import { isRecord } from "../../api-helpers/wrong-types.ts";
+import { expectRecord, isRecord } from "../../api-helpers/arguments.ts";
 import { SerfError } from "../../base/errors.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { ProbeResult } from "../../checks/probes.ts";

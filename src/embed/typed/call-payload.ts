@@ -1,6 +1,6 @@
 /** The JSON that a typed call carries in both directions. PROTOCOL.md describes it. */
 
-import { isRecord } from "../../api-helpers/wrong-types.ts";
+import { isRecord } from "../../api-helpers/arguments.ts";
 import { readJson } from "./data.ts";
 import { InvalidDataError, type Part } from "./invalid-data.ts";
 

@@ -19,8 +19,6 @@ export interface Broadcast {
    * @internal
    */
   readonly isAboutMember?: boolean;
-  /** @deprecated Without effect. */
-  readonly isArrival?: boolean;
   /** The broadcast was sent often enough, replaced or dropped. Called once; it may queue broadcasts. */
   finished?(): void;
 }

@@ -87,8 +87,8 @@ export class Balancer<O extends CommonOptions> {
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     const { scheduler, signal, options, pools } = this.context;
     const { renderer } = this.updater;
-    if (pools!.cause === "restart") await this.awaitFirstChecks();
-    await this.enqueue(() => this.update(pools!.cause));
+    if (pools.cause === "restart") await this.awaitFirstChecks();
+    await this.enqueue(() => this.update(pools.cause));
     signal.throwIfAborted();
     await this.enqueue(() => this.updater.setRetired(false));
     this.announceBalancer();
@@ -136,7 +136,7 @@ export class Balancer<O extends CommonOptions> {
     await waitAtMost(this.queue.settled, stopWaitMsMax, { ref: false });
     await this.definition.driver.process.stop();
     await this.definition.removeTemporaryFiles();
-    if (ending === "removed" && this.definition.driver.process.isChild) this.context.pools!.announce(undefined);
+    if (ending === "removed" && this.definition.driver.process.isChild) this.context.pools.announce(undefined);
     if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.updater.setRetired(true)]);
     await this.knownMembers.stop(ending);
   }
@@ -212,7 +212,7 @@ export class Balancer<O extends CommonOptions> {
   private announceBalancer(): void {
     const { appliedOptions: options, context, definition } = this;
     const setUp = { hasOwnTemplate: options.template !== "", isChild: definition.driver.process.isChild };
-    context.pools!.announce(buildAnnouncement(poolsOf(options, context.instance), setUp));
+    context.pools.announce(buildAnnouncement(poolsOf(options, context.instance), setUp));
   }
 
   private async testRoutes(words: readonly string[]): Promise<PluginRoutes> {
@@ -344,7 +344,7 @@ export class Balancer<O extends CommonOptions> {
 
   private createLeavingServerChecks(): LeavingServerChecks {
     const members = new Map(this.knownMembers.list().map((member) => [serverName(member.name), member]));
-    const connect = (address: string, port: number) => this.context.pools!.connect(address, port, connectMsMax);
+    const connect = (address: string, port: number) => this.context.pools.connect(address, port, connectMsMax);
     return {
       statusOf: (server) => {
         const status = findMemberOfServer(server, members)?.status ?? "failed";
@@ -366,7 +366,7 @@ export class Balancer<O extends CommonOptions> {
     const parts = process.isRunning ? [status, leaving, process.note] : [`${title} does not run`];
     this.context.setStatus(parts.filter((part) => part !== "").join(", "));
     this.context.setProblem(failure ?? lostFile ?? whyNotServing ?? (model?.problems.join("; ") || undefined));
-    this.context.pools!.reportServing(process.isRunning && whyNotServing === undefined ? serving : "none");
+    this.context.pools.reportServing(process.isRunning && whyNotServing === undefined ? serving : "none");
   }
 
   /** Runs `work` after earlier work, unless the plugin has to stop. */

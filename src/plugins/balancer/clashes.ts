@@ -21,7 +21,7 @@ export async function findClashWithOtherInstance(
   { options, instance, pools }: PluginContext<CommonOptions>,
 ): Promise<string | undefined> {
   const real = (path: string) => realpath(path).catch(() => resolve(path));
-  for (const rival of await pools!.rivals()) {
+  for (const rival of await pools.rivals()) {
     const read = readByKeys(declarations, rival.options);
     if ("problem" in read) continue;
     const other = read.value as unknown as CommonOptions;

@@ -127,7 +127,7 @@ export async function withReachability(
   await forEachLimited(untested, testsAtOnceMax, async (endpoint) => {
     if (performance.now() > endMs) return;
     const { address, port } = parseEndpoint(endpoint)!;
-    results.set(endpoint, (await pools!.connect(address, port, connectMsMax)) === "accepted");
+    results.set(endpoint, (await pools.connect(address, port, connectMsMax)) === "accepted");
   });
   return routes.map((route) => {
     const isReachable = isUntested(route) ? results.get(route.endpoint) : undefined;

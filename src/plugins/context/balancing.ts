@@ -1,9 +1,4 @@
-/**
- * The instances of services, and load balancers. These are functions and not members of the context, because users
- * implement `PluginContext` in their tests.
- */
-
-import { SerfError } from "../../base/errors.ts";
+/** The instances of services, and load balancers. */
 
 /** An instance of a service that should get requests. */
 export interface PoolInstance {
@@ -74,30 +69,18 @@ export interface PoolFunctions {
   serveBalancer(balancer: PluginBalancer): void;
 }
 
-interface Context {
-  readonly instance: string;
-  /** @internal */
-  readonly pools?: Partial<PoolFunctions>;
-}
-
 /**
  * Follows the instances of a service. `context` is the argument of `start`. The list stays whole while the agent joins
  * or another agent restarts, and keeps the members that are silent but still serve.
  */
-export async function watchService(context: { readonly instance: string }, name: string): Promise<WatchedService> {
-  return functionOf(context, "watchService")(name);
+export async function watchService(context: { readonly pools: PoolFunctions }, name: string): Promise<WatchedService> {
+  return context.pools.watchService(name);
 }
 
 /**
  * Lets the agent keep a load balancer up to date, and makes drains and deploys wait for it. Call it once in `start`,
  * with its `context`. The plugin must declare `balancer: true`.
  */
-export function serveBalancer(context: { readonly instance: string }, balancer: PluginBalancer): void {
-  functionOf(context, "serveBalancer")(balancer);
-}
-
-function functionOf<N extends keyof PoolFunctions>({ pools }: Context, name: N): PoolFunctions[N] {
-  const found = pools?.[name];
-  if (found !== undefined) return found as PoolFunctions[N];
-  throw new SerfError("NOT_SUPPORTED", `${name} needs the context of an agent or a bench of serf-ts 0.9.0 or later`);
+export function serveBalancer(context: { readonly pools: PoolFunctions }, balancer: PluginBalancer): void {
+  context.pools.serveBalancer(balancer);
 }

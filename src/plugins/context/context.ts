@@ -49,8 +49,8 @@ export interface PluginContext<O = unknown> {
   readonly events: PluginEvents;
   readonly queries: PluginQueries;
   readonly tags: PluginTags;
-  /** Adds instances of services to this node. Undefined on older agents. */
-  readonly services?: PluginServices;
+  /** Adds instances of services to this node. */
+  readonly services: PluginServices;
   readonly agent: PluginAgent;
   readonly logger: PluginLogger;
   /**
@@ -60,22 +60,22 @@ export interface PluginContext<O = unknown> {
   dataDirectory(): Promise<string>;
   readonly scheduler: PluginScheduler;
   readonly processes: PluginProcesses;
-  /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
-  readonly pools?: Partial<PoolFunctions> & {
+  /** @internal For the built-in plugins that keep pools. */
+  readonly pools: PoolFunctions & {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     /** Whether a balancer's `listen` accepts connections at an address of this machine. Always false on a bench. */
-    listensHere?(listen: string): Promise<boolean>;
+    listensHere(listen: string): Promise<boolean>;
     /**
      * Makes the agent fetch the other members' lists of service instances, as long as the plugin runs. Resolves when
      * `members` includes these lists.
      */
     readInstances(): Promise<void>;
     /** Returns members as `serf services` sees them, but only those that this node's pools see differently. */
-    describeMembers?(): Promise<readonly PluginMember[]>;
+    describeMembers(): Promise<readonly PluginMember[]>;
     /** Asks the consumers on the named members for their routes. */
-    askForRoutes?(question: RouteQuestion, names: readonly string[]): Promise<readonly SurveyAnswer[]>;
+    askForRoutes(question: RouteQuestion, names: readonly string[]): Promise<readonly SurveyAnswer[]>;
     /**
      * Reports the failed members that the plugin keeps in its pools, and their endpoints. Listings, `serf doctor` and
      * the metrics show them.

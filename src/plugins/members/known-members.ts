@@ -109,7 +109,7 @@ export class KnownMembers {
 
   /** Makes the agent fetch the members' lists of instances. Call it before the first use of services. */
   readInstances(): Promise<void> {
-    this.reading ??= this.context.pools!.readInstances();
+    this.reading ??= this.context.pools.readInstances();
     return this.reading;
   }
 

@@ -32,7 +32,7 @@ interface SilentMembersContext {
   readonly options: { readonly keepSilent: boolean };
   readonly scheduler: Scheduler;
   readonly logger: Record<"info" | "warn", (message: string) => void>;
-  readonly pools?: {
+  readonly pools: {
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     reportKept(names: readonly string[], endpoints: readonly string[]): void;
   };
@@ -228,7 +228,7 @@ export class SilentMembers {
     this.lastReport = summary;
     this.known.failOpenNames = new Set(names);
     const { logger, pools } = this.context;
-    pools!.reportKept(names, keptEndpoints);
+    pools.reportKept(names, keptEndpoints);
     if (names.length === 0) logger.info("keeps no failed members any more");
     else if (before.size === 0)
       logger.warn("most of a pool has failed, but services answer, so they stay. Run serf doctor");
@@ -269,7 +269,7 @@ export class SilentMembers {
     const { failure, isAnswering, misses } = endpoint;
     if (await this.isAgentGone(failure)) failure.isGone = true;
     if (failure.isGone) return true;
-    const result = await this.context.pools!.connect(endpoint.address, endpoint.port, serviceTimeoutMs);
+    const result = await this.context.pools.connect(endpoint.address, endpoint.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
     endpoint.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
     // Tolerates one timeout after a success, because this node itself may have been slow.
@@ -278,7 +278,7 @@ export class SilentMembers {
   }
 
   private async isAgentGone({ member: { address, port }, isUnmet }: MemberOutage): Promise<boolean> {
-    const pools = this.context.pools!;
+    const pools = this.context.pools;
     const result = await pools.connect(address, port, agentTimeoutMs);
     if (result !== "refused") return isUnmet && result === "accepted";
     // The refusal may come from this machine's firewall. Then a connection to this node's own port is refused too.

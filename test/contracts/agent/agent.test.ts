@@ -56,8 +56,8 @@ describe("agents", () => {
   test("an agent joins another agent, and its user event runs the other agent's handler script", async () => {
     const one = await start("one", { eventHandlers: ['user:deploy=echo "$SERF_SELF_NAME got: $(cat)"'] });
     const two = await start("two", { tags: { role: "web" } });
-    expect(await two.join([bindAddress(one)], false)).toEqual({ joined: 1, failures: [] });
-    await two.userEvent("deploy", Buffer.from("v1"), false);
+    expect(await two.join([bindAddress(one)])).toEqual({ joined: 1, failures: [] });
+    await two.userEvent("deploy", Buffer.from("v1"), { coalesce: false });
     expect(await logged(one, /script output/)).toMatch(/\[DEBUG\] agent: Event 'user' script output: one got: v1$/);
     expect(one.serf.members().map(({ name, tags }) => [name, tags])).toEqual([
       ["one", {}],
@@ -67,7 +67,7 @@ describe("agents", () => {
 
   test("an agent joins an address without a port at its own port", async () => {
     const agent = await start("one");
-    const outcome = await agent.join(["127.0.0.1"], false);
+    const outcome = await agent.join(["127.0.0.1"]);
     expect(outcome).toEqual({ joined: 0, reachedSelf: true, failures: [] });
     expect(agent.logs.lines().join("\n")).toContain(`Initiating push/pull sync with:  ${bindAddress(agent)}`);
   });
@@ -93,9 +93,9 @@ describe("agents", () => {
 
   test("an agent logs join and user event requests and their failures", async () => {
     const agent = await start("one");
-    await agent.join(["127.0.0.1:1", "x/"], true);
-    await agent.userEvent("a\nb", Buffer.from([0xff]), true);
-    await expect(agent.userEvent("big", new Uint8Array(513), false)).rejects.toThrow("limit");
+    await agent.join(["127.0.0.1:1", "x/"], { replay: true });
+    await agent.userEvent("a\nb", Buffer.from([0xff]), { coalesce: true });
+    await expect(agent.userEvent("big", new Uint8Array(513), { coalesce: false })).rejects.toThrow("limit");
     const lines = agent.logs.lines().map((line) => line.slice(20));
     expect(lines).toContain("[INFO] agent: joining: [127.0.0.1:1 x/] replay: true");
     expect(lines).toContainEqual(
@@ -109,9 +109,9 @@ describe("agents", () => {
     const one = await start("one");
     const forged = "\n2013/12/02 23:07:22 [INFO] agent: forged";
     const two = await start(`two${forged}`);
-    await two.join([bindAddress(one)], false);
+    await two.join([bindAddress(one)]);
     const event = nextEvent(one, ({ kind }) => kind === "user");
-    await two.userEvent(`deploy${forged}`, new Uint8Array(0), false);
+    await two.userEvent(`deploy${forged}`, new Uint8Array(0), { coalesce: false });
     await event;
     const lines = one.logs.lines().filter((line) => line.includes("forged"));
     expect(lines.map((line) => line.slice(20)).sort()).toEqual(
@@ -134,7 +134,7 @@ describe("agents", () => {
     const strict = await start("strict", { validateNodeNames: true });
     const loose = await start("lo_ose");
     const refused = logged(strict, /Node name contains invalid characters lo_ose/);
-    await loose.join([bindAddress(strict)], false);
+    await loose.join([bindAddress(strict)]);
     await refused;
     expect(strict.serf.members().map(({ name }) => name)).toEqual(["strict"]);
   });

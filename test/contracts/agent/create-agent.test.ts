@@ -7,7 +7,7 @@ import { createSerf } from "../../../src/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
-const sandbox = useSandbox();
+const _sandbox = useSandbox();
 const running: Agent[] = [];
 afterEach(async () => {
   await Promise.all(running.splice(0).map((agent) => agent.shutdown()));
@@ -94,9 +94,3 @@ test.each([10, 5_000])(
     }
   },
 );
-
-test("an agent with a snapshot reports its first rejoin attempt through the deprecated serf.recovery", async () => {
-  const { serf } = await start("a", { snapshotPath: `${await sandbox.folder()}/snapshot` });
-  expect(await new Promise((resolve) => serf.recovery!.onceTried(resolve))).toBe(false);
-  expect(serf.recovery?.isJoining).toBe(false);
-});

@@ -136,7 +136,7 @@ test("the first seed logs no warning, and each failed attempt to join takes one 
 
 test("the output of a handler reaches the log without raw bytes", async () => {
   const { agents, log } = await start("true", [{ logLevel: "DEBUG", eventHandlers: ["user=printf 'a\\033b\\000'"] }]);
-  await agents[0]!.userEvent("go", "", false);
+  await agents[0]!.userEvent("go", "", { coalesce: false });
   await expect.poll(() => log.join("\n")).toContain("script output: a\\x1bb\\x00");
 });
 

@@ -154,9 +154,9 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await writeFile(script, '#!/bin/sh\nexit "$SERF_USER_EVENT"\n');
     await expectFinding(rpc, "handler-not-executable", ["b"], script);
     await chmod(script, 0o755);
-    await a.userEvent("3", "", false);
+    await a.userEvent("3", "", { coalesce: false });
     await expectFinding(rpc, "handler-failing", ["b"], `b: ${script}: exit status 3`);
-    await a.userEvent("0", "", false);
+    await a.userEvent("0", "", { coalesce: false });
     await waitFor(async () => (await runDoctor(rpc)).verdict === "healthy", { what: "the handler to succeed" });
   });
 
@@ -176,7 +176,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
   test("serf doctor reports events that queue up behind a slow handler", async () => {
     const folder = await sandbox.folder();
     const a = await start("a", { eventHandlers: [`user=while test -d ${folder}; do sleep 0.5; done`] });
-    for (let sent = 0; sent < 101; sent++) await a.userEvent("e", "", false);
+    for (let sent = 0; sent < 101; sent++) await a.userEvent("e", "", { coalesce: false });
     await expectFinding(a.rpcAddress, "handler-backed-up", ["a"], "length 100");
   });
 

@@ -45,13 +45,13 @@ describe("embedded nodes", () => {
     await b.join([addressOf(a)]);
     b.on("query", (query) => query.respond(query.payload.toReversed()));
     a.on("query", (query) => query.respond("abc"));
-    const results = a.query("mirror", "abc", { requestAck: true, timeoutMs: 60_000 });
+    const results = a.ask("mirror", "abc", { requestAck: true, timeoutMs: 60_000 });
     const lines: string[] = [];
     for await (const answer of results)
       lines.push(`${answer.from}: ${answer.kind === "ack" ? "ack" : utf8Decode(answer.payload)}`);
     expect(lines.toSorted()).toEqual(["a: abc", "a: ack", "b: ack", "b: cba"]);
     expect(await results.ended).toBe("complete");
-    expect(() => a.query("large", "x".repeat(2000))).toThrow(expect.objectContaining({ code: "QUERY_TOO_LARGE" }));
+    expect(() => a.ask("large", "x".repeat(2000))).toThrow(expect.objectContaining({ code: "QUERY_TOO_LARGE" }));
   });
 
   test("an embedded node that reaches only itself has not joined, and keeps trying", async () => {
@@ -71,15 +71,13 @@ describe("embedded nodes", () => {
     const text = "127.0.0.1:1" as unknown as string[];
     await expect(node.join(text)).rejects.toMatchObject({ code: "INVALID_OPTION" });
     await expect(node.updateTags({}, text)).rejects.toMatchObject({ code: "INVALID_OPTION" });
-    expect(() => node.query("q", "", { filterNodes: text })).toThrow(
-      'filterNodes must be a list, as in ["127.0.0.1:1"]',
-    );
+    expect(() => node.ask("q", "", { filterNodes: text })).toThrow('filterNodes must be a list, as in ["127.0.0.1:1"]');
   });
 
   test("an embedded node stops a query when the caller leaves the loop over its answers", async () => {
     const a = await start("a");
     a.on("query", (query) => query.respond(query.payload));
-    const results = a.query("mirror", "abc", { requestAck: true, timeoutMs: 60_000 });
+    const results = a.ask("mirror", "abc", { requestAck: true, timeoutMs: 60_000 });
     for await (const answer of results) {
       expect(answer.from).toBe("a");
       break;
@@ -167,10 +165,11 @@ describe("embedded nodes", () => {
   test("an embedded node stops calling a listener that was removed", async () => {
     const a = await start("a");
     const seen: string[] = [];
-    const stop = a.on("user", ({ name }) => seen.push(name));
+    const removal = new AbortController();
+    a.on("user", ({ name }) => seen.push(name), { signal: removal.signal });
     await a.userEvent("first");
     await Promise.resolve();
-    stop();
+    removal.abort();
     await a.userEvent("second");
     await Promise.resolve();
     expect(seen).toEqual(["first"]);
@@ -248,7 +247,7 @@ describe("embedded nodes", () => {
     const heard: string[] = [];
     a.on("user", ({ name }) => heard.push(name), { signal });
     const events = a.events({ signal });
-    const results = a.query("unanswered", "", { signal, timeoutMs: 60_000 });
+    const results = a.ask("unanswered", "", { signal, timeoutMs: 60_000 });
     stop.abort(new Error("no longer wanted"));
     await expect(nowhere).rejects.toThrow("no longer wanted");
     await expect(once).rejects.toThrow("no longer wanted");
@@ -258,7 +257,7 @@ describe("embedded nodes", () => {
     expect(heard).toEqual([]);
     expect(await events.next()).toEqual({ done: true, value: undefined });
     await expect(a.join([addressOf(b)], { signal })).rejects.toThrow("no longer wanted");
-    expect(() => a.query("x", "", { signal })).toThrow("no longer wanted");
+    expect(() => a.ask("x", "", { signal })).toThrow("no longer wanted");
     expect(() => a.events({ signal })).toThrow("no longer wanted");
     expect(a.state).toBe("alive");
   });
@@ -326,7 +325,7 @@ describe("query responses", () => {
     const logger = { enabled: () => true, log: (level: string, line: string) => void lines.push(`${level} ${line}`) };
     const a = await start("a", { logger });
     const asked = a.once("query");
-    const results = a.query("load");
+    const results = a.ask("load");
     const query = await asked;
     expect(query.respond("x".repeat(2000)).error).toMatchObject({ code: "RESPONSE_TOO_LARGE" });
     expect(query.respond({ load: 1 } as unknown as string).error).toMatchObject({ code: "INVALID_OPTION" });
@@ -346,7 +345,7 @@ describe("query responses", () => {
     a.answer("silent", () => undefined);
     const ask = async (name: string): Promise<readonly string[]> => {
       const answers: string[] = [];
-      for await (const answer of a.query(name, "disk", { timeoutMs: 100 }))
+      for await (const answer of a.ask(name, "disk", { timeoutMs: 100 }))
         if (answer.kind === "response") answers.push(answer.payload.toString());
       return answers;
     };
@@ -377,14 +376,13 @@ describe("a node as an EventEmitter", () => {
     const first = ({ name }: { readonly name: string }) => void seen.push(`first ${name}`);
     const all = ({ name }: { readonly name: string }) => void seen.push(`all ${name}`);
     a.on("user", first).once("user", ({ name }) => void seen.push(`once ${name}`));
-    const stop = a.on("user", all);
+    expect(a.on("user", all)).toBe(a);
     await a.userEvent("1");
     await rejectionsReported();
     a.off("user", first);
     await a.userEvent("2");
     await rejectionsReported();
-    stop();
-    stop();
+    a.off("user", all);
     await a.userEvent("3");
     await rejectionsReported();
     expect(seen).toEqual(["first 1", "once 1", "all 1", "all 2"]);
@@ -505,10 +503,10 @@ describe("invalid arguments", () => {
     await expect(a.userEvent(wrong(7))).rejects.toEqual(invalid);
     await expect(a.setTags(wrong({ weight: 5 }))).rejects.toEqual(invalid);
     await expect(a.updateTags(wrong("role"))).rejects.toEqual(invalid);
-    expect(() => a.query("load", wrong(7))).toThrow(invalid);
-    expect(() => a.query("load", "", { filterTags: { role: "(" } })).toThrow(invalid);
-    expect(() => a.query("load", "", { filterTags: wrong({ role: 5 }) })).toThrow(invalid);
-    expect(() => a.query("load", "", { timeoutMs: wrong("5s") })).toThrow(invalid);
+    expect(() => a.ask("load", wrong(7))).toThrow(invalid);
+    expect(() => a.ask("load", "", { filterTags: { role: "(" } })).toThrow(invalid);
+    expect(() => a.ask("load", "", { filterTags: wrong({ role: 5 }) })).toThrow(invalid);
+    expect(() => a.ask("load", "", { timeoutMs: wrong("5s") })).toThrow(invalid);
     await expect(createSerf({ join: wrong("10.0.0.1") })).rejects.toEqual(invalid);
     // The port is in use, so this error shows that the logger is checked before any socket is opened.
     await expect(createSerf({ bind: addressOf(a), logger: wrong({ info: () => undefined }) })).rejects.toEqual(invalid);

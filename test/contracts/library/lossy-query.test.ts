@@ -47,7 +47,7 @@ test("a query gets every member's ack and response although their first packets 
   for (const name of names) toLose.set(name, lostPackets);
   const acks: string[] = [];
   const answers: string[] = [];
-  for await (const { kind, from } of nodes[0]!.query("load", "", { requestAck: true }))
+  for await (const { kind, from } of nodes[0]!.ask("load", "", { requestAck: true }))
     (kind === "ack" ? acks : answers).push(from);
   for (const heard of [acks, answers, told]) expect(heard.toSorted()).toEqual(names);
 });

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Agent, createAgent } from "../../../src/agent/index.ts";
-import { connectSerf, type QueryAnswer, type SerfClient, type Subscription } from "../../../src/client/index.ts";
+import { connectSerf, type SerfClient } from "../../../src/client/index.ts";
 import { createSerf, memberlistProfiles, type SerfNode } from "../../../src/index.ts";
 
 const keys = ["MDEyMzQ1Njc4OWFiY2RlZg==", "ZmVkY2JhOTg3NjU0MzIxMA=="] as const;
@@ -82,14 +82,15 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
   });
 
   test("a node, agent or client sends and answers queries", async () => {
-    const listening = emitter().on("query", (query) => void query.respond(`answer of ${which}`));
+    const listening = new AbortController();
+    emitter().on("query", (query) => void query.respond(`answer of ${which}`), { signal: listening.signal });
     await settled();
     const name = which === "client" ? "served" : which;
     const answers: string[] = [];
     for await (const answer of face().ask("load", "?", { filterNodes: [name], requestAck: true }))
       answers.push(answer.kind === "ack" ? `ack ${answer.from}` : answer.payload.toString());
     expect(answers.sort()).toEqual([`ack ${name}`, `answer of ${which}`]);
-    listening();
+    listening.abort();
   });
 
   test("a node, agent or client changes keys given as base64 or as bytes", async () => {
@@ -125,29 +126,10 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
   });
 });
 
-test("the legacy method names and signatures of agent and client still work", async () => {
-  const events: string[] = [];
-  const stop: () => void = agent.onEvent((event) => events.push(event.kind));
-  await agent.userEvent("old", Buffer.from("form"), false);
-  expect((await agent.join([`127.0.0.1:${node.localMember.port}`], true)).joined).toBe(1);
-  const answered = new Promise<string>((resolve) => {
-    const { timeoutMs } = agent.query("_serf_ping", new Uint8Array(0), { requestAck: true }, { acked: resolve });
-    expect(timeoutMs).toBeGreaterThan(0);
-  });
-  await answered;
-  // Over RPC, a wrong expression is no error either.
-  agent.query("old", new Uint8Array(0), { filterTags: { role: "(" } }, {}).stop();
-  expect(() => agent.ask("new", "", { filterTags: { role: "(" } })).toThrow("missing closing )");
-  stop();
-  expect(events).toContain("user");
-  const asked: Promise<Subscription<QueryAnswer>> = client.query("old", "form", { timeoutMs: 50 });
-  for await (const _ of await asked);
-  const fake: Pick<SerfClient, "query"> = { query: async () => asked };
-  expect(await fake.query("old")).toBe(await asked);
-  const stream = await client.stream("user:old");
-  await client.userEvent("old");
-  expect((await stream.next()).value).toMatchObject({ kind: "user", name: "old" });
-  await stream.stop();
+test("an agent refuses a wrong filter expression, except for its RPC clients, as in HashiCorp Serf", async () => {
+  const options = { filterTags: { role: "(" }, timeoutMs: 50 };
+  expect(() => agent.ask("load", "", options)).toThrow("missing closing )");
+  for await (const answer of client.ask("load", "", options)) expect.unreachable(answer.from);
 });
 
 test("a node, an agent and a client each report why they ended", async () => {

@@ -1,6 +1,6 @@
-/** Programs in JavaScript can pass anything. Those that have always run go on, and get a warning. */
+/** Programs in JavaScript can pass anything. An argument of the wrong type is refused. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
 import { connectSerf } from "../../../src/client/index.ts";
 import { createSerf, type SerfNode } from "../../../src/index.ts";
@@ -8,10 +8,7 @@ import { createSerf, type SerfNode } from "../../../src/index.ts";
 const bind = "127.0.0.1:0";
 const map = new Map([["role", "web"]]) as never;
 
-function watchWarnings() {
-  const { mock } = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  return () => mock.calls.map(([text]) => text);
-}
+const refusal = (text: string) => ({ code: "INVALID_OPTION", message: expect.stringContaining(text) });
 
 async function start(options: object = {}) {
   const node = await createSerf({ nodeName: "a", bind, ...options });
@@ -34,33 +31,36 @@ test.each<[string, (node: SerfNode) => unknown]>([
   ["options of forceLeave must be", (node) => node.forceLeave("b", true as never)],
   ["options of userEvent must be", (node) => node.userEvent("deploy", "", false as never)],
   ["coalesce must be true or false, is String", (node) => node.userEvent("deploy", "", { coalesce: "no" as never })],
-])("a node goes on, and warns once: %s", async (expected, use) => {
-  const warnings = watchWarnings();
+])("a node refuses: %s", async (expected, use) => {
   const node = await start();
-  await use(node);
-  await use(node);
-  expect(warnings()).toEqual([expect.stringContaining(expected)]);
+  await expect(async () => use(node)).rejects.toMatchObject(refusal(expected));
 });
 
-test("agents and clients warn of options of a wrong type too", async () => {
-  const warnings = watchWarnings();
-  const agent = await createAgent({ bind, rpcAddress: bind, tags: new WeakMap() as never });
+test("agents and clients refuse options of a wrong type too", async () => {
+  await expect(createAgent({ bind, tags: new WeakMap() as never })).rejects.toMatchObject(refusal("WeakMap"));
+  const agent = await createAgent({ bind, rpcAddress: bind });
   onTestFinished(() => agent.shutdown());
   const client = await connectSerf({ address: agent.rpcAddress });
-  expect(await client.members("failed" as never)).toHaveLength(1);
-  await expect(client.setMaintenance("shop", true, "blue" as never)).rejects.toThrow("must be a plain object");
-  await expect(client.deploy("shop", "1", map)).rejects.toThrow("must be a plain object");
-  await client.stream("*", 5 as never);
-  await client.monitor("ERR", 5 as never);
-  await client.listRuns(map);
-  await agent.userEvent("deploy", "", { coalesce: 0 as never });
-  client.close();
-  const expected = ["WeakMap", "of members", "of stream", "of monitor", "of a run", "coalesce"];
-  expect(warnings()).toEqual(expected.map((text) => expect.stringContaining(text)));
+  onTestFinished(() => client.close());
+  const uses: [string, () => Promise<unknown>][] = [
+    ["of members", () => client.members("failed" as never)],
+    ["must be a plain object", () => client.setMaintenance("shop", true, "blue" as never)],
+    ["must be a plain object", () => client.deploy("shop", "1", map)],
+    ["of monitor", () => client.monitor("ERR", 5 as never)],
+    ["of a run", () => client.listRuns(map)],
+    ["coalesce", () => agent.userEvent("deploy", "", { coalesce: 0 as never })],
+    ["of userEvent", () => agent.userEvent("deploy", "", false as never)],
+    ["of forceLeave", () => agent.forceLeave("b", true as never)],
+    ["of join", () => agent.join([`127.0.0.1:${agent.bound.port}`], true as never)],
+  ];
+  for (const [expected, use] of uses) await expect(use(), expected).rejects.toMatchObject(refusal(expected));
 });
 
-test("options that say none, and objects of a class, cause no warning", async () => {
-  const warnings = watchWarnings();
-  await start({ logger: false, metrics: null, memberlist: null, tags: new (class {})() });
-  expect(warnings()).toEqual([]);
+test("a key in place of the options does not appear in the error", async () => {
+  await expect(createSerf("secret" as never)).rejects.toThrow(/must be a plain object, is String$/);
+});
+
+test("options that say none, and objects of a class, are accepted", async () => {
+  const node = await start({ logger: false, metrics: null, memberlist: null, tags: new (class {})() });
+  expect(node.localMember.tags).toEqual({});
 });

@@ -102,8 +102,8 @@ describe.each([
   test("an agent accepts a join and user events after it has received malformed input", async () => {
     const other = await createAgent({ nodeName: "other", encryptKey, ...onLoopback });
     const heard = new Promise((resolve) => target.onEvent((event) => event.kind === "user" && resolve(event.name)));
-    expect(await other.join([`127.0.0.1:${target.bound.port}`], false)).toMatchObject({ joined: 1 });
-    await other.userEvent("deploy", utf8Encode("v1"), false);
+    expect(await other.join([`127.0.0.1:${target.bound.port}`])).toMatchObject({ joined: 1 });
+    await other.userEvent("deploy", utf8Encode("v1"), { coalesce: false });
     expect(await heard).toBe("deploy");
     await other.shutdown();
   });

@@ -37,7 +37,7 @@ async function start(options: Parameters<typeof createAgent>[0] = {}) {
 
 async function expectAtOtherMember(seed: string, instance: object) {
   const { agent, client } = await start({ nodeName: "b" });
-  await agent.join([seed], false);
+  await agent.join([seed]);
   await expect.poll(() => client.services()).toMatchObject([instance]);
 }
 

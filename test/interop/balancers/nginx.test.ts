@@ -199,7 +199,7 @@ describe.skipIf(program === undefined)("the nginx plugin", () => {
       async start(cause: StartCause, further: object, member: BenchMember) {
         await last?.stop();
         const { bench } = await startBench({ ...options, ...further }, [member], (context) =>
-          (nginx as Plugin).start({ ...context, pools: { ...context.pools!, cause }, dataDirectory: async () => data }),
+          (nginx as Plugin).start({ ...context, pools: { ...context.pools, cause }, dataDirectory: async () => data }),
         );
         last = bench;
         return bench;

@@ -41,7 +41,7 @@ async function restart(
   const bench = createPluginBench(
     {
       ...declared,
-      start: (context) => start({ ...context, pools: { ...context.pools!, cause }, dataDirectory: async () => folder }),
+      start: (context) => start({ ...context, pools: { ...context.pools, cause }, dataDirectory: async () => folder }),
     },
     { fileOptions, members, uses: { template: { render: (given: unknown) => templates.call("render", given) } } },
   );

@@ -44,7 +44,7 @@ export class AgentStandIn implements ServedAgent {
     memberlist: { suspects: () => this.suspectsNow },
   };
 
-  async join(addresses: readonly string[], replay: boolean): Promise<JoinResult> {
+  async join(addresses: readonly string[], { replay }: { replay: boolean }): Promise<JoinResult> {
     this.calls.push(["join", addresses, replay]);
     return this.joinOutcome;
   }
@@ -53,11 +53,11 @@ export class AgentStandIn implements ServedAgent {
     this.calls.push(["leave"]);
   }
 
-  async forceLeave(name: string, prune: boolean): Promise<void> {
+  async forceLeave(name: string, { prune }: { prune: boolean }): Promise<void> {
     this.calls.push(["forceLeave", name, prune]);
   }
 
-  async userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void> {
+  async userEvent(name: string, payload: Uint8Array, { coalesce }: { coalesce: boolean }): Promise<void> {
     if (name === "too-large") throw new Error("user event exceeds configured limit of 512 bytes before encoding");
     this.calls.push(["userEvent", name, [...payload], coalesce]);
   }

@@ -32,7 +32,7 @@ function setUp(
   const plugin = definePlugin({
     ...{ name: "proxy", description: "", options: {}, ...declared },
     start(context) {
-      context.pools!.listensHere = async () => proxy.listens;
+      context.pools.listensHere = async () => proxy.listens;
       context.setStatus("own");
       serveBalancer(context, Object.assign(balancer, overrides));
       return {};

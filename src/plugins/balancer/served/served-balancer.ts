@@ -88,10 +88,10 @@ export class ServedBalancer {
     this.watched = await pools.watch(this.services);
     for (const service of this.watched) service.onChange(() => void scheduler.perform(() => this.update()));
     await this.update();
-    const isAwaited = context.pools!.cause !== "restart";
+    const isAwaited = context.pools.cause !== "restart";
     if (isAwaited && this.failure !== undefined) throw this.failure;
     const report = isAwaited ? await this.readServers() : undefined;
-    context.pools!.announce({ frontend: this.frontend, services: this.services });
+    context.pools.announce({ frontend: this.frontend, services: this.services });
     if (report !== undefined)
       this.comparisonProblem = report === "stopped" ? await this.verifyStopped() : await this.checkFrontend();
     this.showStatus();
@@ -159,7 +159,7 @@ export class ServedBalancer {
     const doubt =
       `the plugin reports a stopped load balancer, but ${this.frontend} accepts connections. ` +
       `Let the plugin reach it. If another program has that port, run "serf plugin remove ${instance}"`;
-    return pools!.listensHere!(this.frontend).then((isOpen) => (isOpen ? doubt : notRunningText), describeWithCauses);
+    return pools.listensHere(this.frontend).then((isOpen) => (isOpen ? doubt : notRunningText), describeWithCauses);
   }
 
   /**
@@ -171,7 +171,7 @@ export class ServedBalancer {
     const { members, pools } = this.deps.context;
     const own = { address: members.self().address, port: Number(this.frontend.slice(1)) };
     const endpoint = parseEndpoint(this.frontend) ?? own;
-    const state = await pools!.connect(endpoint.address, endpoint.port, connectMsMax);
+    const state = await pools.connect(endpoint.address, endpoint.port, connectMsMax);
     this.isFrontendConfirmed = state === "accepted";
     if (state !== "refused") return undefined;
     return `the load balancer runs, but ${formatEndpoint(endpoint)} refuses connections. Correct the address for clients`;
@@ -243,7 +243,7 @@ export class ServedBalancer {
     const count = `${plural(this.applied.length, "server")} in ${plural(this.services.length, "pool")}`;
     const status = isStopped ? notRunningText : [count, pools.note].filter((part) => part !== "").join(", ");
     show(status, this.failure?.message ?? (isStopped ? undefined : this.comparisonProblem));
-    context.pools!.reportServing(isStopped ? "none" : this.failure === undefined ? "current" : "former");
+    context.pools.reportServing(isStopped ? "none" : this.failure === undefined ? "current" : "former");
   }
 
   private enqueue<T>(work: () => Promise<T>): Promise<T> {

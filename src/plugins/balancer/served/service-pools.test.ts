@@ -94,10 +94,6 @@ test("while the agent joins, the list has the saved members, which lie apart fro
   expect(shop.instances()).toMatchObject([{ node: "web-2" }]);
 });
 
-test("the context of an older agent gets an error that names the needed version", async () => {
-  await expect(watchService({ instance: "old" }, "shop")).rejects.toThrow("serf-ts 0.9.0");
-});
-
 test.each([
   ["self", ["self"]],
   ["web-1", []],
@@ -109,7 +105,7 @@ test.each([
     ...{ name: "reader", description: "", options: {} },
     async start(context) {
       await cp(first.folder, await context.dataDirectory(), { recursive: true });
-      Object.assign(context.pools!, { cause: "restart" });
+      Object.assign(context.pools, { cause: "restart" });
       // The docker plugin reports this node's containers a moment after the start.
       const report = setTimeout(() => bench.setMember({ ...web(1), name: "self" }), name === "self" ? 300 : 9_000);
       listed = (await watchService(context, "shop")).instances().map(({ node }) => node);

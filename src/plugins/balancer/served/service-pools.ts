@@ -106,7 +106,7 @@ export class ServicePools {
     const isOwn = (service: string) =>
       wasOwn(service) || instancesOf(known.self().inPools ?? known.self(), service).length > 0;
     const ownPools = () => this.buildModel(services).pools.filter(({ service }) => isOwn(service));
-    if (context.pools!.cause === "restart")
+    if (context.pools.cause === "restart")
       await this.lastResortServers.awaitFirstChecks(known.path, ownPools, context.signal);
     for (const service of added) followed.get(service)!.lastNotified = this.listInstances(service);
     this.saveLater();

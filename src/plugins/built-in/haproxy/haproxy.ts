@@ -74,7 +74,7 @@ export class Haproxy implements BalancerDriver {
           ? askThroughMaster(process.masterSocket, command, keeps)
           : askSocket(process.socket, command, undefined, keeps),
       acceptsConnection: async ({ address, port }) =>
-        (await context.pools!.connect(address, port, connectMsMax)) === "accepted",
+        (await context.pools.connect(address, port, connectMsMax)) === "accepted",
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
       savedState,

@@ -191,7 +191,7 @@ class Templates {
   private announce(): void {
     const { context, ports, services } = this;
     const hasServers = context.options.templates.length > 0 && services.size > 0;
-    context.pools!.announce(hasServers ? { frontend: "", services: [...services].sort(), ports } : undefined);
+    context.pools.announce(hasServers ? { frontend: "", services: [...services].sort(), ports } : undefined);
   }
 
   /**

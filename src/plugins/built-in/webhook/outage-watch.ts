@@ -38,7 +38,7 @@ export class OutageWatch {
 
   /** Loads the saved alerts. `targets` are the URLs whose option `events` includes "outage". */
   static async open(context: Context, targets: readonly WebhookTarget[]): Promise<OutageWatch> {
-    await context.pools!.readInstances();
+    await context.pools.readInstances();
     return new OutageWatch(context, targets, await readPluginState(context, stateFile, stateSchema));
   }
 
@@ -114,7 +114,7 @@ export class OutageWatch {
     const members = await this.readMembers();
     const names = [...new Set([this.context.members.self().name, ...findBalancerMembers(members)])];
     const question = buildSurveyQuestion(members.flatMap(servicesOf));
-    this.pools.record(this.outboxes.size > 0 ? await this.context.pools!.askForRoutes!(question, names) : [], members);
+    this.pools.record(this.outboxes.size > 0 ? await this.context.pools.askForRoutes(question, names) : [], members);
     this.isPollingBalancers = false;
   }
 
@@ -125,7 +125,7 @@ export class OutageWatch {
    */
   private async readMembers(): Promise<PluginMember[]> {
     const { members, pools } = this.context;
-    const described = new Map((await pools!.describeMembers!()).map((one) => [one.name, one]));
+    const described = new Map((await pools.describeMembers()).map((one) => [one.name, one]));
     return members.list().map((member) => described.get(member.name) ?? member.inPools ?? member);
   }
 

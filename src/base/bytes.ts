@@ -1,4 +1,4 @@
-/** Byte strings without Node's Buffer, so that the protocol code also runs outside Node. */
+/** Byte strings without Node's Buffer, because the dashboard's page imports this file through `address.ts`. */
 
 export const emptyBytes: Uint8Array = new Uint8Array(0);
 

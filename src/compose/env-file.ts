@@ -107,7 +107,6 @@ export class EnvFile {
     await replaceFile(this.path, {
       content: Buffer.from(text, "latin1"),
       mode: before ? 0o600 : 0o644,
-      temporaryFor: (target) => `${target}.tmp`,
       async prepare(handle) {
         if (before === undefined) return;
         await handle.chown(-1, before.gid).catch(() => undefined);

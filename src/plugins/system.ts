@@ -2,6 +2,7 @@
 
 export { replaceFile } from "../host/files/replace-file.ts";
 export { forEachLimited } from "../host/for-each-limited.ts";
+export { isLoopback } from "../host/network/advertised-address.ts";
 export { readBodyStart, readHttp, requestHttp } from "../host/network/http-request.ts";
 export { delegateLookups, lookUpName, lookup } from "../host/network/lookup.ts";
 export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";

@@ -2,6 +2,7 @@ import { adviseWait, whyNotJoined } from "../../base/cluster/join-state.ts";
 import type { ListedInstance, ServiceInstance } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
 import { boolean } from "../../base/options/options.ts";
+import { padColumns } from "../../base/text/columns.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
@@ -29,7 +30,7 @@ import { listSiteRemarks, type ReportedSite, reportSites, withAdvice } from "../
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { adviseOnListWord, fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
-import { fitReport, formatOption, padColumns, printReport, type Report } from "../output.ts";
+import { fitReport, formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 

@@ -2,13 +2,14 @@
 
 import { noProblem } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
+import { padColumns } from "../../base/text/columns.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
 import { describeDownMembers, isServiceFault, rewordProblem } from "../../platform/run-problem.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Terminal } from "../command.ts";
-import { padColumns, printableJson } from "../output.ts";
+import { printableJson } from "../output.ts";
 import { statusLabel } from "./summary.ts";
 
 const columnTitles = ["ID", "HANDLER", "STARTED", "BY", "STATE", "RESULTS"];

@@ -41,7 +41,7 @@ export async function allowCi(setup: RootSetup, service: string, keyPath: string
   // latin1 keeps every byte of the other lines.
   const text = withCiKey(existsSync(path) ? readFileSync(path, "latin1") : "", key.value, service, machineCount);
   makePrivateDirectory(dirname(path));
-  await replaceFile(path, { content: Buffer.from(text, "latin1"), mode: 0o600, temporaryFor: (to) => `${to}.tmp` });
+  await replaceFile(path, { content: Buffer.from(text, "latin1"), mode: 0o600 });
   progress.printResult(
     `The key can deploy ${service}, and its job expects ${plural(machineCount, "machine")}.`,
     "In the job, run: ssh -i PRIVATE_KEY_FILE root@SERVER VERSION",

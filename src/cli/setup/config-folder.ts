@@ -104,7 +104,6 @@ export class ConfigFolder {
     await replaceFile(path, {
       content: Buffer.from(`${JSON.stringify(Object.fromEntries([...kept, ...changes]), undefined, 2)}\n`),
       mode: 0o600,
-      temporaryFor: (target) => `${target}.tmp`,
       async prepare(handle) {
         if (group === undefined) return;
         await handle.chown(-1, group);

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import { isIP } from "node:net";
 import { type Endpoint, parseEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
+import { isLoopback } from "../../host/network/advertised-address.ts";
 
 /** The options that decide who can reach the server, and how it is protected. */
 export interface Exposure {
@@ -39,12 +39,6 @@ export function readPublicUrl(text: string): URL | undefined {
   if (/^https?:\/\/[^/?#@]+(\/[\w.~%-]+)*\/?$/i.test(text) && URL.canParse(text))
     return new URL(text.endsWith("/") ? text : `${text}/`);
   throw new SerfError("INVALID_OPTION", `Invalid public URL "${text}": use one such as https://ops.example.com/serf/.`);
-}
-
-/** True for an address that only this machine reaches. */
-export function isLoopback(address: string): boolean {
-  const bare = address.replace(/^\[(.*)\]$/, "$1");
-  return bare === "::1" || (isIP(bare) === 4 && bare.startsWith("127."));
 }
 
 /** Reads the files of a certificate and its key, in PEM. Undefined without files. */

@@ -1,6 +1,7 @@
 /** Reads files without trusting their size, because a path can refer to a device that never ends. */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { copyBytes } from "../../base/bytes.ts";
 import { type DecodedText, decodeText } from "../../base/text/text-encoding.ts";
 
 /** The size limit of a text file. It is far larger than any configuration. */
@@ -22,21 +23,14 @@ export function readTextFile(path: string): DecodedText {
 
 /** Reads a file, pipe or device from the current position to its end. Returns undefined if that exceeds `bytesMax`. */
 export function readToEnd(descriptor: number, bytesMax: number): Uint8Array | undefined {
-  const { size } = fstatSync(descriptor);
-  if (size > bytesMax) return undefined;
-  let bytes = new Uint8Array(size + chunkBytes);
-  let length = 0;
-  for (;;) {
-    if (length === bytes.length) bytes = enlarge(bytes);
-    const count = readSync(descriptor, bytes, length, bytes.length - length, null);
-    if (count === 0) return bytes.slice(0, length);
+  if (fstatSync(descriptor).size > bytesMax) return undefined;
+  const chunks: Uint8Array[] = [];
+  const chunk = new Uint8Array(chunkBytes);
+  for (let length = 0; length <= bytesMax; ) {
+    const count = readSync(descriptor, chunk);
+    if (count === 0) return copyBytes(Buffer.concat(chunks));
+    chunks.push(chunk.slice(0, count));
     length += count;
-    if (length > bytesMax) return undefined;
   }
-}
-
-function enlarge(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
-  const larger = new Uint8Array(2 * bytes.length);
-  larger.set(bytes);
-  return larger;
+  return undefined;
 }

@@ -245,9 +245,9 @@ export function isAnyAddress(address: string): boolean {
   return address === "0.0.0.0" || address === "::";
 }
 
-/** True for an address that other machines cannot reach. */
+/** True for an IP address that other machines cannot reach. False for a name, such as "127.example.com". */
 export function isLoopback(address: string): boolean {
-  return address.startsWith("127.") || address === "::1";
+  return isIn(loopbackNetworks, address);
 }
 
 /** True for an address that is valid only on one link. In IPv6, such an address also needs its interface's name. */
@@ -262,6 +262,8 @@ export function isPrivateAddress(address: string): boolean {
 
 /** RFC 1918, the shared address space of RFC 6598, and IPv6 unique local addresses. */
 const privateNetworks = new Networks(["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]);
+
+const loopbackNetworks = new Networks(["127.0.0.0/8", "::1/128"]);
 
 const linkLocalNetworks = new Networks(["169.254.0.0/16", "fe80::/10"]);
 

@@ -2,6 +2,7 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
+import { table } from "../../base/text/columns.ts";
 import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
 import {
   isEndpoint,
@@ -13,7 +14,6 @@ import {
 import { isLocalAddress } from "../../services/instance-list.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import { forEachLimited } from "../system.ts";
-import { table } from "../text/table.ts";
 import type { RunningServer } from "./driver.ts";
 import type { PoolOptions, PoolsModel } from "./pool-model.ts";
 

@@ -1,10 +1,10 @@
 /** The output of `serf plugin check status`. */
 
 import { formatDuration } from "../../../base/go/duration.ts";
+import { table } from "../../../base/text/columns.ts";
 import { escapeUnprintable } from "../../../base/text/unprintable.ts";
 import type { HealthCheck } from "../../../checks/health-check.ts";
 import { type CheckStatus, statusOf } from "../../../checks/status.ts";
-import { table } from "../../text/table.ts";
 import type { TaggedCheckOptions } from "./options.ts";
 import type { ServiceTag } from "./service-tag.ts";
 

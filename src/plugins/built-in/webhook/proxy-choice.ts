@@ -1,12 +1,10 @@
 /** Chooses the proxy for a request from the environment. */
 
-import { BlockList, isIP } from "node:net";
+import { ipToBytes } from "../../../base/address.ts";
+import { isInNetwork, parseNetwork } from "../../../base/networks.ts";
+import { isLoopback } from "../../system.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-const loopback = new BlockList();
-loopback.addSubnet("127.0.0.0", 8, "ipv4");
-loopback.addAddress("::1", "ipv6");
 
 /**
  * Returns the proxy for a URL, or undefined for a direct connection. The lower-case variables `http_proxy`,
@@ -16,7 +14,7 @@ loopback.addAddress("::1", "ipv6");
 export function chooseProxy(url: URL, environment: Environment): URL | undefined {
   const given = url.protocol === "https:" ? readVariable(environment, "https_proxy") : readHttpProxy(environment);
   const host = url.hostname.replace(/^\[|\]$|\.$/g, "").toLowerCase();
-  if (given === "" || isThisMachine(host)) return undefined;
+  if (given === "" || host === "localhost" || isLoopback(host)) return undefined;
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
   const exceptions = readVariable(environment, "no_proxy").split(/[\s,]+/);
   if (exceptions.some((entry) => entry !== "" && matchesNoProxyEntry(entry.toLowerCase(), host, port)))
@@ -41,10 +39,6 @@ function readHttpProxy(environment: Environment): string {
     : (environment["http_proxy"] ?? "").trim();
 }
 
-function isThisMachine(host: string): boolean {
-  return host === "localhost" || isInNetwork(loopback, host);
-}
-
 /**
  * Returns whether an entry of `no_proxy` matches the host. An entry is `*`, a domain including its subdomains, an
  * address or a network, each with an optional port.
@@ -54,23 +48,9 @@ function matchesNoProxyEntry(entry: string, host: string, port: string): boolean
   const [, bracketed, plain = entry, entryPort = port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(entry) ?? [];
   if (entryPort !== port) return false;
   const name = bracketed ?? plain;
-  if (isIP(host) !== 0) return isInNetwork(parseNetwork(name), host);
+  const address = ipToBytes(host);
+  const network = parseNetwork(name);
+  if (address !== undefined) return network !== undefined && isInNetwork(network, address);
   const domain = name.replace(/^\*?\./, "");
   return host === domain || host.endsWith(`.${domain}`);
-}
-
-/** Reads a network or address such as "10.0.0.0/8" or "fd00::1". Returns an empty list for any other text. */
-function parseNetwork(text: string): BlockList {
-  const network = new BlockList();
-  const [address = "", bits] = text.split("/");
-  const family = isIP(address);
-  const bitsMax = family === 6 ? 128 : 32;
-  const length = bits === undefined ? bitsMax : /^\d{1,3}$/.test(bits) ? Number(bits) : Number.NaN;
-  if (family !== 0 && length <= bitsMax) network.addSubnet(address, length, family === 6 ? "ipv6" : "ipv4");
-  return network;
-}
-
-function isInNetwork(network: BlockList, host: string): boolean {
-  const family = isIP(host);
-  return family !== 0 && network.check(host, family === 6 ? "ipv6" : "ipv4");
 }

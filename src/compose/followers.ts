@@ -56,11 +56,11 @@ async function awaitHealthy(project: Project, started: readonly Container[]): Pr
       ? health
       : "";
   const whyFailed = (one: Container) => {
-    const first = isNew(project, one) ? undefined : started.find(({ id }) => id === one.id);
-    const formerRestarts = first?.restarts ?? 0;
-    // Also check `first`, the state of this container before the wait. Docker raises the count of restarts as soon as a
-    // container exits. So a container that was restarting then can be running now, with the same count.
-    const earlyExit = first && describeExit(first, { formerRestarts });
+    const stateBeforeWait = isNew(project, one) ? undefined : started.find(({ id }) => id === one.id);
+    const formerRestarts = stateBeforeWait?.restarts ?? 0;
+    // Also check the state before the wait. Docker raises the count of restarts as soon as a container exits. So a
+    // container that was restarting then can be running now, with the same count.
+    const earlyExit = stateBeforeWait && describeExit(stateBeforeWait, { formerRestarts });
     const exit = earlyExit || describeExit(one, { formerRestarts });
     return exit ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`);
   };

@@ -77,7 +77,10 @@ export const faults: Readonly<Record<string, (swarm: Choices) => Episode>> = {
     end: [],
   }),
   move: (swarm) => ({ begin: [{ kind: "move", nodes: swarm.pickSomeNodes(0.2) }], end: [] }),
-  /** A node restarts among members that omit the ages of events. It gets new events before its first push/pull. */
+  /**
+   * Tests that a restarted node skips old events and delivers new ones, even if other members omit the ages of events,
+   * as HashiCorp Serf does. Its streams stall, so the new events arrive before its first push/pull.
+   */
   omitAges: (swarm) => {
     const nodes = [swarm.pick(swarm.names)];
     return {

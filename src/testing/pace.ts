@@ -27,8 +27,8 @@ const realAwakeMs = 10_000;
 /** In "real" mode, how often the network's time catches up with the clock of the process. */
 const tickMs = 5;
 /**
- * In "real" mode, the most that one tick advances the network's time. If the process was paused for longer, the rest
- * is not simulated, as if the cluster had been paused too.
+ * In "real" mode, the network's time advances by at most this much in one tick. If the process was paused for longer,
+ * the rest of the pause is skipped, as if the cluster had been paused too.
  */
 const catchUpMsMax = 100;
 

@@ -345,7 +345,7 @@ test.each([0, 100, 700, 12_000])(
 test("a node holds its events during discovery, and runs standalone if it finds no member", () => {
   const cluster = new SerfCluster(1);
   const [seed, node, lone] = [cluster.start("seed"), cluster.start("node"), cluster.start("lone")];
-  for (const { serf } of [node, lone]) serf.joining.awaitDiscovery();
+  for (const { serf } of [node, lone]) serf.joining.noteDiscoveryStarted();
   expect(stateOf(node)).toBe("joining");
   node.serf.userEvent("early", empty, false);
   cluster.network.run(200);

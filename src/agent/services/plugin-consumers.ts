@@ -107,7 +107,7 @@ async function askPlugin(
   });
   if (view.consumer === "dns") return without("blind", dnsProblem);
   const announced = own.balancers.get(name);
-  const isRelated = announced ? mayHaveService(announced, question.services) : view.consumer === "balancer";
+  const mayServeAskedServices = announced ? mayHaveService(announced, question.services) : view.consumer === "balancer";
   if (view.state === "disabled" && announced && (await seemsUnused(own, announced)))
     return without("blind", `${problemTexts.disabled}, and no program has the ports of its files`);
   if (view.state === "disabled")
@@ -129,7 +129,10 @@ async function askPlugin(
     if (!isConsumer({ ...answer, name })) throw new Error("its answer is invalid");
     return answer;
   } catch (error) {
-    return without(isRelated ? "silent" : "blind", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));
+    return without(
+      mayServeAskedServices ? "silent" : "blind",
+      limit.aborted ? "the plugin is busy or blocked" : messageOf(error),
+    );
   }
 }
 

@@ -8,7 +8,7 @@ import { saveHostAddress } from "../../compose/host-address.ts";
 import { readProject } from "../../compose/project.ts";
 import { defineCommand, misused } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { inDeploy } from "../run/in-deploy.ts";
+import { runAsDeployStep } from "../run/deploy-step.ts";
 
 export const composeDeployCommand = defineCommand({
   name: "compose-deploy",
@@ -24,7 +24,7 @@ export const composeDeployCommand = defineCommand({
   async run(invocation, terminal) {
     const { args, options } = invocation;
     if (args.length !== 1) return misused("Give the folder that has the projects, such as /srv.", invocation, terminal);
-    return inDeploy("compose-deploy", options, terminal, async (script, client) => {
+    return runAsDeployStep("compose-deploy", options, terminal, async (script, client) => {
       const version = (await text(process.stdin)).trim();
       if (!isServiceName(script.service) || !isVersion(version))
         throw new Error("standard input does not have the version. Let no other command of the script read it");

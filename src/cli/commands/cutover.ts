@@ -1,6 +1,6 @@
 import { defineCommand } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { inDeploy } from "../run/in-deploy.ts";
+import { runAsDeployStep } from "../run/deploy-step.ts";
 
 export const cutoverCommand = defineCommand({
   name: "cutover",
@@ -14,7 +14,7 @@ export const cutoverCommand = defineCommand({
   example: "cutover",
   options: rpcOptions,
   run: ({ options }, terminal) =>
-    inDeploy("cutover", options, terminal, async ({ cutover, say, service }) => {
+    runAsDeployStep("cutover", options, terminal, async ({ cutover, say, service }) => {
       if ((await cutover().readStatus()).plan === undefined)
         throw new Error(`${service} is not in "start_first" of this handler. Add it there, and reload the agent`);
       const result = await cutover().perform();

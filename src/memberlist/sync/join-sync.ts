@@ -33,7 +33,10 @@ export class JoinSync {
     this.deps = deps;
   }
 
-  /** Starts the series of checks anew. Called when this node has started or joined. */
+  /**
+   * Called when this node has started or joined. From now on, it checks `checksMax` times whether gossip has brought
+   * new members, and runs a push/pull each time that gossip has.
+   */
   begin(): void {
     if (this.deps.options.pushPullIntervalMs === 0) return;
     this.stop();

@@ -60,7 +60,7 @@ export async function importLegacyState<O>(
   const savedState = {
     applied: inputs && (await rendersSameText(source, inputs, loaded)) ? inputs : undefined,
     digest: digestOf(text),
-    pending: unconfirmed && { mayStay: true, before: loaded, worker: unconfirmed.worker },
+    pending: unconfirmed && { mayStay: true, loadedText: loaded, worker: unconfirmed.worker },
     retired: retired?.text === loaded ? (retired.options as O) : undefined,
   };
   await saveBalancerState(folder, source.config, savedState);

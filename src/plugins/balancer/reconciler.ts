@@ -25,7 +25,7 @@ interface PendingChange<O> {
   /** Whether the new text stays in the file if the reload does not reach the balancer. */
   readonly mayStay: boolean;
   /** The last text that the balancer has loaded. */
-  readonly before: string;
+  readonly loadedText: string;
   /** The balancer's worker process before the write. Any later worker has read the new file. */
   readonly worker?: number | undefined;
 }
@@ -67,7 +67,7 @@ export class Reconciler<O> {
   constructor(io: ReconcilerIo<O>, state: ReconcilerState<O>, file: string | undefined) {
     this.io = io;
     this.state = state;
-    this.runningText = state.pending?.before ?? file ?? "";
+    this.runningText = state.pending?.loadedText ?? file ?? "";
   }
 
   /** Takes steps until none is left, and records their outcome and error in `wanted`. Never rejects. */
@@ -76,7 +76,7 @@ export class Reconciler<O> {
     const { process } = this.io.driver;
     const inputs = fallback === "all" ? this.state.applied : undefined;
     const applied: Candidate<O> | undefined = inputs && (haveSameJson(inputs, wanted.inputs) ? wanted : { inputs });
-    const text = this.state.pending?.before ?? this.fileText ?? "";
+    const text = this.state.pending?.loadedText ?? this.fileText ?? "";
     const hasPrevious = process.isRunning || text !== "";
     const previous = fallback !== "none" && hasPrevious ? { text } : undefined;
     for (;;) {
@@ -160,8 +160,8 @@ export class Reconciler<O> {
       // for the change, because the balancer may need that change to start.
       const isRequested = one.isRequested || (haveSameJson(state.pending?.inputs, inputs) && state.pending!.mayStay);
       const mayStay = isComplete || (isStopped && isRequested);
-      const before = state.pending?.before ?? this.fileText ?? "";
-      const pending = { inputs, mayStay, before, worker: await io.driver.findWorker?.() };
+      const loadedText = state.pending?.loadedText ?? this.fileText ?? "";
+      const pending = { inputs, mayStay, loadedText, worker: await io.driver.findWorker?.() };
       next = { ...state, digest: digestOf(text), pending };
       await io.save(next);
     });

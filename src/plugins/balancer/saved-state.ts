@@ -55,7 +55,10 @@ export async function readBalancerState<O>(
 ): Promise<SavedState<O> | undefined> {
   const options = savedOptionsSchema(declarations);
   const inputs = v.optional(v.object({ options, template: v.string(), certificates: v.string() }));
-  const pending = v.object({ inputs, mayStay: v.boolean(), before: v.string(), worker: v.optional(v.number()) });
+  const pending = v.pipe(
+    v.object({ inputs, mayStay: v.boolean(), before: v.string(), worker: v.optional(v.number()) }),
+    v.transform(({ before, ...rest }) => ({ ...rest, loadedText: before })),
+  );
   const schema = v.object({
     format: v.literal(2),
     config: v.literal(config),
@@ -73,5 +76,11 @@ export async function saveBalancerState<O>(
   config: string,
   savedState: SavedState<O>,
 ): Promise<void> {
-  await savePluginState(folder, stateFileName, { format: 2, config, ...savedState });
+  const pending = savedState.pending && toStoredChange(savedState.pending);
+  await savePluginState(folder, stateFileName, { format: 2, config, ...savedState, pending });
+}
+
+/** In the file, `loadedText` has the key `before`. */
+function toStoredChange({ loadedText, ...rest }: { readonly loadedText: string }): object {
+  return { ...rest, before: loadedText };
 }

@@ -2,7 +2,10 @@ import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import type { EventHistory } from "./event-history.ts";
 
-/** The shortest time between two checks. The longest is twice as long, to spread the push/pulls of many nodes. */
+/**
+ * The shortest time between two checks for missed events. The longest is twice as long, to spread the push/pulls of
+ * many nodes.
+ */
 const checkMs = 100;
 /**
  * This many events between two checks count as a burst, after which the node asks for missed events even without a gap.

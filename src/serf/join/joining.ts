@@ -201,7 +201,7 @@ export class Joining {
   }
 
   /** Call it when the node asks the local network for addresses to join. The wait counts as a first attempt. */
-  awaitDiscovery(): void {
+  noteDiscoveryStarted(): void {
     this.awaitMembers(discoveryMs);
   }
 

@@ -65,13 +65,13 @@ export function answerTruncated({ header, question, edns }: Request): Uint8Array
 /** An authoritative answer. */
 class ZoneAnswer {
   private readonly zone: Zone;
-  private readonly question: Labels;
+  private readonly askedName: Labels;
   private readonly asking: QuestionContext;
   private readonly writer: ResponseWriter;
 
   constructor(zone: Zone, { header, question, edns }: Request, asking: QuestionContext) {
     this.zone = zone;
-    this.question = question.labels;
+    this.askedName = question.labels;
     this.asking = asking;
     const wanted = Math.max(plainUdpBytesMax, Math.min(edns?.udpBytesMax ?? plainUdpBytesMax, asking.udpBytesMax));
     this.writer = new ResponseWriter(header, question, edns, asking.isUdp ? wanted : streamBytesMax);
@@ -97,7 +97,7 @@ class ZoneAnswer {
     const shuffled = records.slice();
     for (let drawn = 0; drawn < shuffled.length; drawn++) {
       const { data, target } = drawRandomItem(shuffled, drawn, this.asking.random);
-      if (!this.writer.add("answer", this.question, data, ttlSeconds)) {
+      if (!this.writer.add("answer", this.askedName, data, ttlSeconds)) {
         isTruncated = this.asking.isUdp;
         break;
       }

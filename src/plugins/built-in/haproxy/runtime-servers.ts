@@ -37,7 +37,10 @@ import { hasId, ServerIds } from "./server-ids.ts";
 /** How long to retry deleting a server without clients. HAProxy refuses until it has closed the idle connections. */
 const deletionMsMax = 10_000;
 const deleteAgainMs = 1_000;
-/** The most entries of `downAtRemoval`. It needs a limit, because some removed servers never return. */
+/**
+ * The plugin remembers which servers were down when it removed them, so that they do not start as up if they return.
+ * It remembers only this many, because some never return.
+ */
 const downAtRemovalMax = 10_000;
 
 export interface RuntimeServersOptions {

@@ -17,7 +17,7 @@ const reconnect = { delayMaxMs: 500, callWaitMs: 60_000 };
  * Runs a command inside the script of a deploy, and resolves to its exit code. Messages go to standard error, because
  * the script reads IDs from standard output.
  */
-export async function inDeploy(
+export async function runAsDeployStep(
   name: string,
   options: ResolvedOptions<typeof rpcOptions>,
   terminal: Terminal,

@@ -78,6 +78,22 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     expect(commandsOf(server).filter((command) => /restart|tmpfiles/.test(command))).toEqual([]);
   });
 
+  test("a further site takes neither the ports of a running container nor those of a stopped site", async () => {
+    const server = await serverWithShop();
+    const running = {
+      Id: "1",
+      Name: "/wiki",
+      State: { Status: "running", ExitCode: 0 },
+      Config: { Labels: { "serf.service": "wiki:80" } },
+      HostConfig: { PortBindings: { "80/tcp": [{ HostPort: "20100-20199" }] } },
+      NetworkSettings: {},
+    };
+    server.otherContainers = [running];
+    server.write(`${srvOfAgentUser}/stopped/compose.yaml`, 'ports: ["20200-20299:80"]');
+    expect((await server.addSite(blog)).code).toBe(0);
+    expect(server.containers.get("site-blog")).toMatchObject({ port: 20300 });
+  });
+
   test.each([
     ["first", shop, "web", newServer],
     ["further", blog, "site-blog", serverWithShop],

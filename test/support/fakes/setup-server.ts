@@ -52,6 +52,8 @@ export class FakeServer implements Server {
   pools: Record<string, unknown> | undefined;
   urlState = "works";
   readonly containers = new Map<string, Container>();
+  /** Running containers that the set-up commands have not started, as `docker inspect` describes them. */
+  otherContainers: { readonly Id: string }[] = [];
   standardInput: string | Uint8Array = "";
   /** Each program and command that has run, with its options. */
   readonly calls: ({ command: readonly string[] } & ProgramOptions)[] = [];
@@ -197,6 +199,10 @@ export class FakeServer implements Server {
         return;
       case "systemctl restart":
         return args[1] === "haproxy" ? this.startHaproxy() : void this.startAgent();
+      case "docker ps":
+        return this.otherContainers.map(({ Id }) => Id).join("\n");
+      case "docker container":
+        return JSON.stringify(this.otherContainers);
       case "serf validate":
         return void loadConfig({ configPaths: args.slice(1).map((one) => one.replace("-config-file=", "")) }, "web-1");
       case "serf site":

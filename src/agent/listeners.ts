@@ -1,10 +1,10 @@
 /** Opens an agent's sockets for RPC and for mDNS discovery. */
 
+import { shareOpenFiles } from "../host/processes/open-files.ts";
 import type { AgentConfig } from "./config/config.ts";
 import type { CreateDiscoveryDeps } from "./discovery/discovery.ts";
 import type { Discovery } from "./discovery/mdns.ts";
 import { prefixErrors } from "./prefix-errors.ts";
-import { shareOpenFiles } from "./resources/open-files.ts";
 import { createRpcServer, type RpcServer, type RpcServerOptions } from "./rpc/rpc-server.ts";
 
 type RpcDeps = Pick<RpcServerOptions, "agent" | "logger" | "metrics" | "grew">;

@@ -1,13 +1,13 @@
 import { SerfError } from "../base/errors.ts";
 import { isHostNameUsedByEmbeddedNode } from "../host/machine-name.ts";
 import { createMachineHost } from "../host/node-host.ts";
+import { shareOpenFiles } from "../host/processes/open-files.ts";
 import { type AgentNetwork, addressSourceOf, decideAdvertised } from "./addresses.ts";
 import { Agent } from "./agent.ts";
 import type { AgentDeps, AgentLogs, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { updateSavedPaths } from "./data-dir/former-paths.ts";
 import { prefixErrors } from "./prefix-errors.ts";
-import { shareOpenFiles } from "./resources/open-files.ts";
 import { type RestoredState, restoreState } from "./state-files.ts";
 import { startTelemetry } from "./telemetry/telemetry.ts";
 

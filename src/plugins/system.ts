@@ -9,6 +9,7 @@ export { areOwnPortsClosed, ownPortsMax } from "../host/network/own-ports.ts";
 export { readConnections } from "../host/network/socket-user.ts";
 export { ChildProcesses } from "../host/processes/child-processes.ts";
 export { LineReader } from "../host/processes/line-reader.ts";
+export { shareOpenFiles } from "../host/processes/open-files.ts";
 export {
   bootIdentity,
   endSession,

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { shareOpenFiles } from "../../host/processes/open-files.ts";
 import type { Usage } from "../../host/processes/process-limits.ts";
 import type { MemoryUsage } from "./memory-verdict.ts";
-import { shareOpenFiles } from "./open-files.ts";
 import { type Resource, ResourceWatch } from "./resource-watch.ts";
 
 const mib = 2 ** 20;
@@ -151,6 +151,11 @@ describe("the share of open files for connections", () => {
   );
 
   test("connection limits stay finite when the open-file limit is unlimited", () => {
-    expect(shareOpenFiles(Number.POSITIVE_INFINITY)).toEqual({ clients: 4_096, unauthenticated: 64, streams: 1_024 });
+    expect(shareOpenFiles(Number.POSITIVE_INFINITY)).toEqual({
+      clients: 4_096,
+      unauthenticated: 64,
+      streams: 1_024,
+      ofPlugin: Infinity,
+    });
   });
 });

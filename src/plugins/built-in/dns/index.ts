@@ -11,6 +11,7 @@ import { availableServices, keepSilentOption, SilentMembers } from "../../../ser
 import { startWaitOption } from "../../files/file-options.ts";
 import { KnownMembers, saveTimes } from "../../members/known-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../../plugin.ts";
+import { shareOpenFiles } from "../../system.ts";
 import { describeIgnored } from "../../text/ignored-options.ts";
 import { Forwarder } from "./forwarder.ts";
 import { listenAt } from "./listeners.ts";
@@ -145,7 +146,8 @@ export const plugin = definePlugin({
     };
     try {
       for (const endpoint of endpoints) {
-        const { tcpConnectionsMax: connectionsMax, tcpIdleMs: idleMs } = context.options;
+        const { tcpConnectionsMax, tcpIdleMs: idleMs } = context.options;
+        const connectionsMax = Math.min(tcpConnectionsMax, Math.ceil(shareOpenFiles().ofPlugin / endpoints.length));
         const receive = server.receive.bind(server);
         const { fail, scheduler } = context;
         listeners.push(await listenAt(endpoint, { receive, fail, scheduler, connectionsMax, idleMs }));

@@ -6,6 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { formatEndpoint } from "../../../base/address.ts";
+import { shareOpenFiles } from "../../system.ts";
 import type { Endpoint } from "../../text/endpoint.ts";
 import type { WebhookOptions } from "./options.ts";
 import { errorReply, type Receiver, type Reply } from "./receiver.ts";
@@ -50,7 +51,7 @@ export async function listenByHttp(
       // The connection has closed, so the reply cannot be sent.
       .catch(() => response.destroy());
   });
-  server.maxConnections = connectionsMax;
+  server.maxConnections = Math.min(connectionsMax, shareOpenFiles().ofPlugin);
   server.listen(port, host);
   await once(server, "listening");
   const bound = server.address() as AddressInfo;

@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
 import { plural } from "../base/text/plural.ts";
+import { programName } from "../base/text/program-name.ts";
 import type { HttpRequest } from "../host/network/http-request.ts";
 import { lookup } from "../host/network/lookup.ts";
 import type { CheckOptions } from "./options.ts";
@@ -36,9 +37,9 @@ export function createProbe(options: CheckOptions, around: ProbeDeps): Probe {
   return catchAsFailure(chooseProbe(options, around));
 }
 
-/** Returns the default name of a check. The name omits a URL's query string, which can be secret. */
+/** Returns the default name of a check. It omits a command's arguments and a URL's query string, which can be secret. */
 export function describeTarget({ http, tcp, command, tls }: CheckOptions): string {
-  if (command !== "") return command;
+  if (command !== "") return programName(command);
   if (http === "") {
     const target = tcp || tls;
     return target.includes(":") ? target : `port ${target}`;

@@ -43,10 +43,10 @@ function setUp(access: PluginAccess, client: "the owner" | "another user") {
 
 test.each([
   ["owner", "the owner", []],
-  ["owner", "another user", ["install", "upgrade", "configure", "call"]],
+  ["owner", "another user", ["logs", "install", "upgrade", "configure", "enable", "disable", "remove", "call"]],
   ["anyone", "another user", []],
   ["files", "the owner", ["install", "upgrade", "configure", "enable", "disable", "remove"]],
-  ["files", "another user", ["install", "upgrade", "configure", "enable", "disable", "remove", "call"]],
+  ["files", "another user", ["logs", "install", "upgrade", "configure", "enable", "disable", "remove", "call"]],
 ] as const)("with plugin_access=%s, %s is refused exactly the plugin actions %j", async (access, client, expected) => {
   const refused: string[] = [];
   for (const action of Object.keys(actionRules)) {

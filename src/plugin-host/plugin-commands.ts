@@ -14,7 +14,7 @@ import type {
 } from "../rpc/plugin-actions.ts";
 import { problemTexts } from "../services/consumers/problem-codes.ts";
 import { searchPackages } from "./npm.ts";
-import { actionRules, findRefusal, hidePossibleSecrets } from "./plugin-access.ts";
+import { actionRules, findRefusal, hidePossibleSecrets, hideProblem } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
@@ -59,15 +59,19 @@ export class PluginCommands {
     this.host = host;
     this.admin = admin;
     this.handlers = {
-      list: async () => ({ plugins: this.listInstanceViews(), notice: this.notice }),
+      list: async (_, caller) => {
+        const views = this.listInstanceViews();
+        const isShown = views.every(({ problem }) => problem === "") || (await this.isTrusted(caller));
+        return { plugins: isShown ? views : views.map(hideProblem), notice: this.notice };
+      },
       search: ({ word, npm }) => this.search(word, npm),
       info: async (input, caller) => {
         const { description, instance } = await admin.describe(input.name);
         const { name: plugin, ignored: _, ...rest } = description;
         if (instance === undefined) return { plugin, ...rest };
-        const options =
-          (await whyRestricted(access, caller)) === undefined ? rest.options : hidePossibleSecrets(rest.options);
-        return { plugin, ...rest, options, instance: host.view(instance) };
+        const view = host.view(instance);
+        if (await this.isTrusted(caller)) return { plugin, ...rest, instance: view };
+        return { plugin, ...rest, options: hidePossibleSecrets(rest.options), instance: hideProblem(view) };
       },
       install: async ({ what, as, options }) => this.describeChange(await admin.install(what, as, options)),
       upgrade: async (input) => {
@@ -85,7 +89,7 @@ export class PluginCommands {
         const change = this.describeChange(undefined);
         return balancer && config.origin.kind !== "built-in" ? { ...change, notice: balancerStaysNotice } : change;
       },
-      call: async (input) => ({ result: await this.call(input) }),
+      call: async (input, caller) => ({ result: await this.call(input, caller) }),
       logs: async (input) => ({ lines: admin.find(input.name).logs.lines() }),
     };
   }
@@ -116,13 +120,18 @@ export class PluginCommands {
   }
 
   /** Returns one line per plugin instance, for `serf info`. */
-  summary(): Readonly<Record<string, string>> {
+  summary(audience?: "public"): Readonly<Record<string, string>> {
+    const views = this.listInstanceViews();
     return Object.fromEntries(
-      this.listInstanceViews().map(({ instance, state, status, problem }) => [
+      (audience === "public" ? views.map(hideProblem) : views).map(({ instance, state, status, problem }) => [
         instance,
         [state, status, problem].filter((part) => part !== "").join(": "),
       ]),
     );
+  }
+
+  private async isTrusted(caller: PluginCaller | undefined): Promise<boolean> {
+    return (await whyRestricted(this.access, caller)) === undefined;
   }
 
   private listInstanceViews() {
@@ -158,14 +167,15 @@ export class PluginCommands {
     return this.admin.find(wanted).description?.actions[action]?.open === true;
   }
 
-  private async call({ name: wanted, action, words }: PluginActionInput<"call">): Promise<unknown> {
+  private async call(
+    { name: wanted, action, words }: PluginActionInput<"call">,
+    caller: PluginCaller | undefined,
+  ): Promise<unknown> {
     const instance = this.admin.find(wanted);
     if (instance.isOnStandby) await instance.wake();
-    if (instance.session === undefined || instance.state !== "running")
-      throw new SerfError(
-        "PLUGIN_FAILED",
-        `${wanted} ${problemTexts.notRunning}: ${instance.state} ${instance.problem}`.trim(),
-      );
-    return instance.session.call("action", action, words);
+    if (instance.session !== undefined && instance.state === "running")
+      return instance.session.call("action", action, words);
+    const problem = (await this.isTrusted(caller)) ? instance.problem : "";
+    throw new SerfError("PLUGIN_FAILED", `${wanted} ${problemTexts.notRunning}: ${instance.state} ${problem}`.trim());
   }
 }

@@ -98,7 +98,7 @@ function world() {
   const host = new PluginHost({
     agent,
     services: new PluginServices(() => [], undefined),
-    rpcAccess: { address: "127.0.0.1:7373", authKey: "" },
+    rpcAccess: () => ({ address: "127.0.0.1:7373", authKey: "" }),
     spawn: (setup, listener) => {
       const thread = new SimulatedThread(setup, listener);
       threads.push(thread);

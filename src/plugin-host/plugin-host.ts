@@ -22,8 +22,8 @@ import type { SpawnThread } from "./worker-thread.ts";
 
 export interface PluginHostOptions {
   readonly agent: HostedAgent;
-  /** The settings with which a plugin can connect to the agent as an RPC client. */
-  readonly rpcAccess: RpcAccess;
+  /** Returns the settings with which a plugin can connect to the agent as an RPC client. A reload can change the key. */
+  readonly rpcAccess: () => RpcAccess;
   readonly services: PluginServices;
   readonly spawn: SpawnThread;
   readonly timers: TimerSource;
@@ -78,6 +78,13 @@ export class PluginHost {
   /** Notifies all plugins of a signal that the agent's process received. */
   signal(signal: PluginSignal): void {
     this.forEachSession((session) => session.forwardOccurrence({ kind: "signal", signal }));
+  }
+
+  /** Restarts the plugins that have asked for an RPC key that no longer holds, because they could not connect again. */
+  restartHoldersOfOldKey(): void {
+    const { authKey } = this.options.rpcAccess();
+    for (const instance of this.instances.values())
+      if ((instance.session?.givenRpcAccess?.authKey ?? authKey) !== authKey) instance.restart("rpc_auth has changed");
   }
 
   /** Stops all plugin instances, dependants first. None can start afterwards. */

@@ -36,7 +36,7 @@ function startSession() {
       rivals: () => [],
       findMember: () => undefined,
       dataDirectory: refuse,
-      rpcAccess: { address: "127.0.0.1:7373", authKey: "" },
+      rpcAccess: () => ({ address: "127.0.0.1:7373", authKey: "" }),
       use: refuse,
     },
     { loaded: refuse, started: () => undefined, notice: () => undefined, ended: (reason) => void ended.push(reason) },

@@ -37,7 +37,7 @@ export interface SessionDeps {
   members(): readonly PluginMember[];
   setInstances(input: RequestInput<"set-instances">): readonly string[];
   dataDirectory(): Promise<string>;
-  readonly rpcAccess: RpcAccess;
+  readonly rpcAccess: () => RpcAccess;
   rivals(): RequestOutput<"rivals">;
   /** Calls another plugin, which this one needs. */
   use(input: RequestInput<"use">): Promise<unknown>;
@@ -54,6 +54,8 @@ export interface SessionListener {
 
 /** A plugin for the lifetime of one thread. The session owns the thread and serves its requests. */
 export class PluginSession {
+  /** What the plugin got when it last asked how to connect to the agent. */
+  givenRpcAccess: RpcAccess | undefined;
   /** The names of the queries that the plugin answers. */
   answeredQueryNames: ReadonlySet<string> = new Set();
   readonly ended: Promise<void>;
@@ -239,7 +241,8 @@ export class PluginSession {
     const { services, childProcesses } = this.deps;
     switch (request.name) {
       case "rpc-access":
-        return this.deps.rpcAccess;
+        this.givenRpcAccess = this.deps.rpcAccess();
+        return this.givenRpcAccess;
       case "data-directory":
         return this.deps.dataDirectory();
       case "run":

@@ -196,7 +196,9 @@ function call(input: Uint8Array): string {
   };
   const records: RunRecord[] = [];
   const serf = { member: () => peer, memberlist: { channels: { open } } } as never;
-  callRun(new CachedChannels(serf), runRequest("run", "1", request), emptyBytes, (record) => records.push(record));
+  callRun(new CachedChannels(serf, "run"), runRequest("run", "1", request), emptyBytes, (record) =>
+    records.push(record),
+  );
   for (let at = 0; at < input.length; at += 1 + input[at]!) handler!.received(input.slice(at + 1, at + 1 + input[at]!));
   handler!.ended!();
   assert(sent <= 2, "the payload, which starts the script, is sent at most once");

@@ -58,7 +58,7 @@ export class Examiner {
   }
 
   /** Examines these members at the same time. Each member also tests its network paths to the next few in `names`. */
-  async examine(names: readonly string[]): Promise<Examination[]> {
+  async examine(names: readonly string[], isTrusted: boolean): Promise<Examination[]> {
     if (names.length > examinedMax)
       throw new SerfError("INVALID_OPTION", `at most ${examinedMax} members can be examined at once`);
     const self = this.serf.options.nodeName;
@@ -67,11 +67,13 @@ export class Examiner {
     let occupantsLeft = occupantsMax;
     const mayFindOccupant = () => occupantsLeft-- > 0;
     const examineOne = async (name: string): Promise<Examination> => {
-      if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
+      if (name === self) return { name, report: { ...(await reportSelf(this.parts, isTrusted)), paths: [] } };
       const at = others.indexOf(name);
       const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
       const member = this.find(name);
-      return member === undefined ? { name } : this.examineMember(member, { digest, peers }, mayFindOccupant);
+      return member === undefined
+        ? { name }
+        : this.examineMember(member, { digest, peers, isPublic: !isTrusted }, mayFindOccupant);
     };
     const starts = new SerialQueue();
     const examinations = await Promise.all(
@@ -82,7 +84,7 @@ export class Examiner {
 
   private async examineMember(
     member: SerfMember,
-    request: Required<Pick<ExaminationRequest, "digest" | "peers">>,
+    request: Required<Pick<ExaminationRequest, "digest" | "peers" | "isPublic">>,
     mayFindOccupant: () => boolean,
   ): Promise<Examination> {
     const { name } = member;
@@ -202,13 +204,16 @@ export class Examiner {
     return { received: (bytes) => void received(bytes), closed: () => clearTimeout(timer) };
   }
 
-  private async answer(asker: string, { digest, peers, seeds }: ExaminationRequest): Promise<ExaminationAnswer> {
+  private async answer(
+    asker: string,
+    { digest, isPublic, peers, seeds }: ExaminationRequest,
+  ): Promise<ExaminationAnswer> {
     const alive = this.listAliveNames();
     const list = digestOf(alive) === digest ? {} : { alive };
     if (seeds !== undefined) return { seeds: await readSeedLists(this.parts, seeds) };
     if (peers === undefined) return list;
     const [report, ...paths] = await Promise.all([
-      reportSelf(this.parts, this.serf.demandsKey),
+      reportSelf(this.parts, this.serf.demandsKey && !isPublic),
       ...[asker, ...peers]
         .flatMap((name) => this.find(name) ?? [])
         .map((member) => this.testPath(member, member.name === asker, peers.length + 1)),

@@ -3,6 +3,7 @@
 import { execFile } from "node:child_process";
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
+import { findCommandFiles, programName } from "../../base/text/program-name.ts";
 import type { Fault } from "../../rpc/examination.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { chooseHandler } from "../runs/admission.ts";
@@ -13,33 +14,21 @@ import type { ScriptRunner } from "../scripts/script-runner.ts";
 /** A queue counts as backed up from this length or age. */
 const backlogThresholds = { waiting: 100, waitedMs: 10_000 };
 
-/** Matches one word of a command line, bare or quoted, in which the shell expands nothing. */
-const word = String.raw`([\p{L}\p{N}_./+@][\p{L}\p{N}_./+@-]*|'[^']+'|"[^"$\x60\\]+")(?=[\s;|&]|$)`;
-/**
- * Captures the executable and its first argument. Variable assignments and `exec` before the executable are skipped.
- */
-const firstWords = new RegExp(
-  String.raw`^\s*(?:(?!PATH=)\w+=[\w./:,@+-]*\s+)*(?:exec\s+)?${word}(?:[ \t]+${word})?`,
-  "u",
-);
-const interpreter = /(^|\/)(sh|bash|node|perl|ruby|python[\d.]*)$/;
-
 export async function findHandlerFaults(
   scripts: readonly string[],
   runner: Pick<ScriptRunner, "failures" | "backlogs">,
 ): Promise<Fault[]> {
-  const nameOf = (script: string) => findCommandFiles(script).join(" ") || "a shell command";
   const faults: Fault[] = [];
   for (const script of new Set(scripts)) {
     const fault = await checkHandlerFiles(script);
     const failure = runner.failures.get(script);
     if (fault !== undefined) faults.push(fault);
     if (failure !== undefined && (fault === undefined || fault.kind === "handler-unexamined"))
-      faults.push({ kind: "handler-failing", detail: `${nameOf(script)}: ${failure}` });
+      faults.push({ kind: "handler-failing", detail: `${programName(script)}: ${failure}` });
   }
   for (const { script, waiting, waitedMs } of runner.backlogs()) {
     if (waiting < backlogThresholds.waiting && waitedMs < backlogThresholds.waitedMs) continue;
-    const detail = `the queue behind ${nameOf(script)} has length ${waiting}, and is ${Math.round(waitedMs / 1000)} s old`;
+    const detail = `the queue behind ${programName(script)} has length ${waiting}, and is ${Math.round(waitedMs / 1000)} s old`;
     faults.push({ kind: "handler-backed-up", detail });
   }
   return faults;
@@ -57,16 +46,6 @@ export async function findRefusingHandlers(scripts: readonly EventScript[], self
     if (reason !== undefined) details.add(`run:${filter.name}: ${reason}`);
   }
   return [...details].map((detail) => ({ kind: "handler-refuses", detail }));
-}
-
-/**
- * Returns the first executable of a command line, and its script if the executable is an interpreter. Returns nothing
- * if only running the line would reveal the executable.
- */
-function findCommandFiles(script: string): readonly string[] {
-  const [, ...words] = firstWords.exec(script) ?? [];
-  const files = words.flatMap((found) => found?.replace(/^["']|["']$/g, "") ?? []);
-  return files.slice(0, interpreter.test(files[0] ?? "") ? 2 : 1);
 }
 
 export async function checkHandlerFiles(line: string): Promise<Fault | undefined> {

@@ -9,6 +9,8 @@ const request = v.object({
   digest: v.string(),
   /** The members to test in addition to the asking agent. Without `peers`, only the member lists are compared. */
   peers: v.exactOptional(boundedList(v.string(), peersMax)),
+  /** The report goes to a client that is not its agent's owner, so it must have no secrets. */
+  isPublic: v.exactOptional(v.boolean()),
   /** Asks for the member lists of these seeds. The examined member ignores addresses that are not its own seeds. */
   seeds: v.exactOptional(boundedList(v.string(), seedsMax)),
 });

@@ -39,6 +39,7 @@ export const operationOptions = {
     default: "",
     doc: "Key that RPC clients must send. By default they need no key. The other commands also read SERF_RPC_AUTH.",
     key: "rpc_auth",
+    reloads: true,
   },
   rpcAuthTimeoutMs: {
     type: durationMs(100, 3_600_000),
@@ -99,7 +100,7 @@ export const operationOptions = {
   pluginAccess: {
     type: choice("owner", "anyone", "files"),
     default: "owner",
-    doc: "Which RPC clients can install and configure plugins, or register an instance whose health check is a command. Such clients can run any command. owner: clients that use rpc_auth or the Unix socket, and local clients that run as root or as the agent's user. anyone: every client. files: no client, so you must edit the files instead.",
+    doc: "Which RPC clients count as the agent's owner, who gets keys and logs, starts runs and changes plugins. Such clients can run any command. owner: clients that use rpc_auth or the Unix socket, and local clients that run as root or as the agent's user. anyone: every client. files: like owner, but no client can change a plugin or register a command as a health check, so you must edit the files instead.",
     flag: "plugin-access",
     key: "plugin_access",
   },

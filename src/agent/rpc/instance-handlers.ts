@@ -9,7 +9,8 @@ import { instancesMax } from "../../services/instance-list.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { readService } from "../../services/own/declaration.ts";
 import { type Sources, withMaintenance, withoutRegistered, withRegistered } from "../../services/own/sources.ts";
-import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
+import { refuseUnlessOwner } from "./owner-only.ts";
+import type { PluginCaller, ServedAgent } from "./served-agent.ts";
 
 interface ChangingClient extends PluginCaller {
   readonly agent: ServedAgent;
@@ -93,10 +94,7 @@ async function apply(client: ChangingClient, change: Change) {
   const { ownTags } = client.agent;
   if (ownTags === undefined) return { error: rpcErrors.unsupportedCommand };
   const refusal = await findRefusal(client, change);
-  if (refusal !== undefined) {
-    client.refused(refusal);
-    return { error: refusal, body: { Saved: false } };
-  }
+  if (refusal !== undefined) return { error: refusal, body: { Saved: false } };
   try {
     const Saved = ownTags.changeInstances(change.edit);
     logChange(client, change.done);
@@ -108,8 +106,8 @@ async function apply(client: ChangingClient, change: Change) {
 }
 
 async function findRefusal(client: ChangingClient, change: Change): Promise<string | undefined> {
-  const { pluginAccess = "owner" } = client.agent;
-  const why = change.needsOwner ? await whyRestricted(pluginAccess, client) : undefined;
-  if (why !== undefined) return ownerRefusal("register and deregister instances", why);
-  return change.choosesCommand && pluginAccess === "files" ? commandRefusal : undefined;
+  const refusal = change.needsOwner ? await refuseUnlessOwner(client, "register and deregister instances") : undefined;
+  if (refusal !== undefined || !change.choosesCommand || client.agent.pluginAccess !== "files") return refusal;
+  client.refused(commandRefusal);
+  return commandRefusal;
 }

@@ -57,6 +57,8 @@ export interface RpcServer {
   readonly address: string;
   /** Rejects new clients while `wanted` is true. With `costly`, also closes clients that use much memory. */
   shedLoad(wanted: boolean, costly?: boolean): void;
+  /** Demands this key from now on, or none for "". If the key has changed, closes the connections of all clients. */
+  setAuthKey(authKey: string): void;
   /** Stops listening, waits up to a second for pending answers, and closes every connection. */
   close(): Promise<void>;
 }
@@ -75,6 +77,7 @@ export async function createRpcServer(options: RpcServerOptions): Promise<RpcSer
   return {
     address,
     shedLoad: (wanted, costly = false) => connections.shedLoad(wanted, costly),
+    setAuthKey: (authKey) => connections.setAuthKey(authKey),
     close: () => closeServer(server, connections),
   };
 }
@@ -82,11 +85,10 @@ export async function createRpcServer(options: RpcServerOptions): Promise<RpcSer
 class Connections {
   private readonly options: RpcServerOptions;
   private readonly limits: RpcLimits;
-  private readonly isAuthKey: ((key: string) => boolean) | undefined;
-  private readonly admitsOnlyOwner: boolean;
   private readonly sessions = new Map<RpcSession, Socket>();
   private readonly memberList = new MemberListEncoder();
   private readonly rateLimitedLog: RateLimitedLog;
+  private authKey: string;
   private unauthenticated = 0;
   private accepted = 0;
   private grownBytes = 0;
@@ -95,14 +97,14 @@ class Connections {
   constructor(options: RpcServerOptions) {
     this.options = options;
     this.limits = { ...defaultLimits, ...options.limits };
-    this.isAuthKey = options.authKey === "" ? undefined : createKeyComparer(options.authKey);
-    this.admitsOnlyOwner = admitsOnlyOwner(options.listen, options.authKey);
+    this.authKey = options.authKey;
     const { logger } = options;
     this.rateLimitedLog = new RateLimitedLog({ logger, clock: nodeClock, periodMs: repeatPeriodMs, subjectsMax: 8 });
   }
 
   accept(socket: Socket): void {
-    const { agent, logger, metrics } = this.options;
+    const { agent, listen, logger, metrics } = this.options;
+    const { authKey } = this;
     // Without a listener, a socket error would end the process. A "close" event always follows.
     socket.on("error", () => {});
     if (this.unauthenticated >= this.limits.unauthenticatedMax) {
@@ -140,8 +142,8 @@ class Connections {
       agent,
       logger,
       metrics,
-      isAuthKey: this.isAuthKey,
-      whyNotOwner: async () => (this.admitsOnlyOwner ? undefined : whyNotOwner(socket)),
+      isAuthKey: authKey === "" ? undefined : (key) => this.checkKey(key, authKey, remoteAddress),
+      whyNotOwner: async () => (admitsOnlyOwner(listen, authKey) ? undefined : whyNotOwner(socket)),
       ...this.limits,
       refused,
       grew: (bytes) => this.recordGrowth(bytes),
@@ -153,6 +155,13 @@ class Connections {
       this.sessions.delete(session);
     });
     void session.run();
+  }
+
+  setAuthKey(authKey: string): void {
+    if (authKey === this.authKey) return;
+    this.authKey = authKey;
+    this.options.logger.log("INFO", "agent.ipc: rpc_auth has changed. Closing all clients");
+    this.closeAll();
   }
 
   closeAll(): void {
@@ -175,6 +184,12 @@ class Connections {
       );
       socket.destroy();
     }
+  }
+
+  private checkKey(given: string, expected: string, remoteAddress: string): boolean {
+    const isRight = isSameKey(given, expected);
+    if (!isRight) this.logRateLimited("WARN", "wrong-key", `Wrong rpc_auth key from ipc.client: ${remoteAddress}`);
+    return isRight;
   }
 
   private recordGrowth(bytes: number): void {
@@ -207,8 +222,7 @@ function describeRemote({ remoteAddress, remotePort = 0 }: Socket, number: numbe
 }
 
 /** Compares in constant time, so that the duration does not reveal parts of the key. */
-function createKeyComparer(authKey: string): (key: string) => boolean {
+function isSameKey(one: string, other: string): boolean {
   const digest = (key: string): Buffer => createHash("sha256").update(key).digest();
-  const expected = digest(authKey);
-  return (key) => timingSafeEqual(digest(key), expected);
+  return timingSafeEqual(digest(one), digest(other));
 }

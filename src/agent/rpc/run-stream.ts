@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
-import { type RunRequest, runPayloadBytesMax } from "../../rpc/runs.ts";
-import type { AgentRuns } from "../runs/run-caller.ts";
+import { runPayloadBytesMax } from "../../rpc/runs.ts";
+import type { AgentRuns, RunOrder } from "../runs/run-caller.ts";
 import type { ClientStream, RecordSink } from "./streams.ts";
 
 /** The payload for the runs of one client. The client sends it in parts, and only once for all targets. */
@@ -30,13 +30,11 @@ export class RunPayload {
  */
 export function streamRun(
   runs: AgentRuns,
-  client: object,
-  request: RunRequest,
-  payload: Uint8Array,
+  order: RunOrder,
   sink: RecordSink,
   ended: () => void,
 ): ClientStream | undefined {
-  const call = runs.call(client, request, payload, (record) => {
+  const call = runs.call(order, (record) => {
     sink.sendRecord(record);
     if (record.Type === "result") ended();
     else if (sink.blocked) call?.pause();

@@ -36,7 +36,7 @@ export async function whyRestricted(access: PluginAccess, caller: PluginCaller |
 
 /** Returns the message for a client that may not do `what`. */
 export function ownerRefusal(what: string, why: string): string {
-  return `Only the agent's owner may ${what}. This client is not, because ${why}. Run the command on the agent's machine as root or as the agent's user, or set rpc_auth on the agent and pass it with -rpc-auth`;
+  return `Only the agent's owner may ${what}. This client is not, because ${why}. Use sudo: run the command on the agent's machine as root or as the agent's user, or set rpc_auth on the agent and pass it with -rpc-auth`;
 }
 
 /** The plugins of an agent, as RPC clients use them. `rpc/plugin-actions` defines the actions. */
@@ -45,8 +45,8 @@ export interface AgentPlugins {
   perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown>;
   /** Returns the log of one plugin instance. Throws PLUGIN_UNKNOWN. */
   logs(instance: string): LogBuffer;
-  /** Returns one line for each plugin instance, by name. */
-  summary(): Readonly<Record<string, string>>;
+  /** Returns one line for each plugin instance, by name. With "public", the lines lack the plugins' own messages. */
+  summary(audience?: "public"): Readonly<Record<string, string>>;
 }
 
 /** @internal Returns the names of the enabled plugin instances that run the built-in plugin `name`. */
@@ -109,7 +109,7 @@ export interface ServedAgent {
 export interface AgentExaminer {
   /**
    * The results are plain objects here, because the server only writes them as JSON. Their real type would pull its
-   * schemas into the package's type declarations.
+   * schemas into the package's type declarations. They have the messages of plugins only if the asker `isTrusted`.
    */
-  examine(names: readonly string[]): Promise<readonly object[]>;
+  examine(names: readonly string[], isTrusted: boolean): Promise<readonly object[]>;
 }

@@ -29,7 +29,10 @@ test.each([
       () => config,
     );
     const answers: string[] = [];
-    runs.call({}, requestFor("list", { Node: "web-1" }), emptyBytes, (record) => answers.push(verdictOf(record)));
+    const request = requestFor("list", { Node: "web-1" });
+    runs.call({ client: {}, request, payload: emptyBytes, needsSigner: false }, (record) =>
+      answers.push(verdictOf(record)),
+    );
     for (let turn = 0; turn < 5; turn++) await setImmediate(cluster.network.run(10));
     expect(answers).toEqual([expect.stringMatching(verdict)]);
   },

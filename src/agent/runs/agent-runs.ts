@@ -22,7 +22,7 @@ import { ClientReservations } from "./client-reservations.ts";
 import { DeployUrls } from "./deploy-urls.ts";
 import { scopeOfCutover } from "./local-cutover.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
-import { runService } from "./run-messages.ts";
+import { runService, signedRunService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
 import { RunServer } from "./run-server.ts";
 import { RunTarget, type RunTargetDeps } from "./run-target.ts";
@@ -74,12 +74,14 @@ export function serveRuns(
     return `this agent accepts runs only ${condition}, when bound to loopback, or with -allow-unencrypted-runs`;
   };
   serf.memberlist.channels.serve(runService, new RunServer(target, whyNoRuns));
-  const channels = new CachedChannels(serf);
+  serf.memberlist.channels.serve(signedRunService, new RunServer(target, whyNoRuns, { needsSigner: true }));
+  const channels = new CachedChannels(serf, runService);
+  const signedChannels = new CachedChannels(serf, signedRunService);
   const handleChange = createChangeNotifier(serf);
   const reservations = new ClientReservations(channels);
   return {
-    call: (client, request, payload, receive) =>
-      callRun(channels, request, payload, (record) => {
+    call: ({ client, request, payload, needsSigner }, receive) =>
+      callRun(needsSigner ? signedChannels : channels, request, payload, (record) => {
         if (record.Type === "result") reservations.recordResult(client, request, record);
         if (stateChangingActions.includes(request.Action) && record.Type !== "output") handleChange();
         receive(record);
@@ -103,8 +105,6 @@ function createTargetDeps(
 ): RunTargetDeps {
   const { health, ownTags, serf } = agent;
   const { instances } = ownTags;
-  // Read the key once, because the RPC server keeps its first key after a reload.
-  const { rpcAuthKey } = config();
   const scripts = () => config().eventScripts;
   const versions = new OwnVersions(instances, (handler) => findSignersFile(scripts(), handler) !== undefined);
   return {
@@ -125,7 +125,7 @@ function createTargetDeps(
     urls: new DeployUrls({ instances, urls: instances.urls, versions }),
     isInMaintenance: () => ownTags.maintenance !== undefined,
     startScript: (script, trigger, self, options) => {
-      const variables = runVariables(agent.rpcAddress, rpcAuthKey, process.env);
+      const variables = runVariables(agent.rpcAddress, config().rpcAuthKey, process.env);
       return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
     },
   };

@@ -3,7 +3,7 @@
 import type { Channel, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import { runReservationMs } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
-import { runMessageBytesMax, runService } from "./run-messages.ts";
+import { runMessageBytesMax } from "./run-messages.ts";
 
 interface RunChannel {
   readonly channel: Channel;
@@ -12,11 +12,13 @@ interface RunChannel {
 
 export class CachedChannels {
   readonly serf: Serf;
+  readonly service: string;
   /** For each member's name, a function that removes its idle channel from this cache and returns it. */
   private readonly idle = new Map<string, () => RunChannel>();
 
-  constructor(serf: Serf) {
+  constructor(serf: Serf, service: string) {
     this.serf = serf;
+    this.service = service;
   }
 
   /**
@@ -26,7 +28,7 @@ export class CachedChannels {
   open(peer: ChannelPeer, mayReuse: boolean, handler: ChannelHandler): RunChannel {
     const cached = mayReuse ? this.idle.get(peer.name)?.() : undefined;
     if (cached !== undefined) return Object.assign(cached, { handler });
-    const channel = this.serf.memberlist.channels.open(peer, runService, {
+    const channel = this.serf.memberlist.channels.open(peer, this.service, {
       messageBytesMax: runMessageBytesMax,
       received: (message) => runChannel.handler.received(message),
       ended: () => runChannel.handler.ended?.(),

@@ -108,6 +108,24 @@ export class RequestCheck {
     return { kind: "admitted", signer: verified.signer };
   }
 
+  /**
+   * Checks the request of a caller that is not its agent's owner. Such a caller can use only handlers with `signers`,
+   * for which the later checks demand a signature. It can read the output of its own runs only.
+   */
+  findRefusalOfNonOwner(request: ReceivedRequest): Refusal | undefined {
+    const { records, scripts, serf } = this.deps;
+    const known = records.get(request.ID) ?? this.reservations.get(request.ID);
+    if (stepOf(request) === "result" && known !== undefined && (request.Nonce === "" || !this.isFromCaller(request)))
+      return refused("only an agent's owner may read the output of another caller's run. Use sudo");
+    const name = known?.name ?? request.Name;
+    // A request to cancel names no handler. For an unknown run, it changes nothing.
+    if (name === "" && known === undefined && ["cancel", "stop"].includes(stepOf(request))) return undefined;
+    const chosen = chooseHandler(scripts(), name, serf.localMember);
+    if ("problem" in chosen) return refused(chosen.problem);
+    if (chosen.handler.signers !== undefined) return undefined;
+    return refused(`the handler run:${name} has no signers, so only an agent's owner may use it. Use sudo`);
+  }
+
   /** Whether the request comes from the run's caller, who alone knows the nonce. Always true for an unknown run. */
   isFromCaller({ ID, Name, Nonce }: ReceivedRequest): boolean {
     const known = this.deps.records.get(ID) ?? this.reservations.get(ID);

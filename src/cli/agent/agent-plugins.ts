@@ -20,7 +20,7 @@ const forwardedSignals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 const terminationSignals = ["SIGINT", "SIGTERM"] as const;
 
 export interface AgentPluginsHandle {
-  /** Applies changes of the files in the plugin directory. */
+  /** Applies changes of the files in the plugin directory, and of the agent's RPC key. */
   reload(): Promise<void>;
   /** Whether the plugin `process` runs programs. Such programs end with the agent, and may be this node's services. */
   runsPrograms(): boolean;
@@ -54,7 +54,7 @@ export function startPlugins(
   const host = new PluginHost({
     agent,
     services,
-    rpcAccess: { address: agent.rpcAddress, authKey: config.rpcAuthKey },
+    rpcAccess: () => ({ address: agent.rpcAddress, authKey: agent.rpcAuthKey }),
     spawn: createThreadSpawner(),
     timers: realTimers,
     logger,
@@ -72,7 +72,10 @@ export function startPlugins(
   for (const signal of forwardedSignals) process.on(signal, forwardSignal);
   process.on("exit", () => host.killChildProcesses());
   return {
-    reload: () => admin.reload().catch((error: unknown) => logger.log("ERR", `plugins: ${messageOf(error)}`)),
+    reload: async () => {
+      await admin.reload().catch((error: unknown) => logger.log("ERR", `plugins: ${messageOf(error)}`));
+      host.restartHoldersOfOldKey();
+    },
     runsPrograms: () => host.findDependency("process") !== undefined,
     stop: async () => {
       // A further SIGINT or SIGTERM exits immediately. The exit listener above then kills the plugins' child processes.

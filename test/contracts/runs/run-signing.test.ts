@@ -5,12 +5,17 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { verifySignature } from "../../../src/agent/runs/signers.ts";
+import { connectSerf } from "../../../src/client/index.ts";
+import { askMember } from "../../../src/client/runs/ask-member.ts";
 import { signRun } from "../../../src/client/runs/signing.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../../src/rpc/runs.ts";
+import { treatClientsAsStrangers } from "../../support/agents/as-stranger.ts";
 import { job, TargetBench, verdictOf } from "../../support/fakes/run-server.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 const hasOpenSsh = process.platform !== "win32" && spawnSync("ssh-keygen", ["-Y", "sign"]).error === undefined;
+
+const orderOf = (request: RunRequest, payload: Uint8Array) => ({ client: {}, request, payload, needsSigner: false });
 
 async function setUp(script = 'echo "$SERF_RUN_SIGNER/$SERF_RUN_CLAIMED_USER" | tee -a ran', size = 2) {
   const cluster = await start(script, Array(size).fill({}), { signers: "FOLDER/signers" });
@@ -65,12 +70,67 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     expect(statuses(await running)).toBe("ok skipped");
   });
 
+  test("a client that is not the owner can start and stop a run that a listed key has signed", async () => {
+    const { agents, client, openGate, path, reasonWith, serf, untilFile } = await setUp(
+      `touch began; ${gate}; echo hush`,
+    );
+    treatClientsAsStrangers(agents[0]!.rpcAddress);
+    expect(await reasonWith("eve")).toMatch(/^the key is not in/);
+    const running = client.run("job", "", { sign: path("ann"), batch: 1, drainMs: 10, minAvailable: 0 });
+    await untilFile("began");
+    const { id } = (await client.listRuns()).runs[0]!;
+    expect((await client.stopRun(id, { sign: path("eve") })).ok).toBe(false);
+    expect((await client.stopRun(id, { sign: path("ann") })).ok).toBe(true);
+    openGate();
+    expect((await running).results).toMatchObject([{ status: "ok", output: "hush\n" }, { status: "skipped" }]);
+    for (const words of [["job"], [`-result=${id}`], [`-cancel=${id}`]])
+      expect(await serf(...words)).toMatchObject({ code: 1, stdout: expect.stringMatching(/^[^\n]*owner may.*sudo/) });
+    // A claim to sign must not show the output of a run, whose ID everyone can list.
+    const link = await connectSerf({ address: agents[0]!.rpcAddress });
+    onTestFinished(() => link.close());
+    const asked = runRequest("result", id, { Name: "job", Node: "web-1", Signs: true, Nonce: "guess" });
+    expect(await askMember(link.agentLink, asked)).toMatchObject({ Status: "refused", Output: { length: 0 } });
+  });
+
+  test("a client that is not the owner gets no step of a handler without signers, even with a signature", async () => {
+    const { agents, client, openGate, path, untilFile } = await start(`echo >>began; ${gate}`, [{}]);
+    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", path("eve")]);
+    const running = client.run("job", "");
+    await untilFile("began");
+    const { id } = (await client.listRuns()).runs[0]!;
+    treatClientsAsStrangers(agents[0]!.rpcAddress);
+    const link = await connectSerf({ address: agents[0]!.rpcAddress });
+    onTestFinished(() => link.close());
+    const steps = [
+      "run",
+      "dry-run",
+      "renew",
+      "release",
+      "drain",
+      "undrain",
+      "cancel",
+      "stop",
+      "result",
+      "visit",
+    ] as const;
+    for (const step of steps)
+      for (const ID of [id, "new"]) {
+        const asked = runRequest(step, ID, { Name: "job", Node: "web-1", Signs: true, Hold: true, DrainMs: 1 });
+        expect((await askMember(link.agentLink, asked)).Reason, `${step} ${ID}`).toMatch(/only an agent's owner/);
+      }
+    expect((await client.cancelRun(id, { sign: path("eve") })).ok).toBe(false);
+    openGate();
+    expect(statuses(await running)).toBe("ok");
+    expect(statuses(await client.run("job", "", { sign: path("eve") }))).toBe("refused");
+    expect(readFileSync(path("began"), "utf8")).toBe("\n");
+  });
+
   test("a handler with signers refuses a run that was altered, replayed or meant for another member", async () => {
     const { agents, path, restart } = await setUp();
     const payload = Buffer.from("v2\n");
     const send = (request: RunRequest, bytes = payload) =>
       new Promise<RunRecord>((resolve) => {
-        agents[0]!.runs.call({}, request, bytes, (record) => record.Type === "result" && resolve(record));
+        agents[0]!.runs.call(orderOf(request, bytes), (record) => record.Type === "result" && resolve(record));
       });
     const plain = runRequest("run", "1", { Name: "job", Signs: true, Targets: 1, TimeoutMs: 60_000 });
     const reserve = async (Node: string, ID = "1") => ({
@@ -128,7 +188,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     const payload = Buffer.of();
     const send = (request: RunRequest) =>
       new Promise<RunRecord>((resolve) => {
-        agents[0]!.runs.call({}, request, payload, (record) => record.Type === "result" && resolve(record));
+        agents[0]!.runs.call(orderOf(request, payload), (record) => record.Type === "result" && resolve(record));
       });
     const plain = runRequest("run", "1", { Name: "job", Node: "web-1", Signs: true });
     const { Nonce } = await send({ ...plain, Action: "dry-run", Hold: true });
@@ -176,7 +236,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     vi.stubEnv("PATH", path(""));
     const request = runRequest("run", "1", { Name: "job", Node: "web-1", Signature: "any" });
-    const answer = await new Promise((resolve) => agents[0]!.runs.call({}, request, Buffer.of(), resolve));
+    const answer = await new Promise((resolve) => agents[0]!.runs.call(orderOf(request, Buffer.of()), resolve));
     expect(answer).toMatchObject({ Status: "refused", Reason: expect.stringContaining("ssh-keygen is missing") });
     vi.unstubAllEnvs();
     rmSync(path("signers"));

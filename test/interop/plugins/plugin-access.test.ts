@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import { whyNoNetworks } from "../../support/network/netns.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { canChangeUser } from "../../support/system/change-user.ts";
 import { RunningProcess } from "../../support/system/processes.ts";
@@ -110,7 +111,7 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
     await expect.poll(steps).toEqual(["begin", "share", "drain", "finish"]);
     for (const user of [root, owner]) expect(await serf({ user, env: known }, "cutover")).toMatchObject({ code: 0 });
     writeFileSync(join(folder, "go"), "");
-    const result = async () => (await serf({ user: stranger }, "run", `-result=${env["SERF_RUN_ID"]}`)).output;
+    const result = async () => (await serf({ user: owner }, "run", `-result=${env["SERF_RUN_ID"]}`)).output;
     await expect.poll(result).toMatch(/SERF_RUN_TOKEN=.*1 ok/s);
 
     const saved = readdirSync(join(folder, "runs")).map((name) => readFileSync(join(folder, "runs", name), "utf8"));
@@ -142,27 +143,84 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
     expect(await serf({ user: owner }, "plugin", "install", "process", programsOption)).toMatchObject({ code: 0 });
     expect(await serf({ user: owner }, "plugin", "install", "template", templates)).toMatchObject({ code: 0 });
 
-    const open = ["members", "event deploy", "tags -set a=b", "run job", "maint -enable", "plugin list"];
-    const ofPlugins = ["search", "info process", "info template", "logs process", "process status"];
-    for (const words of [...open, ...[...ofPlugins, "disable process", "enable process"].map((it) => `plugin ${it}`)]) {
+    const open = ["members", "event deploy", "tags -set a=b", "run -list", "maint -enable", "plugin list"];
+    const ofPlugins = ["search", "info process", "info template", "process status"];
+    for (const words of [...open, ...ofPlugins.map((it) => `plugin ${it}`)]) {
       const { code, output } = await serf({ user: stranger }, ...words.split(" "));
       expect(code, `${words}: ${output}`).toBe(0);
       expect(output, words).not.toContain("hush");
     }
     const closed = ["configure template wait=1s", "template render", `template render ${folder}/secret`];
-    for (const words of [...closed, `install ${folder}`, "install npm:x"]) {
+    const changes = ["logs process", "disable process", "enable process", "remove process", "process restart p"];
+    for (const words of [...closed, ...changes, `install ${folder}`, "install npm:x"]) {
       const result = await serf({ user: stranger }, "plugin", ...words.split(" "));
       expect(result, words).toEqual({ code: 1, output: expect.stringMatching(refusal) });
     }
     for (const words of ["info process", "template render"])
       expect((await serf({ user: owner }, "plugin", ...words.split(" "))).output).toContain("hush");
-    expect(await serf({ user: stranger }, "plugin", "remove", "process")).toMatchObject({ code: 0 });
   });
+
+  test("only the owner sees the arguments of handlers and checks, and the messages of plugins, on every member", async () => {
+    const key = `-encrypt=${Buffer.alloc(32, 7).toString("base64")}`;
+    const plugin = await sandbox.folder();
+    chmodSync(plugin, 0o755);
+    const code = `import { definePlugin } from "serf-ts/plugins";
+      export default definePlugin({ name: "own", description: "a", options: {}, start: (it) => it.setProblem("hush-plugin") ?? {} });`;
+    writeFileSync(join(plugin, "index.mjs"), code, { mode: 0o644 });
+    const first = await startAgent(() => ["-node=first", key, "-event-handler=user=false hush-handler"]);
+    const [, address] = /Bind addr: '(.*)'/.exec(first.agent.output)!;
+    const second = await startAgent(() => ["-node=second", key, `-join=${address}`]);
+    for (const words of [[plugin], ["check", 'checks={"command": "false hush-check", "interval": "1s"}']])
+      expect(await first.serf({ user: owner }, "plugin", "install", ...words)).toEqual({
+        code: 0,
+        output: expect.any(String),
+      });
+    const seen = async ({ serf }: typeof first, user: number, commands: readonly string[]) => {
+      const said = await Promise.all(commands.map((words) => serf({ user }, ...words.split(" "))));
+      return [...new Set(JSON.stringify(said).match(/hush-\w+/g))].sort();
+    };
+    const local = ["info", "plugin list", "plugin info own", "plugin check status", "maint", "doctor"];
+    expect(await seen(first, stranger, [...local, "monitor", "plugin logs own -follow"])).toEqual([]);
+    expect(await seen(second, stranger, ["doctor"])).toEqual([]);
+    expect(await seen(first, owner, local)).toEqual(["hush-handler", "hush-plugin"]);
+    expect(await seen(second, owner, ["doctor"])).toEqual(["hush-plugin"]);
+    expect((await first.serf({ user: stranger }, "info")).output).toMatch(/user: = false\n/);
+  });
+
+  test.skipIf(requirePeer("serf") === undefined)(
+    "HashiCorp Serf's client works for every local user, and with keys only for the owner",
+    async () => {
+      const key = Buffer.alloc(32, 7).toString("base64");
+      const { agent, port } = await startAgent(() => ["-node=a", `-encrypt=${key}`]);
+      const [, address] = /Bind addr: '(.*)'/.exec(agent.output)!;
+      cpSync(requirePeer("serf")!, join(programs, "hashicorp"));
+      const env = { SERF_RPC_ADDR: `127.0.0.1:${port}` };
+      const serf = (uid: number, words: string) =>
+        spawnSync(join(programs, "hashicorp"), words.split(" "), { uid, gid: uid, env, cwd: "/", encoding: "utf8" });
+      for (const user of [root, owner]) expect(serf(user, "keys -list").stdout).toContain(key);
+      for (const words of ["keys -list", `keys -install=${key}`, `keys -use=${key}`, `keys -remove=${key}`]) {
+        const { status, stderr, stdout } = serf(stranger, words);
+        expect([status, stdout + stderr], words).toEqual([1, expect.stringMatching(/owner may.*sudo/)]);
+        expect(stdout).not.toContain(key);
+      }
+      const open = [
+        "members",
+        "info",
+        "event a",
+        "query -timeout=200ms a",
+        "tags -set a=b",
+        `join ${address}`,
+        "rtt a",
+      ];
+      for (const words of [...open, "force-leave b", "leave"])
+        expect(serf(stranger, words), words).toMatchObject({ status: 0 });
+    },
+  );
 
   test("a handler of the agent can install a plugin", async () => {
     const install = `/proc/$PPID/exe ${programs}/serf.cjs plugin install hosts file=`;
     const { serf } = await startAgent((folder) => [`-event-handler=run:add=${install}${folder}/hosts`], { user: root });
-    expect(await serf({ user: stranger }, "run", "add")).toEqual({
+    expect(await serf({ user: root }, "run", "add")).toEqual({
       code: 0,
       output: expect.stringContaining("Installed: hosts"),
     });

@@ -89,7 +89,7 @@ test.each([
   [{ http: "http://127.0.0.1/" }, "127.0.0.1"],
   [{ tcp: "5432" }, "port 5432"],
   [{ tls: "shop.example:443" }, "shop.example:443"],
-  [{ command: "test -e :80" }, "test -e :80"],
+  [{ command: "test -e :80" }, "test"],
 ])("the unnamed check %j is called %s", (check, name) => {
   expect(describeTarget(resolveOptions(checkFields, check))).toBe(name);
 });

@@ -25,7 +25,7 @@ export const plugin = definePlugin({
       doc: "Shows each program's state, process id and number of starts, and any problem.",
       open: true,
     },
-    restart: { usage: "NAME", doc: "Restarts a program.", open: true },
+    restart: { usage: "NAME", doc: "Restarts a program." },
   },
   start: async (context) => {
     const initProblem = describeInit(process.pid);

@@ -19,7 +19,7 @@ export const plugin = definePlugin({
   checkOptions: checkWebhookOptions,
   describeIgnored: describeIgnoredOfWebhook,
   actions: {
-    test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it.", open: true },
+    test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it." },
   },
   async start(context) {
     const targets = context.options.urls.map((options) => new WebhookTarget(options, context, () => report()));

@@ -1,0 +1,48 @@
+/** Keeps what only the agent's owner may do or see from other RPC clients. docs/SECURITY.md has the table. */
+
+import { programName } from "../../base/text/program-name.ts";
+import type { AgentStats } from "../../rpc/views.ts";
+import { codeOfProblem, problemTexts } from "../../services/consumers/problem-codes.ts";
+import type { MemberRoutes } from "../../services/consumers/routes.ts";
+import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
+
+interface Client extends PluginCaller {
+  readonly agent: ServedAgent;
+}
+
+/** Resolves to the reason why the client lacks the owner's rights, or to undefined if it has them. */
+export function whyNotTrusted(client: Client): Promise<string | undefined> {
+  return whyRestricted(client.agent.pluginAccess ?? "owner", client);
+}
+
+export async function isTrusted(client: Client): Promise<boolean> {
+  return (await whyNotTrusted(client)) === undefined;
+}
+
+/** Resolves to undefined for the owner. For another client, it logs the refusal to do `what`, and resolves to it. */
+export async function refuseUnlessOwner(client: Client, what: string): Promise<string | undefined> {
+  const why = await whyNotTrusted(client);
+  if (why === undefined) return undefined;
+  const refusal = ownerRefusal(what, why);
+  client.refused(refusal);
+  return refusal;
+}
+
+/** Returns the statistics without the arguments of handlers, and without the messages of plugins. */
+export function publicStats(agent: ServedAgent, stats: AgentStats): AgentStats {
+  const handlers = Object.entries(stats["event_handlers"] ?? {}).map(([event, line]) => [event, programName(line)]);
+  return {
+    ...stats,
+    ...(handlers.length > 0 && { event_handlers: Object.fromEntries(handlers) }),
+    ...(stats["plugins"] && agent.plugins && { plugins: agent.plugins.summary("public") }),
+  };
+}
+
+/** Returns a member's routes without the messages of its failed plugins. */
+export function publicRoutes(routes: MemberRoutes): MemberRoutes {
+  if (!("readers" in routes)) return routes;
+  const readers = routes.readers.map((one) =>
+    codeOfProblem(one.problem) === "plugin-failed" ? { ...one, problem: problemTexts.failed } : one,
+  );
+  return { ...routes, readers };
+}

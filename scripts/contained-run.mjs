@@ -55,6 +55,7 @@ function environmentFor(folder) {
     TMPDIR: folder,
     CHROME_CONFIG_HOME: folder,
     XDG_DATA_HOME: folder,
+    XDG_STATE_HOME: folder,
     XDG_CACHE_HOME: join(root, "out/cache"),
   };
 }

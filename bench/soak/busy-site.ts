@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { connectSerf } from "../../src/client/index.ts";
 import type { Agent } from "../../test/support/agents/agent.ts";
-import { ask, WebServer } from "../../test/support/network/web.ts";
+import { ask, askWithToken, WebServer } from "../../test/support/network/web.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
 import { sleep, waitFor } from "../../test/support/wait-for.ts";
 import { gossipKey } from "../services/system.ts";
@@ -12,6 +12,7 @@ const backendCount = 3;
 const requestEveryMs = 50;
 /** Each list is one agent with these balancers and a dashboard. */
 const balancerAgents = [["haproxy"], ["nginx"], ["haproxy", "nginx"]];
+const dashboardToken = "soak";
 /** The routes that an open page of the service polls. */
 const dashboardPaths = [
   "/v1/agent",
@@ -56,7 +57,7 @@ export class BusySite {
       this.repeat(1_000, () => this.deploy()),
       ...this.balancerPorts.map((port) => this.repeat(requestEveryMs, () => this.request(port))),
       ...this.dashboardPorts.map((port) =>
-        this.repeat(1_000, () => Promise.all(dashboardPaths.map((path) => ask(port, path)))),
+        this.repeat(1_000, () => Promise.all(dashboardPaths.map((path) => askWithToken(port, path, dashboardToken)))),
       ),
     ];
   }
@@ -89,12 +90,16 @@ export class BusySite {
     };
     for (const plugin of plugins)
       this.balancerPorts.push(await install(plugin, (address) => ({ bind: [address], service: "shop" })));
-    this.dashboardPorts.push(await install("dashboard", (address) => ({ listen: address })));
+    this.dashboardPorts.push(await install("dashboard", (address) => ({ listen: address, token: dashboardToken })));
 
     const agent = await this.addAgent(plugins.join("-"), [`-plugin-dir=${folder}`]);
     // A balancer outlives its agent, unless its plugin is removed.
     for (const plugin of plugins) this.sandbox.onClose(() => this.removePlugin(agent, plugin));
-    for (const port of ports) await waitFor(() => ask(port), { what: `an answer at ${port}`, witnesses: [agent] });
+    for (const port of ports)
+      await waitFor(() => askWithToken(port, "/", dashboardToken), {
+        what: `an answer at ${port}`,
+        witnesses: [agent],
+      });
     this.measure(agent, `${plugins.join(", ")} and dashboard`);
   }
 

@@ -30,10 +30,9 @@ what to do next.`;
 
 const access = `## Access
 
-- Without \`-token\`, the dashboard listens only on loopback, and answers only requests for the
-  host names \`localhost\`, \`127.0.0.1\` and \`::1\`.
-- With \`-token\`, send the header \`Authorization: Bearer TOKEN\`. Browsers show a form for the token. \`/healthz\` and
-  \`/readyz\` need no token.
+- Send the header \`Authorization: Bearer TOKEN\`. Unless you set a token, the dashboard [makes its own](../plugins/dashboard.md#access).
+  The examples below leave the header out.
+- [Security](../SECURITY.md#who-may-do-what) lists the routes that need no token.
 - To listen on another address than loopback, set \`-token\`, \`-tls-cert\` and \`-tls-key\`.
 - Requests from other web sites are refused. There is no CORS.
 - With \`-read-only\`, all requests that change something or show keys are refused.`;
@@ -41,11 +40,12 @@ const access = `## Access
 const proxy = `## Behind nginx
 
 Start the dashboard with \`-public-url=https://ops.example.com/serf/\`, and add this to nginx's \`server\` block for HTTPS. To
-serve the dashboard at the root of the site, write \`/\` in place of \`/serf/\`, both in the URL and in \`location\`. Without \`-token\`, everyone who reaches nginx can use the agent.
+serve the dashboard at the root of the site, write \`/\` in place of \`/serf/\`, both in the URL and in \`location\`.
 
 \`\`\`nginx
 location /serf/ {
     proxy_pass ${address};  # no final slash, or nginx decodes names
+    proxy_set_header X-Forwarded-For $remote_addr;  # these clients are not local
     proxy_http_version 1.1;
     proxy_read_timeout 1h;
 }

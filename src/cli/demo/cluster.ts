@@ -34,6 +34,8 @@ export class DemoCluster {
   readonly visitor = new Visitor();
   /** Fires when the demo stops. */
   readonly signal: AbortSignal;
+  /** The link that logs in to the dashboard. Empty until the cluster has started. */
+  dashboardLink = "";
 
   constructor(ports: Ports, processes: DemoProcesses, signal: AbortSignal) {
     this.ports = ports;
@@ -56,6 +58,8 @@ export class DemoCluster {
       const hasServers = plugins.some(({ status }) => status.startsWith(`${webMembers.length} servers`));
       return hasServers && plugins.every(({ state }) => state === "running");
     });
+    const { result } = await client.plugin("call", { name: "dashboard", action: "login", words: [] });
+    this.dashboardLink = String(result);
     void this.visitor.visit(shopUrl(this.ports), this.signal);
     await this.waitUntil("an answer of each member", () => this.visitor.last.size === webMembers.length);
   }

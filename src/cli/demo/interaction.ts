@@ -39,6 +39,7 @@ export async function runWithKeys(cluster: DemoCluster, terminal: Terminal, scre
     if (kind === "kill" && running.has("deploy")) print("The deploy may now wait a minute for that member. Press r.");
   });
   signal.addEventListener("abort", stopReading);
+  print(`Open the dashboard: ${cluster.dashboardLink}`);
   print(`In a second terminal, try: ${actions.formatCommand("members")}`);
   print("Press k to kill a web server, and watch where the requests go.");
   do block.show(drawCluster(cluster, paint, screen.columns));

@@ -14,8 +14,8 @@ export type Paint = (colour: keyof typeof colours, text: string) => string;
 export const inColour: Paint = (colour, text) => `\u001b[${colours[colour]}m${text}\u001b[0m`;
 export const withoutColour: Paint = (_colour, text) => text;
 
-export function describeSites({ ports }: DemoCluster): readonly [shop: string, dashboard: string] {
-  return [`shop        ${shopUrl(ports)}`, `dashboard   http://127.0.0.1:${ports.dashboard}`];
+export function describeSites({ dashboardLink, ports }: DemoCluster): readonly [shop: string, dashboard: string] {
+  return [`shop        ${shopUrl(ports)}`, `dashboard   ${dashboardLink}`];
 }
 
 export function describeRequests({ failed, requests }: Pick<Visitor, "failed" | "requests">): string {
@@ -48,7 +48,8 @@ export function drawCluster(cluster: DemoCluster, paint: Paint, columns = 0): re
   return [
     "",
     ...sideBySide(8, shop, paint(visitor.failed > 0 ? "red" : "green", describeRequests(visitor))),
-    `  ${dashboard}`,
+    // In a narrow terminal, the link would be cut off. It is also printed above the block.
+    ...(isNarrow ? [] : [`  ${dashboard}`]),
     "",
     `  MEMBER  STATUS   VERSION  ${isNarrow ? "ANSWERS" : "SHARE OF THE ANSWERS"}`,
     ...rows.map((row) => row.trimEnd()),

@@ -46,7 +46,7 @@ export function describeApi(routes: readonly HttpRoute[], url: string): object {
         token: {
           type: "http",
           scheme: "bearer",
-          description: "The token of `serf dashboard -token`, if there is one.",
+          description: "The dashboard's token.",
         },
       },
     },
@@ -54,12 +54,12 @@ export function describeApi(routes: readonly HttpRoute[], url: string): object {
 }
 
 function describeRoute(route: HttpRoute): object {
-  const { answers, body, bodyExample, description, isOpen, path, summary } = route;
+  const { answers, body, bodyExample, description, openTo, path, summary } = route;
   return {
     operationId: operationId(route),
     summary,
     ...(description !== undefined && { description }),
-    ...(isOpen && { security: [] }),
+    ...(openTo === "all" && { security: [] }),
     parameters: [
       ...(path.includes("{name}") ? [nameParameter] : []),
       ...Object.entries(route.query).map(queryParameter),

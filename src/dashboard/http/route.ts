@@ -45,8 +45,11 @@ export interface HttpRoute {
   readonly description?: string;
   /** Set if the route changes something or shows keys. `-read-only` refuses such a route. */
   readonly changes?: true;
-  /** Answered without the token. */
-  readonly isOpen?: true;
+  /**
+   * Who gets an answer without the token. "this-machine" holds only if the owner has set no token. It is for routes that
+   * show no more than Prometheus needs: members, services and their states, but no logs, output or messages of plugins.
+   */
+  readonly openTo?: "all" | "this-machine";
   /** Set if the route supports conditional requests (`If-None-Match`). */
   readonly hasEtag?: true;
   readonly query: Readonly<Record<string, v.GenericSchema>>;

@@ -95,7 +95,7 @@ export const showHealth = defineRoute({
   method: "GET",
   path: "/healthz",
   summary: "Check that the server runs",
-  isOpen: true,
+  openTo: "all",
   answers: [ok],
   handle: () => json({ status: "ok" }),
 });
@@ -105,7 +105,7 @@ export const showReadiness = defineRoute({
   path: "/readyz",
   summary: "Check that the agent has joined a cluster",
   description: "Returns status 503 if the agent does not answer, has not joined, or sees no other living member.",
-  isOpen: true,
+  openTo: "all",
   answers: [ok],
   handle(_, { watch }) {
     const { doubt, members, selfName } = watch;

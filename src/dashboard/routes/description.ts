@@ -8,6 +8,7 @@ export function describeRoutes(others: readonly HttpRoute[]): HttpRoute {
   const route = defineRoute({
     method: "GET",
     path: "/v1/openapi.json",
+    openTo: "this-machine",
     summary: "Describe this API",
     description:
       "Returns an OpenAPI 3.1 document. If you use the library `openapi-fetch`, set `bodySerializer: (body) => body`, so that it sends payloads unchanged.",

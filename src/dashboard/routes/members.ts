@@ -14,6 +14,7 @@ const repeated = v.optional(v.array(v.string()));
 export const listMembers = defineRoute({
   method: "GET",
   path: "/v1/members",
+  openTo: "this-machine",
   summary: "List the members",
   description:
     "Returns all members, or those that match every parameter. Repeat `status` or `name` to get members with any of the values.",
@@ -46,6 +47,7 @@ export const listMembers = defineRoute({
 export const showMember = defineRoute({
   method: "GET",
   path: "/v1/members/{name}",
+  openTo: "this-machine",
   summary: "Show one member",
   description:
     "The answer has the estimated round-trip times to the other living members, the nearest first. Members for which the agent has no network coordinates are left out. If the member has failed, the field `failure` shows the cause, who reported the failure, and when.",

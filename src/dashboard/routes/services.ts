@@ -72,6 +72,7 @@ const answers = [
 export const listServices = defineRoute({
   method: "GET",
   path: "/v1/services",
+  openTo: "this-machine",
   summary: "List the services",
   description:
     "Returns each instance with its `id`, `weight` and `tags`. The field `serving` shows whether the instance should get requests. The field `why` gives the reason, which is usually the instance's `health`. It can also be `weight 0`, `restarting` (the instance's agent is restarting) or `silent` (the agent does not answer, but the instance is kept in its pools). If the service has public URLs, the field `sites` has [the state of each URL](TELEMETRY.md#urls). Returns status 503 while the agent does not answer or has not joined.",
@@ -82,6 +83,7 @@ export const listServices = defineRoute({
 export const showService = defineRoute({
   method: "GET",
   path: "/v1/services/{name}",
+  openTo: "this-machine",
   summary: "Show one service",
   answers,
   handle: ({ name }, { watch }) => respondWithInstances(instancesNamed(name, watch)),
@@ -145,6 +147,7 @@ export const listChangedLists = defineRoute({
 export const listTargets = defineRoute({
   method: "GET",
   path: "/v1/http_sd",
+  openTo: "this-machine",
   summary: "List the services as targets for Prometheus",
   description:
     "Use this route in Prometheus's [`http_sd_configs`](../plugins/monitoring.md#prometheus-by-http). Unhealthy instances are included, and so are failed and [missing](../plugins/dashboard.md#members-and-services-that-are-gone) members. Returns status 503 while the agent does not answer or has not joined.",

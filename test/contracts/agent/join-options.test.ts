@@ -4,9 +4,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Agent } from "../../../src/agent/agent.ts";
 import { Discovery } from "../../../src/agent/discovery/mdns.ts";
 import { type AgentOptions, createAgent } from "../../../src/agent/index.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { MulticastLink } from "../../../src/host/network/multicast-link.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { loggedIn, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 
 const soon = { timeout: 20_000, interval: 5 };
 
@@ -25,9 +25,13 @@ async function startThen(join: (agent: Agent) => Promise<unknown>) {
 }
 
 async function postJoin({ rpcAddress }: Agent, body: object): Promise<void> {
-  const dashboard = await serveAgent({ address: rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const dashboard = await serveDashboardOf({ address: rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(() => dashboard.close());
-  const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+  const request = {
+    method: "POST",
+    headers: { ...loggedIn, "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+  };
   expect(await (await fetch(`${dashboard.url}/v1/join`, request)).json()).toEqual({ joined: 1 });
 }
 

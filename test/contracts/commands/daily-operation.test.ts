@@ -5,12 +5,11 @@ import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { historyReport } from "../../../src/plugins/built-in/dashboard/history-report.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
 import { startBrokenShop, startInstancePair } from "../../support/agents/instance-pair.ts";
-import { askJson } from "../../support/fakes/dashboard.ts";
+import { askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { startSites } from "../deploys/deploy-cluster.ts";
 import { start } from "../runs/run-cluster.ts";
@@ -20,7 +19,7 @@ const soon = { timeout: 20_000 };
 const screen = { write: () => {}, onKey: () => () => {} };
 
 async function serve(address: string, dataDirectory = "") {
-  const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 50, dataDirectory });
+  const server = await serveDashboardOf({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 50, dataDirectory });
   onTestFinished(server.close);
   return { ...server, lines: () => historyReport(server.history, []).json.map(({ text }) => text) };
 }

@@ -1,25 +1,51 @@
 /** Who may use the dashboard's server, and how much. */
 
-import { createHmac } from "node:crypto";
+import { statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { startDashboard } from "../../../src/dashboard/index.ts";
 import { userEvent } from "../../support/fakes/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { anonymous, ask, askJson, EventStream, loggedIn, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { useSandbox } from "../../support/sandbox.ts";
 
-describe("dashboard without a token", () => {
-  test("a dashboard without a token answers only for loopback host names", async () => {
-    const { url } = await serveDashboard();
+const sandbox = useSandbox();
+
+describe("dashboard with its own token", () => {
+  test("only requests from this machine get the members without the token", async () => {
+    const { token, url } = await serveDashboard({ token: "", publicUrl: "https://ops.example/serf/" });
     const { port } = new URL(url);
-    for (const host of [`127.0.0.1:${port}`, `localhost:${port}`, "[::1]:80", "LOCALHOST"])
-      expect((await ask(`${url}/v1/members`, { headers: { Host: host } })).status, host).toBe(200);
-    for (const host of ["attacker.example", "127.0.0.1.attacker.example", "10.0.0.1", "localhost."]) {
-      const { detail } = await askJson(`${url}/v1/members`, { headers: { Host: host } }, 403);
-      expect(detail).toBe(
-        `The server does not answer for the host "${host}". Use 127.0.0.1 or localhost, or set a token or the public URL.`,
-      );
-    }
-    await askJson(`${url}/v1/members`, { headers: { Host: "x@localhost" } }, 400);
+    const status = async (headers: Record<string, string>, path = "/v1/members") =>
+      (await ask(url + path, { headers: { ...anonymous, ...headers } })).status;
+    for (const Host of [`127.0.0.1:${port}`, `localhost:${port}`, "[::1]:80", "LOCALHOST"])
+      expect(await status({ Host }), Host).toBe(200);
+    for (const Host of ["attacker.example", "127.0.0.1.attacker.example", "10.0.0.1", "localhost.", "ops.example"])
+      expect([await status({ Host }), await status({ Host, Authorization: `Bearer ${token}` })], Host).toEqual([
+        401, 200,
+      ]);
+    expect(await status({ "X-Forwarded-For": "192.0.2.1" })).toBe(401);
+    expect(await status({ Forwarded: "for=192.0.2.1" })).toBe(401);
+    expect(await status({}, "/serf/v1/members")).toBe(401);
+    expect(await status({ Host: "x@localhost" })).toBe(400);
+  });
+
+  test("the token is saved for the dashboard's user alone, and an empty file or token lets nobody in", async () => {
+    const tokenDirectory = await sandbox.folder();
+    const file = join(tokenDirectory, "token");
+    const start = () => serveDashboard({ token: "", tokenDirectory });
+    writeFileSync(file, "\r\n", { mode: 0o644 });
+    const { token, url } = await start();
+    expect([token.length, statSync(file).mode & 0o777]).toEqual([22, 0o600]);
+    expect((await ask(`${url}/login`, { method: "POST", body: "token=" })).status).toBe(401);
+    expect((await start()).token).toBe(token);
+    writeFileSync(file, "\ufeffedited\r\n");
+    expect((await start()).token).toBe("edited");
+  });
+
+  test("a dashboard that cannot save its token says so, and still demands a token", async () => {
+    const warnings: string[] = [];
+    const { url } = await serveDashboard({ token: "", tokenDirectory: "/dev/null/x", warn: (it) => warnings.push(it) });
+    expect(warnings).toEqual([expect.stringContaining("The token cannot be saved")]);
+    await askJson(`${url}/v1/keys`, { headers: anonymous }, 401);
   });
 
   test("the dashboard refuses cross-site requests, but allows a link to its page", async () => {
@@ -29,7 +55,6 @@ describe("dashboard without a token", () => {
     expect(await status({ Origin: url })).toBe(200);
     expect(await status({ Origin: "https://attacker.example" })).toBe(403);
     expect(await status({ Origin: "null" })).toBe(403);
-    expect(await status({ Origin: url.replace("http:", "https:") })).toBe(403);
     expect(await status({ Origin: "http://127.0.0.1:1" })).toBe(403);
     expect(await status({ "Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "no-cors" })).toBe(403);
     expect(await status({ "Sec-Fetch-Site": "same-site", "Sec-Fetch-Mode": "no-cors" })).toBe(403);
@@ -41,11 +66,10 @@ describe("dashboard without a token", () => {
     ["0.0.0.0:0", "a token and a TLS certificate with its key"],
     ["[::]:0", "a token and a TLS certificate with its key"],
   ])("the dashboard refuses to listen on %s without a token and TLS", async (listen, missing) => {
-    const { cluster } = await serveDashboard();
-    await expect(startDashboard({ cluster, listen, rpcAddress: "" })).rejects.toThrow(
+    await expect(serveDashboard({ listen, token: "" })).rejects.toThrow(
       `Refusing to listen on ${listen}, which other machines can reach, without a token and TLS. Set ${missing}, or use 127.0.0.1.`,
     );
-    await expect(startDashboard({ cluster, listen, rpcAddress: "", token: "t" })).rejects.toThrow(
+    await expect(serveDashboard({ listen, token: "t" })).rejects.toThrow(
       "Set a TLS certificate with its key, or use 127.0.0.1.",
     );
   });
@@ -76,9 +100,9 @@ describe("dashboard with a token", () => {
     expect([status, headers.location]).toEqual([303, "./"]);
     const [cookie = ""] = headers["set-cookie"] ?? [];
     expect(cookie).toMatch(/^serf-dashboard-[\w-]{8}=[\w-]{43}; HttpOnly; SameSite=Strict$/);
-    await askJson(members, { headers: { Cookie: `other=1; ${cookie.split(";")[0]}` } });
-    await askJson(members, { headers: { Cookie: "serf-dashboard=s3cret" } }, 401);
-    await askJson(members, { headers: { Cookie: `${cookie.split("=")[0]}=s3cret` } }, 401);
+    await askJson(members, { headers: { ...anonymous, Cookie: `other=1; ${cookie.split(";")[0]}` } });
+    await askJson(members, { headers: { ...anonymous, Cookie: "serf-dashboard=s3cret" } }, 401);
+    await askJson(members, { headers: { ...anonymous, Cookie: `${cookie.split("=")[0]}=s3cret` } }, 401);
   });
 
   test("a browser stays logged in to two dashboards of one host", async () => {
@@ -91,14 +115,9 @@ describe("dashboard with a token", () => {
       jar.set(cookie.split("=")[0]!, cookie);
       urls.push(url);
     }
-    for (const url of urls) await askJson(`${url}/v1/members`, { headers: { Cookie: [...jar.values()].join("; ") } });
-    await askJson(`${urls[0]}/v1/members`, { headers: { Cookie: [...jar.values()][1]! } }, 401);
-  });
-
-  test("the cookie of version 0.3.0 still logs a browser in", async () => {
-    const { url } = await serveDashboard({ token: "s3cret" });
-    const session = createHmac("sha256", "s3cret").update("serf dashboard").digest("base64url");
-    await askJson(`${url}/v1/members`, { headers: { Cookie: `serf-dashboard=${session}` } });
+    for (const url of urls)
+      await askJson(`${url}/v1/members`, { headers: { ...anonymous, Cookie: [...jar.values()].join("; ") } });
+    await askJson(`${urls[0]}/v1/members`, { headers: { ...anonymous, Cookie: [...jar.values()][1]! } }, 401);
   });
 });
 
@@ -136,7 +155,7 @@ describe("dashboard limits", () => {
 
   test("the dashboard refuses event streams over the limit until another stream ends", async () => {
     const { url } = await serveDashboard({ limits: { streamsMax: 1 } });
-    const first = await fetch(`${url}/v1/events`);
+    const first = await fetch(`${url}/v1/events`, { headers: loggedIn });
     expect((await askJson(`${url}/v1/events`, {}, 503)).detail).toContain("1 streams are open, which is the limit");
     await first.body!.cancel();
     await expect.poll(async () => (await ask(`${url}/v1/events`, { method: "HEAD" })).status).toBe(200);
@@ -146,7 +165,7 @@ describe("dashboard limits", () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const { hostname, port } = new URL(url);
     const socket = connect(Number(port), hostname);
-    socket.write(`GET /v1/events HTTP/1.1\r\nHost: ${hostname}\r\n\r\n`);
+    socket.write(`GET /v1/events HTTP/1.1\r\nHost: ${hostname}\r\nAuthorization: ${loggedIn.Authorization}\r\n\r\n`);
     await new Promise((resolve) => socket.once("data", resolve));
     socket.pause();
     const watcher = await EventStream.open(`${url}/v1/events`);

@@ -1,10 +1,9 @@
 /** The deploys that a service's page shows, with real agents. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { describeDeploy } from "../../../src/dashboard/page/run-wording.ts";
 import type { RunEntry } from "../../../src/dashboard/shared/run.ts";
-import { ask, askJson } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { quick, startSites } from "../deploys/deploy-cluster.ts";
 import { gate } from "../runs/run-cluster.ts";
 
@@ -12,7 +11,7 @@ const soon = { timeout: 30_000 };
 
 async function start(script: string) {
   const sites = await startSites(script);
-  const { close, url } = await serveAgent(
+  const { close, url } = await serveDashboardOf(
     { address: sites.agents[0]!.rpcAddress, authKey: "" },
     { listen: "127.0.0.1:0" },
   );
@@ -77,7 +76,10 @@ test("a dashboard that starts while a member is down names the missing result of
   const { agents, client } = await startSites("true");
   const { id } = await client.deploy("shop", "1", quick);
   await agents[1]!.shutdown();
-  const { close, url } = await serveAgent({ address: agents[0]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const { close, url } = await serveDashboardOf(
+    { address: agents[0]!.rpcAddress, authKey: "" },
+    { listen: "127.0.0.1:0" },
+  );
   onTestFinished(close);
   const note = "All 2 targets were ok, but only 1 reported it. No answer from web-2.";
   const entry = { state: "ok", summary: `1 ok. ${note}` };

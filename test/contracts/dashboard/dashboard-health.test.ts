@@ -5,10 +5,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
 import { createRpcServer } from "../../../src/agent/rpc/rpc-server.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { silentLogger, silentMetrics } from "../../../src/host/loggers.ts";
 import { AgentStandIn, member } from "../../support/fakes/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, EventStream, serveDashboard, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
 const sandbox = useSandbox();
@@ -141,7 +140,7 @@ test("a run through the HTTP API returns 200 only on success, and respects read-
   );
   onTestFinished(() => agent.shutdown());
   const serve = async (options = {}) => {
-    const { close, url } = await serveAgent(
+    const { close, url } = await serveDashboardOf(
       { address: agent.rpcAddress, authKey: "" },
       { listen: "127.0.0.1:0", ...options },
     );
@@ -170,7 +169,7 @@ test("a run outlives its HTTP request, and starts no more scripts after it is st
   const startJoin = [`127.0.0.1:${first.bound.port}`];
   const second = await createAgent({ ...options, nodeName: "b", startJoin }, { printLine: () => undefined });
   onTestFinished(() => second.shutdown());
-  const { close, url } = await serveAgent({ address: second.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const { close, url } = await serveDashboardOf({ address: second.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(close);
   const run = `${url}/v1/runs/${(await askJson(`${url}/v1/runs/deploy?batch=1&pause=1h&wait=false`, post)).id}`;
   await expect
@@ -189,7 +188,7 @@ test("the dashboard's runs, queries and doctor include members that the agent ha
   const agent = await createAgent({ ...options, nodeName: "one", tags: { role: "web" } });
   onTestFinished(() => agent.shutdown());
   const access = { address: agent.rpcAddress, authKey: "" };
-  const { close, url } = await serveAgent(access, { listen: "127.0.0.1:0", dataDirectory });
+  const { close, url } = await serveDashboardOf(access, { listen: "127.0.0.1:0", dataDirectory });
   onTestFinished(close);
   expect.soft((await askJson(`${url}/v1/queries/q?timeout=1ms`, post)).unanswered).toEqual(["one", "three", "two"]);
   expect
@@ -203,7 +202,7 @@ test("the dashboard's runs, queries and doctor include members that the agent ha
   for (const choice of ["node=one", "tag=role=web"]) await askJson(`${url}/v1/runs/deploy?${choice}`, post);
   const { id } = await askJson(`${url}/v1/runs/deploy`, post, 502);
   await close();
-  const restarted = await serveAgent(access, { listen: "127.0.0.1:0", dataDirectory });
+  const restarted = await serveDashboardOf(access, { listen: "127.0.0.1:0", dataDirectory });
   onTestFinished(restarted.close);
   expect((await askJson(`${restarted.url}/v1/runs/${id}`)).state).toBe("failed");
 });
@@ -221,7 +220,7 @@ async function startAgent(nodeName: string, options: Parameters<typeof createAge
 /** Starts the agent "ops" with a dashboard. */
 async function startWatched() {
   const ops = await startAgent("ops");
-  const { close, url } = await serveAgent({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const { close, url } = await serveDashboardOf({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(close);
   return { url, startJoin: [`127.0.0.1:${ops.bound.port}`] };
 }

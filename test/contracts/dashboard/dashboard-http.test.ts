@@ -11,10 +11,10 @@ import { ConnectionPool } from "../../../src/dashboard/cluster/connection-pool.t
 import { limitStall } from "../../../src/dashboard/http/throttle.ts";
 import { silentLogger, silentMetrics } from "../../../src/host/loggers.ts";
 import { AgentStandIn, member, userEvent } from "../../support/fakes/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, EventStream, loggedIn, serveDashboard } from "../../support/fakes/dashboard.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const post = (body = "", headers = {}) => ({ method: "POST", body, headers });
+const post = (body = "", headers = {}) => ({ method: "POST", body, headers: { ...loggedIn, ...headers } });
 const ndjson = { Accept: "application/x-ndjson" };
 
 function sendRaw(url: string, request: string): Promise<string> {
@@ -64,8 +64,8 @@ test("the dashboard accepts the host, origin and path of its public URL, and no 
   for (const path of ["/", "/v1/agent", "/serf/", "/serf/v1/agent"])
     expect((await ask(url + path, { headers: own })).status, path).toBe(200);
   expect((await ask(`${url}/serf`)).headers.location).toBe("/serf/");
-  for (const other of [{ Host: "other.example" }, { Origin: "https://other.example", "Sec-Fetch-Site": "same-origin" }])
-    await askJson(`${url}/serf/v1/agent`, { headers: { ...own, ...other } }, 403);
+  const other = { Origin: "https://other.example", "Sec-Fetch-Site": "same-origin" };
+  await askJson(`${url}/serf/v1/agent`, { headers: { ...own, ...other } }, 403);
   expect((await askJson(`${url}/v1/openapi.json`)).servers).toEqual([{ url: "https://ops.example/serf" }]);
 });
 

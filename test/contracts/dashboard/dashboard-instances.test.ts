@@ -2,11 +2,10 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InstanceChanges } from "../../../src/dashboard/history/instance-changes.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { startBrokenShop, startInstancePair } from "../../support/agents/instance-pair.ts";
 import { member } from "../../support/fakes/agent-stand-in.ts";
-import { ask, askJson, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, serveDashboard, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { sleep } from "../../support/wait-for.ts";
 
@@ -22,7 +21,7 @@ const metrics = async (url: string, prefix: string) =>
 
 async function start(ownerName?: string) {
   const pair = await startInstancePair(sandbox, ownerName);
-  const { url, close } = await serveAgent(
+  const { url, close } = await serveDashboardOf(
     { address: pair.reader.rpcAddress, authKey: "" },
     { listen: "127.0.0.1:0", pollMs: 20 },
   );

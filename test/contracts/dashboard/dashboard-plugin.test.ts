@@ -6,7 +6,7 @@ import { silentLogger, silentMetrics } from "../../../src/host/loggers.ts";
 import { plugin } from "../../../src/plugins/built-in/dashboard/index.ts";
 import { createPluginBench, type PluginBench } from "../../../src/plugins/runtime/bench.ts";
 import { AgentStandIn } from "../../support/fakes/agent-stand-in.ts";
-import { ask, askJson } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, testToken } from "../../support/fakes/dashboard.ts";
 
 /** Starts the plugin, and an agent with that key. */
 async function start(fileOptions: Record<string, unknown>, authKey = ""): Promise<PluginBench> {
@@ -29,7 +29,7 @@ async function start(fileOptions: Record<string, unknown>, authKey = ""): Promis
 }
 
 test("the dashboard plugin serves its agent's cluster until it stops", async () => {
-  const bench = await start({});
+  const bench = await start({ token: testToken });
   const url = bench.status;
   expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
   expect((await askJson(`${url}/v1/members`)).members).toHaveLength(2);
@@ -39,13 +39,15 @@ test("the dashboard plugin serves its agent's cluster until it stops", async () 
   await expect(ask(url)).rejects.toThrow("ECONNREFUSED");
 });
 
-test("the dashboard plugin uses the agent's RPC key, and warns if it has no token of its own", async () => {
+test("the dashboard plugin uses the agent's RPC key, and makes a token that only the agent's owner can ask for", async () => {
   const bench = await start({}, "k");
   onTestFinished(() => bench.stop());
-  expect((await ask(`${bench.status}/v1/members`)).status).toBe(200);
-  expect(bench.log).toEqual([
-    "WARN Everyone on this machine can now use the agent through the dashboard. Set token to prevent that.",
-  ]);
+  const post = async (token: unknown) =>
+    (await ask(`${bench.status}/v1/events/a`, { method: "POST", headers: { Authorization: `Bearer ${token}` } }))
+      .status;
+  expect([await post(""), await post(await bench.action("token"))]).toEqual([401, 204]);
+  expect(Object.values(plugin.actions!).filter((action) => "open" in action)).toEqual([]);
+  expect(bench.log).toEqual([]);
 });
 
 test("the dashboard plugin enforces its token and read_only options", async () => {

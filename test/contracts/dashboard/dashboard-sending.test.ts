@@ -1,7 +1,7 @@
 /** User events and queries sent by the HTTP API, over a stand-in for the agent. */
 
 import { expect, test } from "vitest";
-import { ask, askJson, serveDashboard } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, loggedIn, serveDashboard } from "../../support/fakes/dashboard.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const post = (body: string | Uint8Array = "", headers = {}) => ({ method: "POST", body, headers });
@@ -63,7 +63,7 @@ test("the HTTP API streams query responses, and stops the query when the client 
   const { agent, url } = await serveDashboard();
   const gone = new AbortController();
   const asked = fetch(`${url}/v1/queries/load`, {
-    ...post("", { Accept: "application/x-ndjson" }),
+    ...post("", { ...loggedIn, Accept: "application/x-ndjson" }),
     signal: gone.signal,
   });
   await waitFor(() => agent.asked.ended !== undefined, { what: "the query" });

@@ -11,13 +11,12 @@ import vm from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
 import { formatEndpoint } from "../../../src/base/address.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import type { ServiceClient } from "../../../src/embed/services/service-client.ts";
 import { type CreateSerfOptions, createSerf } from "../../../src/index.ts";
 import { toPluginMember } from "../../../src/plugin-host/hosted-agent.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
-import { askJson } from "../../support/fakes/dashboard.ts";
+import { askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
 const sandbox = useSandbox();
@@ -232,7 +231,10 @@ test("an instance without a port is listed, but reaches no plugin and no Prometh
   await expect.poll(() => agent.services()).toHaveLength(2);
   expect(toPluginMember(agent.catalog.inPools(agent.serf.member("app")!))?.instances).toMatchObject([{ port }]);
 
-  const { url, close } = await serveAgent({ address: agent.rpcAddress, authKey: "" }, { listen: bind, pollMs: 20 });
+  const { url, close } = await serveDashboardOf(
+    { address: agent.rpcAddress, authKey: "" },
+    { listen: bind, pollMs: 20 },
+  );
   onTestFinished(close);
   await expect.poll(async () => (await askJson(`${url}/v1/services`)).services).toHaveLength(2);
   expect(await askJson(`${url}/v1/http_sd`)).toMatchObject([{ targets: [`127.0.0.1:${port}`] }]);

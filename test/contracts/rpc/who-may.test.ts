@@ -3,9 +3,7 @@
  * docs/SECURITY.md. `tidy/security-page` has the actions of `plugin`, and `interop/plugins/plugin-access` has real users.
  */
 
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
-import type { Socket } from "node:net";
 import { Hono } from "hono";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
@@ -14,25 +12,27 @@ import { connectSerf } from "../../../src/client/index.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
 import { Receiver } from "../../../src/plugins/built-in/webhook/receiver.ts";
 import { commandDeclaration, commands } from "../../../src/rpc/commands.ts";
+import { treatClientsAsStrangers } from "../../support/agents/as-stranger.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
 
 const list = (text: string) => text.split(/,\s+/);
 
 const rpc = {
-  "the owner": list("register, deregister"),
+  "the owner": list("list-keys, install-key, use-key, remove-key, register, deregister, monitor, plugin-logs"),
+  "the owner, and signers": list("run"),
   "the deploy's script and the owner": list("cutover"),
   "depends on the action": list("plugin"),
   all: list(`handshake, auth, members, members-filtered, get-coordinate, stats, telemetry, checks, examine, failure,
-    routes, list-keys, monitor, plugin-logs, stream, stop, event, query, respond, run, run-payload, tags, maintenance,
-    install-key, use-key, remove-key, join, force-leave, leave`),
+    routes, stream, stop, event, query, respond, run-payload, tags, maintenance, join, force-leave, leave`),
 };
 
 const dashboard = {
-  all: list("GET /healthz, GET /readyz, GET /style.css"),
+  all: list("GET /healthz, GET /readyz, GET /style.css, GET /login.js"),
+  "local programs": list(`GET /metrics, GET /v1/http_sd, GET /v1/members, GET /v1/members/NAME, GET /v1/services,
+    GET /v1/services/NAME, GET /v1/openapi.json`),
   "holders of the token": [
     ...pageFiles.flatMap(({ path }) => (path === "/style.css" ? [] : `GET ${path}`)),
-    ...list(`POST /, POST /login, GET /metrics, GET /v1/openapi.json, GET /v1/members, GET /v1/members/NAME,
-      GET /v1/services, GET /v1/services/NAME, GET /v1/service-details/NAME, GET /v1/instance-lists, GET /v1/http_sd,
+    ...list(`POST /, GET /login, POST /login, GET /v1/service-details/NAME, GET /v1/instance-lists,
       GET /v1/outages, GET /v1/balancers, GET /v1/statuses,
       GET /v1/checks/NAME, GET /v1/coordinates, GET /v1/history, GET /v1/events, GET /v1/runs, GET /v1/runs/NAME,
       GET /v1/deploys, GET /v1/deploys/NAME, GET /v1/agent, GET /v1/doctor, GET /v1/logs, GET /v1/plugins`),
@@ -55,34 +55,55 @@ test("every RPC command is listed", () => {
   expect(Object.values(rpc).flat().sort()).toEqual(Object.keys(commands).sort());
 });
 
+const restricted = [...rpc["the owner"], ...rpc["the owner, and signers"], ...rpc["the deploy's script and the owner"]];
+
 test.each([
-  ["the owner", "127.0.0.1", []],
-  ["another client", "192.0.2.1", [...rpc["the owner"], ...rpc["the deploy's script and the owner"]]],
-])("the agent refuses %s exactly the RPC commands that the list says", async (_, address, expected) => {
-  const agent = await createAgent({ nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" });
+  ["the owner", [], ["stats"]],
+  ["another client", restricted, []],
+])("the agent refuses %s exactly the RPC commands that the list says", async (who, expected, expectedTelling) => {
+  const eventHandlers = ["user=false hush"];
+  const services = [JSON.stringify({ name: "db", port: 1, check: { command: "PASSWORD=hush false" } })];
+  const common = { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" };
+  const agent = await createAgent({ ...common, eventHandlers, services });
   onTestFinished(() => agent.shutdown());
-  // The connection is on loopback. The agent only sees another address.
-  const disguise = (message: unknown) =>
-    Object.defineProperty((message as { socket: Socket }).socket, "remoteAddress", { value: address });
-  subscribe("net.server.socket", disguise);
-  onTestFinished(() => void unsubscribe("net.server.socket", disguise));
-  const requests: Record<string, object> = { cutover: { ID: "a", Step: "look" }, run: { Action: "list", ID: "a" } };
+  await agent.userEvent("a", "", { coalesce: false });
+  await expect.poll(() => JSON.stringify(agent.metrics())).toContain("agent.invoke.");
+  if (who !== "the owner") treatClientsAsStrangers(agent.rpcAddress);
+  const requests: Record<string, object> = {
+    cutover: { ID: "a", Step: "look" },
+    examine: { Nodes: ["a"] },
+    run: { Action: "run", ID: "a" },
+  };
   const refused: string[] = [];
+  const telling: string[] = [];
   for (const name of Object.keys(byName(rpc)).filter((one) => one !== "plugin")) {
     const request = commandDeclaration(name as never).request && (requests[name] ?? {});
     const client = await connectSerf({ address: agent.rpcAddress });
-    const said = await client.agentLink.call(name as "auth", request as never).then(() => "", messageOf);
+    const said = await client.agentLink.call(name as "auth", request as never).then(JSON.stringify, messageOf);
     await client.close();
-    expect(said, name).not.toMatch(/connection|closed|Unsupported command/);
-    if (said.includes("owner may")) refused.push(name);
+    expect(said ?? "", name).not.toMatch(/^[^{]*(connection|closed|Unsupported command)/);
+    if (said?.includes("owner may")) refused.push(name);
+    if (said?.includes("hush")) telling.push(name);
   }
-  expect(refused).toEqual(expected);
+  expect([refused, telling]).toEqual([expected, expectedTelling]);
+});
+
+test("the agent logs a wrong RPC key, but not the key, and only once for many attempts", async () => {
+  const log: string[] = [];
+  const options = { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", rpcAuthKey: "right" };
+  const agent = await createAgent(options, { printLine: (line) => log.push(line) });
+  onTestFinished(() => agent.shutdown());
+  for (const authKey of ["hush-1", "hush-2", "hush-3"])
+    await expect(connectSerf({ address: agent.rpcAddress, authKey })).rejects.toThrow("Invalid authentication token");
+  expect(log.filter((line) => /WARN|hush/.test(line))).toEqual([
+    expect.stringMatching(/Wrong rpc_auth key from ipc.client: 127.0.0.1:\d+$/),
+  ]);
 });
 
 test("every route of the dashboard is listed, and admits whom the list says", async () => {
   const mounted = vi.spyOn(Hono.prototype, "route");
-  const token = "a-token-that-is-long-enough";
-  const { url } = await serveDashboard({ token, readOnly: true });
+  const { token, url } = await serveDashboard({ token: "", readOnly: true });
+  const withGivenToken = await serveDashboard({ token });
   const { routes } = mounted.mock.contexts[0] as Hono;
   const names = new Set(routes.map(({ method, path }) => `${method} ${path.replace(":name", "NAME")}`));
   // This is the middleware of all requests.
@@ -90,12 +111,13 @@ test("every route of the dashboard is listed, and admits whom the list says", as
   const found: Record<string, keyof typeof dashboard> = {};
   for (const name of names) {
     const [method, path] = name.split(" ") as [string, string];
-    const statusWith = async (headers: Record<string, string>) => {
-      const response = await fetch(url + path, { method, headers });
+    const statusWith = async (headers: Record<string, string>, at = url) => {
+      const response = await fetch(at + path, { method, headers });
       await response.body?.cancel();
       return response.status;
     };
-    if ((await statusWith({})) !== 401) found[name] = "all";
+    if ((await statusWith({}, withGivenToken.url)) !== 401) found[name] = "all";
+    else if ((await statusWith({})) !== 401) found[name] = "local programs";
     else if ((await statusWith({ authorization: `Bearer ${token}` })) !== 403) found[name] = "holders of the token";
     else found[name] = "holders of the token, unless the dashboard has `-read-only`";
   }

@@ -3,9 +3,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { withPlugin } from "../../../src/services/own/sources.ts";
-import { ask } from "../../support/fakes/dashboard.ts";
+import { ask, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 const soon = { timeout: 20_000 };
@@ -171,7 +170,10 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
 
   test("the dashboard shows a run started elsewhere as running, and one with a missing result as unknown", async () => {
     const { agents, client, openGate, untilFile } = await start(`echo so far; touch began; ${gate}`, [{}, {}]);
-    const dashboard = await serveAgent({ address: agents[0]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+    const dashboard = await serveDashboardOf(
+      { address: agents[0]!.rpcAddress, authKey: "" },
+      { listen: "127.0.0.1:0" },
+    );
     onTestFinished(() => dashboard.close());
     const get = async (route: string) => JSON.parse((await ask(`${dashboard.url}/v1/runs${route}`)).text);
     const running = client.run("job", "", { batch: 1 });

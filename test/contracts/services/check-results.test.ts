@@ -5,8 +5,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
 import { connectSerf } from "../../../src/client/connect.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
-import { ask } from "../../support/fakes/dashboard.ts";
+import { ask, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 
 const soon = { timeout: 20_000 };
 
@@ -48,7 +47,7 @@ test("a check warning reaches serf doctor, the agent's metrics and another membe
   ];
   await watcher.join([`127.0.0.1:${web.bound.port}`]);
   await expect.poll(() => watcher.serf.member("web")?.tags["svc.api"], soon).toBe("9000:up");
-  const dashboard = await serveAgent({ address: watcher.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const dashboard = await serveDashboardOf({ address: watcher.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(() => dashboard.close());
   await expect
     .poll(async () => (await ask(`${dashboard.url}/metrics`)).text, soon)

@@ -3,14 +3,13 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { UrlResult } from "../../../src/base/cluster/service-instance.ts";
 import { connectSerf } from "../../../src/client/index.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { clusterHeadline } from "../../../src/dashboard/page/headline.ts";
 import type { Diagnosis } from "../../../src/doctor/finding.ts";
 import { historyReport } from "../../../src/plugins/built-in/dashboard/history-report.ts";
 import { UrlWatch } from "../../../src/services/own/url-watch.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { startInstancePair } from "../../support/agents/instance-pair.ts";
-import { ask, askJson } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
 /** Each function sets the result of one member, in the order of their registrations. */
@@ -48,7 +47,7 @@ async function start(shop: object = { url }) {
   await expect
     .poll(async () => (await second.services()).filter((one) => one.url === url), soon)
     .toHaveLength("url" in shop ? 2 : 0);
-  const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 20, surveyMs: 20 });
+  const server = await serveDashboardOf({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 20, surveyMs: 20 });
   onTestFinished(server.close);
   const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: address });
   return {

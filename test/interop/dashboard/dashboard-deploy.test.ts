@@ -3,9 +3,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { quick, readRollbackMarks, startSites } from "../../contracts/deploys/deploy-cluster.ts";
 import { gate, statuses } from "../../contracts/runs/run-cluster.ts";
+import { loggedIn, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 
 const executablePath = requirePeer("chromium");
@@ -15,14 +15,14 @@ async function openSites(script: string) {
   const sites = await startSites(script, 2, { events: "run:deploy" });
   const serve = async (readOnly = false) => {
     const address = sites.agents[1]!.rpcAddress;
-    const { url, close } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", readOnly });
+    const { url, close } = await serveDashboardOf({ address, authKey: "" }, { listen: "127.0.0.1:0", readOnly });
     onTestFinished(close);
     return url;
   };
   const url = await serve();
   const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
   onTestFinished(() => browser.close());
-  const page = await browser.newPage();
+  const page = await browser.newPage({ extraHTTPHeaders: loggedIn });
   page.setDefaultTimeout(60_000);
   await page.goto(url);
   return {
@@ -136,7 +136,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await page.getByRole("heading", { name: "Both services are up" }).waitFor();
   await expect
     .poll(() => row.getByRole("img").getAttribute("aria-label"), { timeout: 60_000 })
-    .toMatch(/no outage seen, 1 deploy, not watched for \d min/);
+    .toMatch(/no outage seen, 1 deploy, not watched for \dm/);
   await expect.poll(() => row.textContent(), { timeout: 30_000 }).toMatch(/^shopUpversion 1\.22 of 2 ready100% up$/);
   const members = page.getByRole("region", { name: "Members" }).getByRole("listitem");
   expect(await members.first().textContent()).toMatch(/web-1Alive · .*shop 1\.2/);

@@ -1,7 +1,7 @@
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { startBrokenShop, startInstancePair } from "../../support/agents/instance-pair.ts";
+import { loggedIn, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
@@ -10,11 +10,11 @@ const sandbox = useSandbox();
 
 test.skipIf(executablePath === undefined)("the page follows many instances, and shows their tags as text", async () => {
   const { client, reader } = await startInstancePair(sandbox);
-  const { url, close } = await serveAgent({ address: reader.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const { url, close } = await serveDashboardOf({ address: reader.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(close);
   const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
   onTestFinished(() => browser.close());
-  const page = await browser.newPage();
+  const page = await browser.newPage({ extraHTTPHeaders: loggedIn });
   await page.goto(`${url}/#/services/shop`);
   const expectRow = (text: RegExp) =>
     page.locator(".rows li, .facts tr", { hasText: text }).waitFor({ timeout: 15_000 });
@@ -41,11 +41,11 @@ test.skipIf(executablePath === undefined)("the page links a URL, and shows a red
   answer.status = 302;
   const site = `http://127.0.0.1:${broken.port}/?&lt;b&gt;`;
   await client.register({ name: "shop", port: 8001, url: site });
-  const { url, close } = await serveAgent({ address: reader.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  const { url, close } = await serveDashboardOf({ address: reader.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
   onTestFinished(close);
   const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
   onTestFinished(() => browser.close());
-  const page = await browser.newPage();
+  const page = await browser.newPage({ extraHTTPHeaders: loggedIn });
   await page.goto(`${url}/#/services/shop`);
   await page.getByText(`${site} passes only by a redirect, HTTP 302`).waitFor({ timeout: 15_000 });
   const stop = page.getByRole("list", { name: "Site" });

@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import type { Agent } from "../../support/agents/agent.ts";
+import { serfCommand } from "../../support/agents/serf-command.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
@@ -45,25 +46,27 @@ async function openBrowser() {
 }
 
 withPeers(
-  "the dashboard works behind nginx at the root or a subpath, with or without a token, and in many tabs",
+  "the dashboard works behind nginx at the root or a subpath, with a typed token or its login link, and in many tabs",
   async () => {
     const servers = new Map<number, string>();
-    const sites: { publicUrl: string; token: string }[] = [];
+    const sites: { publicUrl: string; token: string; link: string }[] = [];
     for (const token of ["s3cret", ""]) {
       for (const path of ["/", "/serf/", "/stripped/"]) {
         const port = await sandbox.port();
         const site = { publicUrl: `https://ops.test:${port}${path}`, token };
         const isPlain = path === "/stripped/";
-        const { url } = await serveDashboard({ ...(isPlain ? { token } : site), pollMs: 2_000 });
+        const { url, loginLink } = await serveDashboard({ ...(isPlain ? { token } : site), pollMs: 2_000 });
         servers.set(port, documented(path, isPlain ? `${url}/` : url));
-        sites.push(site);
+        sites.push({ ...site, link: loginLink.replace(`${url}/`, site.publicUrl) });
       }
     }
     await startNginx(servers);
     const { context, page } = await openBrowser();
-    for (const { publicUrl, token } of sites) {
+    for (const { link, publicUrl, token } of sites) {
       await page.goto("about:blank"); // without its cookie, the page reloads itself
       await context.clearCookies();
+      expect((await page.goto(`${publicUrl}v1/members`))?.status()).toBe(401);
+      if (token === "") await page.goto(link, { waitUntil: "commit" }).then(() => page.waitForURL(publicUrl));
       await page.goto(`${publicUrl}#/events`);
       if (token !== "") {
         await page.getByLabel("Token").fill(token);
@@ -73,7 +76,7 @@ withPeers(
       await page.keyboard.press("Enter");
       await page.getByText("Event deploy sent.").waitFor();
       const path = new URL(publicUrl).pathname.slice(0, -1) || "/";
-      expect(await context.cookies()).toMatchObject(token === "" ? [] : [{ secure: true, httpOnly: true, path }]);
+      expect(await context.cookies()).toMatchObject([{ secure: true, httpOnly: true, path }]);
     }
     // One more than a browser has connections to a server.
     while (context.pages().length < 7) {
@@ -112,7 +115,7 @@ withPeers(
     const { page } = await openBrowser();
     const see = (text: string | RegExp) => page.getByText(text).first().waitFor();
     const go = (view: string) => page.goto(`${publicUrl}#/${view}`);
-    await go("");
+    await page.goto((await serfCommand("ours", ["dashboard", "-login", ...flags])).stdout, { waitUntil: "commit" });
     await see("All 3 members are alive");
 
     await go("runs");

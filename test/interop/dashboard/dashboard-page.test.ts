@@ -209,9 +209,27 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     for (const token of ["wrong", "s3cret"]) {
       await page.getByLabel("Token").fill(token);
       await page.getByRole("button", { name: "Log in" }).click();
-      if (token === "wrong") await page.getByRole("alert").getByText("This is not the token.").waitFor();
+      if (token === "wrong") await page.getByRole("alert").getByText("This is not the token").waitFor();
     }
     await page.getByRole("heading", { name: "1 of 2 members failed" }).waitFor();
+  });
+
+  test("the login link logs in, and leaves the token neither in the address bar nor in a request's URL", async () => {
+    const { loginLink, token, url } = await serveDashboard({ token: "" });
+    const context = await browser.newContext();
+    onTestFinished(() => context.close());
+    const page = await context.newPage();
+    const requested: string[] = [];
+    page.on("request", (request) => requested.push(request.url()));
+    // The second time, the browser already has its cookie. The third time, it shows the form, and only "#" changes.
+    for (const before of ["about:blank", url, `${url}/login`]) {
+      await page.goto(before);
+      await page.goto(loginLink, { waitUntil: "commit" });
+      await page.getByRole("heading", { name: "1 of 2 members failed" }).waitFor();
+      expect(page.url()).toBe(`${url}/`);
+    }
+    await page.goBack();
+    expect([page.url(), ...requested].join()).not.toContain(token);
   });
 
   test("the dashboard reconnects by itself after a lost connection", async () => {

@@ -4,8 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { serveAgent } from "../../../src/dashboard/index.ts";
-import { askJson } from "../../support/fakes/dashboard.ts";
+import { askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { RunningProcess } from "../../support/system/processes.ts";
@@ -54,7 +53,7 @@ test.skipIf(promtool === undefined)(
       join: [ops],
       args: [`-service=metrics:${port}`],
     });
-    const { close, url } = await serveAgent(
+    const { close, url } = await serveDashboardOf(
       { address: ops.rpcAddress, authKey: "" },
       { listen: "127.0.0.1:0", token: "s3cret" },
     );

@@ -7,8 +7,7 @@ import type { AxeResults } from "axe-core";
 import { chromium, type Page } from "playwright-core";
 import { beforeAll, describe, expect, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
-import { serveAgent } from "../../../src/dashboard/index.ts";
-import { ask, askJson } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, loggedIn, serveDashboardOf } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -48,7 +47,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
       for (const { name } of members) joined.add(name);
     });
     const serve = async (token: string): Promise<string> => {
-      const server = await serveAgent({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0", token });
+      const server = await serveDashboardOf({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0", token });
       sandbox.onClose(server.close);
       return server.url;
     };
@@ -80,7 +79,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     // Its sandbox refuses to run as root, and the only site it opens is the test's own.
     const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
     sandbox.onClose(() => browser.close());
-    page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+    page = await browser.newPage({ extraHTTPHeaders: loggedIn, viewport: { width: 1280, height: 800 } });
     page.setDefaultTimeout(60_000);
     await startCluster();
   }, 120_000);

@@ -1,12 +1,12 @@
 /** `serf dashboard` beside real agents, of serf-ts and of HashiCorp Serf. */
 
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type Kind, serfCommand } from "../../support/agents/serf-command.ts";
-import { ask, askJson, EventStream } from "../../support/fakes/dashboard.ts";
+import { anonymous, ask, askJson, EventStream, testToken } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -31,7 +31,7 @@ describe.each<Kind>(["ours", "debian"])("with an agent of kind %s", (kind) => {
         join: [watched],
         args: ["-event-handler=query:load=printf 0.5"],
       });
-      const url = await startDashboard([`-rpc-addr=${watched.rpcAddress}`]);
+      const url = await startDashboard([`-rpc-addr=${watched.rpcAddress}`, `-token=${testToken}`]);
       expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
       const status = async (name: string) => {
         const { members } = await askJson(`${url}/v1/members?name=${name}`);
@@ -107,15 +107,25 @@ test("serf dashboard explains what to do when it cannot start", async () => {
   });
 });
 
-test("serf dashboard warns if it exposes an agent with rpc_auth without a token, and exits on Ctrl-C", async () => {
-  const agent = await sandbox.startAgent({ kind: "ours", name: "guarded", env: { SERF_RPC_AUTH: "k" } });
-  const args = ["dashboard", "-http-addr=127.0.0.1:0", `-rpc-addr=${agent.rpcAddress}`, "-rpc-auth=k"];
-  const command = sandbox.startCommand("ours", args);
-  await waitFor(() => command.stderr.includes("\n"), { what: "the warning", witnesses: [command] });
-  expect(command.stderr).toBe(
-    "Everyone on this machine can now use the agent without its key. Set -token to prevent that.\n",
-  );
-  await EventStream.open(`${command.stdout.trim()}/v1/events`);
+test("serf dashboard keeps its own token out of its output and of the browser's arguments, and exits on Ctrl-C", async () => {
+  const agent = await sandbox.startAgent({ kind: "ours", name: "guarded" });
+  const folder = await sandbox.folder();
+  writeFileSync(join(folder, "xdg-open"), '#!/bin/sh\ncp "$1" "$0.page"; echo "$*" >"$0.words"', { mode: 0o755 });
+  const env = { XDG_STATE_HOME: folder, PATH: `${folder}:${process.env["PATH"]}` };
+  const args = ["dashboard", `-http-addr=127.0.0.1:${await sandbox.port()}`, `-rpc-addr=${agent.rpcAddress}`];
+  const command = sandbox.startCommand("ours", [...args, "-open"], env);
+  const opened = () => readFileSync(join(folder, "xdg-open.words"), "utf8").trim();
+  await waitFor(opened, { what: "the browser", witnesses: [command] });
+  const url = command.stdout.trim();
+  const link = (await serfCommand("ours", [...args, "-login"], env)).stdout.trim();
+  const token = readFileSync(join(folder, "serf-ts/dashboard/token"), "utf8").trim();
+  expect(link).toBe(`${url}/login#token=${token}`);
+  expect(readFileSync(join(folder, "xdg-open.page"), "utf8")).toContain(link);
+  expect(statSync(dirname(opened())).mode & 0o777).toBe(0o700);
+  expect((await askJson(`${url}/v1/keys`, { headers: anonymous }, 401)).detail).toContain("serf dashboard -login");
+  await EventStream.open(`${url}/v1/events`, { Authorization: `Bearer ${token}` });
   command.signal("SIGINT");
   expect(await command.exited).toBe(0);
+  expect(command.output + opened()).not.toContain(token);
+  expect(existsSync(opened())).toBe(false);
 });

@@ -224,11 +224,11 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     await expect(run("web-1", script)).rejects.toThrow(message);
   });
 
-  test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
+  test("Prometheus scrapes the dashboard, and alerts while a plugin does not work", async () => {
     await follow(stepsOf(/^Use Prometheus/));
     await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
     expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
-    expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);
+    expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/keys")).toMatch(/401$/);
     const edit = (from: string, to: string) =>
       run("lb-1", `sed -i 's/:${from}"/:${to}"/' /var/lib/serf/plugins/haproxy.json; systemctl reload serf`);
     await edit("443", "443 bogus");

@@ -50,9 +50,11 @@ describe.skipIf(!canOpenShellSession() || whyNoMounts() !== undefined)("the sock
   test("the dashboard and the monitor use it, and the dashboard returns to it after a restart", async () => {
     const { run, startAgent } = await openMachine();
     const get = (path: string) =>
-      run(`'${process.execPath}' -e 'fetch("http://127.0.0.1:7380${path}").then((r) => r.text()).then(console.log)'`);
+      run(
+        `'${process.execPath}' -e 'fetch("http://127.0.0.1:7380${path}", { headers: { Authorization: "Bearer t" } }).then((r) => r.text()).then(console.log)'`,
+      );
     await startAgent();
-    await run("serf dashboard >/dev/null 2>&1 & serf monitor >monitor 2>&1 &");
+    await run("serf dashboard -token=t >/dev/null 2>&1 & serf monitor >monitor 2>&1 &");
     await expect.poll(() => run("cat monitor")).toContain("packaged");
     await expect.poll(() => get("/v1/agent")).toContain(socket);
     await run("kill $agent; wait $agent");

@@ -1,13 +1,12 @@
-import { serveAgent } from "../../../src/dashboard/index.ts";
 import { clusterHeadline } from "../../../src/dashboard/page/headline.ts";
 import type { Diagnosis } from "../../../src/doctor/finding.ts";
-import { ask, askJson } from "../fakes/dashboard.ts";
+import { ask, askJson, serveDashboardOf } from "../fakes/dashboard.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { commandHere } from "./command-here.ts";
 
 /** Starts a dashboard for an agent, and returns functions that read each place where an outage must show. */
 export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: string, surveyMs = 200) {
-  const { url, close, history } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", surveyMs });
+  const { url, close, history } = await serveDashboardOf({ address, authKey: "" }, { listen: "127.0.0.1:0", surveyMs });
   sandbox.onClose(close);
   const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: address });
   return {

@@ -4,13 +4,19 @@ import { type IncomingHttpHeaders, request } from "node:http";
 import { onTestFinished } from "vitest";
 import { createRpcServer } from "../../../src/agent/rpc/rpc-server.ts";
 import { connectSerf } from "../../../src/client/index.ts";
-import { type DashboardOptions, startDashboard } from "../../../src/dashboard/index.ts";
+import { type DashboardOptions, serveAgent, startDashboard } from "../../../src/dashboard/index.ts";
 import { silentLogger, silentMetrics } from "../../../src/host/loggers.ts";
 import { AgentStandIn } from "./agent-stand-in.ts";
 
 /** JSON whose shape a test compares. */
 // biome-ignore lint/suspicious/noExplicitAny: each test says what it expects of it
 type Json = any;
+
+/** The token of the dashboards that these functions start. `ask` and `EventStream` send it, unless told otherwise. */
+export const testToken = "token-of-tests";
+export const loggedIn = { Authorization: `Bearer ${testToken}` };
+export const anonymous = { Authorization: "" };
+const login = { token: testToken, loginCommand: "serf dashboard -login" };
 
 export interface HttpAnswer {
   readonly status: number;
@@ -24,12 +30,12 @@ export interface HttpQuestion {
   readonly body?: string | Uint8Array;
 }
 
-/** One request on a connection of its own, with exactly these headers. */
+/** One request on a connection of its own, with the token and these headers. */
 export function ask(url: string, { method = "GET", headers = {}, body }: HttpQuestion = {}): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
     // Node sends no length by itself with DELETE.
     const length = body === undefined ? {} : { "Content-Length": String(Buffer.byteLength(body)) };
-    const sent = request(url, { method, headers: { ...length, ...headers }, agent: false }, (response) => {
+    const sent = request(url, { method, headers: { ...length, ...loggedIn, ...headers }, agent: false }, (response) => {
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (part: string) => (text += part));
@@ -60,7 +66,7 @@ export class EventStream {
   static async open(url: string, headers: Readonly<Record<string, string>> = {}): Promise<EventStream> {
     const gone = new AbortController();
     onTestFinished(() => gone.abort());
-    const { body } = await fetch(url, { headers, signal: gone.signal });
+    const { body } = await fetch(url, { headers: { ...loggedIn, ...headers }, signal: gone.signal });
     return new EventStream(body!.getReader());
   }
 
@@ -101,7 +107,15 @@ export async function serveDashboard(options: Partial<DashboardOptions> = {}, ag
   const cluster = await connectSerf({ address: server.address, reconnect: { callWaitMs: 100 } });
   onTestFinished(() => cluster.close());
   const common = { cluster, listen: "127.0.0.1:0", rpcAddress: server.address, pollMs: 20 };
-  const { url, close } = await startDashboard({ ...common, ...options });
-  onTestFinished(close);
-  return { agent, server, cluster, url, close };
+  const dashboard = await startDashboard({ ...common, ...login, ...options });
+  onTestFinished(dashboard.close);
+  return { agent, server, cluster, ...dashboard };
+}
+
+/** Starts a dashboard for a real agent. The caller closes it. */
+export function serveDashboardOf(
+  access: Parameters<typeof serveAgent>[0],
+  options: Partial<DashboardOptions> & { readonly listen: string },
+) {
+  return serveAgent(access, { ...login, ...options });
 }

@@ -54,6 +54,10 @@ export function ask(port: number, path = "/", host = "127.0.0.1", auth?: string)
   return answerTo({ host, port, path, timeout: 10_000, ...(auth && { auth }) });
 }
 
+export function askWithToken(port: number, path: string, token: string): Promise<string> {
+  return answerTo({ host: "127.0.0.1", port, path, timeout: 10_000, headers: { Authorization: `Bearer ${token}` } });
+}
+
 /** A request that a `WebServer` holds until `release`. It has no time limit: the test decides when it ends. */
 export function askHeld(port: number): Promise<string> {
   return answerTo({ host: "127.0.0.1", port, path: "/slow" });

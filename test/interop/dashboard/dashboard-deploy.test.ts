@@ -171,7 +171,7 @@ withBrowser("each page shows an outage, and the history has its length", { timeo
   await page.getByRole("heading", { name: "shop is up", exact: true }).waitFor();
   await outages.getByText(/ so far$/).waitFor({ state: "detached" });
   await outages
-    .getByText(/\d+ (s|min)$/)
+    .getByText(/\d+[sm]$/)
     .first()
     .waitFor();
   await outages.getByRole("img", { name: /down for \d+[sm].*, 2 deploys/ }).waitFor();

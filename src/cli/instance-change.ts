@@ -22,7 +22,7 @@ export async function awaitChange(
 ) {
   const { saved } = await change.catch((error: unknown) => {
     if (!messageOf(error).includes(rpcErrors.unsupportedCommand)) throw error;
-    throw new Error("this agent is HashiCorp Serf or serf-ts before 0.5.0. Upgrade it, and restart it");
+    throw new Error("this agent is HashiCorp Serf, which has no instances. Replace it with serf-ts");
   });
   const stats = await client.stats();
   const problem = stats["unsaved"]?.["instances"];

@@ -15,7 +15,7 @@ import type { Terminal } from "./command.ts";
 
 /**
  * Warns if a service of the agent's node gets no requests. An empty `service` stands for all services. Never rejects.
- * Make this the client's last call, because an agent before 0.6.0 closes the connection when asked about balancers.
+ * Make this the client's last call, because HashiCorp Serf closes the connection when asked about balancers.
  */
 export async function warnOfUnservedServices(client: SerfClient, service: string, terminal: Terminal): Promise<void> {
   // The check sends a request to all members, so it runs only on a terminal and not in scripts.

@@ -39,10 +39,7 @@ export async function findUnmetConditions(client: SerfClient, conditions: WaitCo
   return why ? [`the agent ${why}`, ...missing] : missing;
 }
 
-/**
- * HashiCorp Serf and serf-ts before 0.3.0 do not report their join state. Such an agent counts as not joined while it
- * knows no other member.
- */
+/** HashiCorp Serf does not report its join state. Its agent counts as not joined while it knows no other member. */
 function whyAlone({ join, serf }: AgentStats): string | undefined {
   return join === undefined && !(Number(serf?.["members"]) > 1) ? notJoinedText() : undefined;
 }

@@ -73,7 +73,7 @@ export async function fetchInstanceDetails(
 
 /**
  * Asks all members where their consumers route these instances' requests. Make this the client's last call, because
- * an agent before 0.6.0 closes the connection.
+ * HashiCorp Serf closes the connection.
  */
 export async function askAllConsumers(
   client: SerfClient,
@@ -84,7 +84,7 @@ export async function askAllConsumers(
   try {
     return await client.routes(question, []);
   } catch (cause) {
-    const why = messageOf(cause) === rpcErrors.unsupportedCommand ? "it needs serf-ts 0.6.0" : messageOf(cause);
+    const why = messageOf(cause) === rpcErrors.unsupportedCommand ? "it is HashiCorp Serf" : messageOf(cause);
     throw new Error(`the agent cannot ask the balancers: ${why}`, { cause });
   }
 }
@@ -113,7 +113,7 @@ function viewsByInstance(pools: readonly Pool[]) {
 
 /**
  * Returns the problems in a member's answer that are worth showing. Two cases are normal and left out: DNS and
- * templates never know their routes, and an older member that cannot answer may have no balancer at all.
+ * templates never know their routes, and a member of HashiCorp Serf that cannot answer may have no balancer at all.
  */
 function problemsIn(answer: MemberRoutes): string[] {
   const { member } = answer;

@@ -17,8 +17,8 @@ export interface InstanceChange {
 }
 
 /**
- * The calls for instances. Older agents reject the calls that change instances with AGENT_ERROR ("Unsupported
- * command"), and close the connection.
+ * The calls for instances. HashiCorp Serf rejects the calls that change instances with AGENT_ERROR ("Unsupported
+ * command"), and closes the connection.
  */
 export class InstanceCalls {
   /** @internal */

@@ -72,7 +72,7 @@ export async function readProject(path: string, version: string, script: DeployS
     docker,
     compose: compose.with({
       name: config.name,
-      keepsImages: deployStatus.isRestart === true,
+      keepsImages: deployStatus.isRestart,
       profiles: [...new Set(Object.values(config.services).flatMap(({ profiles }) => profiles))],
       variables: isRenamed ? { COMPOSE_REMOVE_ORPHANS: "false" } : {},
     }),
@@ -135,6 +135,6 @@ async function readImageLabels(docker: Docker, containers: readonly Container[])
   return new Map(await Promise.all(instances.map(async (one) => [one.composeService, await labelsOf(one)] as const)));
 }
 
-function isDown({ down = [], fresh, old }: CutoverStatus): boolean {
+function isDown({ down, fresh, old }: CutoverStatus): boolean {
   return down.length > 0 && [...old, ...fresh].every((one) => down.includes(instanceKey(one)));
 }

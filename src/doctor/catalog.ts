@@ -34,7 +34,11 @@ export const findingCatalog = {
   ),
   "plugins-open": problem(
     "RPC clients can run any command on a member",
-    "Set rpc_auth. Or use serf-ts 0.4.0 or later, without plugin_access=anyone.",
+    "Set rpc_auth, or remove plugin_access=anyone.",
+  ),
+  "members-older": problem(
+    "Some members are too old to share a cluster with this version",
+    "Upgrade these members to serf-ts 1.1.0, and then to this version. Until then, deploys and calls can fail.",
   ),
   "agent-isolated": problem(
     "This agent is cut off from its cluster",
@@ -197,15 +201,6 @@ export const findingCatalog = {
   "seeds-skipped": unexamined(
     "Some seeds",
     "Run serf doctor again. Remove addresses that are not members from the seeds.",
-  ),
-  // This is a note and not "unexamined", or `serf doctor -strict` would fail between the steps of a rolling upgrade.
-  "members-older": note(
-    "Some members cannot report packet loss, splits, missing members or their choice of address",
-    "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
-  ),
-  "instances-missed": note(
-    "Load balancers and DNS on older agents may miss instances",
-    "Run serf plugin list on these members. If a plugin there uses these services, upgrade to serf-ts 0.5.0 or later.",
   ),
   "out-of-service": note(
     "A service or pool has no instance that takes requests",

@@ -16,7 +16,7 @@ interface Network {
   readonly untested?: true;
 }
 
-const healthy = { version: "1.0.0", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [] };
+const healthy = { version: "1.1.0", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [] };
 const nothing = { outsideSeeds: [], hasMemberSeed: false, failed: [], unmet: [], isLeftAlone: false };
 
 function diagnose({ names = "abcd", left = "", ...network }: Network) {
@@ -227,7 +227,6 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
     ["member-failed b", "agent-unsupported a"],
     "or the network of a is cut",
   ],
-  ["a report of 0.3.0 gets a note", { found: { b: { report: { ...healthy, paths: [] } } } }, ["members-older b"]],
 ])("the doctor's diagnosis is correct for the case: %s", (_, network, expected, evidence) => {
   const { findings } = diagnose(network);
   expect(findings.map(({ id, members }) => `${id} ${members}`)).toEqual(expected);

@@ -7,7 +7,7 @@ const names = ["a", "b", "c", "d"];
 const versions = { delegateCurrent: 5 } as AgentMember["versions"];
 const surroundings = { outsideSeeds: [], hasMemberSeed: false, failed: [], unmet: [], isLeftAlone: false };
 const healthy = {
-  version: "1.0.0",
+  version: "1.1.0",
   keys: ["k"],
   healthScore: 0,
   queued: 0,
@@ -44,19 +44,11 @@ test.each<[string, Partial<SelfReport>, string[]]>([
   ["a long queue means overload", { queued: 2_000 }, ["overloaded b"]],
   ["a fallback stream shows blocked UDP that the tests missed", { overTcp: ["c"] }, ["udp-blocked b,c"]],
   ["a fault of an unknown kind is a problem", { faults: [{ kind: "constructor", detail: "" }] }, ["other b"]],
-  [
-    "an agent of 0.3.0 whose RPC is open without a key is a problem",
-    { version: "0.1.0", faults: [{ kind: "rpc-open", detail: "listens on 0.0.0.0:7373, without rpc_auth" }] },
-    ["plugins-open b", "rpc-open b", "mixed-versions a,b,c,d"],
-  ],
+  ["an agent before 1.1.0 gets one finding", { version: "1.0.0" }, ["members-older b"]],
+  ["an early agent gets that finding too", { version: "0.1.0", surroundings: undefined }, ["members-older b"]],
   ["another version is noted", { version: "2.0.0" }, ["mixed-versions a,b,c,d"]],
 ])("in the doctor's findings, %s", (_, report, expected) => {
   expect(findingsWith(report)).toEqual(expected);
-});
-
-test("the doctor lists a serf-ts 0.3.0 agent with that version, although it reports 0.1.0", () => {
-  const mixed = diagnoseWith({ version: "0.1.0" }).find(({ id }) => id === "mixed-versions");
-  expect(JSON.stringify(mixed)).toContain("serf-ts 0.3.0");
 });
 
 test("the doctor attributes a firewall to the member behind it, and a network without UDP to all members", () => {

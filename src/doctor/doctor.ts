@@ -2,7 +2,7 @@
 
 import { untilAborted } from "../api-helpers/abort.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
-import { isInstanceListMissing, isProgram } from "../base/cluster/services.ts";
+import { isProgram } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import { findFailedDeploys } from "../client/rollback/failed-deploys.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
@@ -10,7 +10,7 @@ import { type Examination, examinedMax } from "../rpc/examination.ts";
 import { buildRouteQuestion, findBalancerMembers } from "../services/consumers/balancer-states.ts";
 import { servicesOf } from "../services/instances.ts";
 import { diagnosisOf } from "./diagnosis.ts";
-import type { Facts } from "./facts.ts";
+import { type Facts, hasSupportedVersion } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 
 export const sampleSizeDefault = 200;
@@ -68,13 +68,12 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     keyCounts,
     failedDeploys: canExamine ? await findFailedDeploys(client, members.flatMap(servicesOf)) : [],
     ...(await askConsumers(client, agent, after, examinations)),
-    plugins: canExamine && members.some(isInstanceListMissing) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
 }
 
 /**
- * Collects `routes` from the members that have sent a report and run serf-ts 0.6.0 or later. Then collects `survey`
+ * Collects `routes` from the members that have sent a report and run a supported version. Then collects `survey`
  * from the agent, from the members that have reported consumers, and from all announced balancers.
  */
 async function askConsumers(
@@ -83,18 +82,13 @@ async function askConsumers(
   members: readonly AgentMember[],
   examinations: readonly Examination[],
 ): Promise<Pick<Facts, "routes" | "survey">> {
-  const asked = examinations.flatMap(({ name, report }) => (report && !/^0\.[0-5]\./.test(report.version) ? name : []));
+  const asked = examinations.flatMap(({ name, report }) => (report && hasSupportedVersion(report) ? name : []));
   if (!asked.includes(agent)) return {};
   const question = buildRouteQuestion(members.flatMap(servicesOf).filter(({ serving }) => serving));
   const routes = await client.routes(question, asked);
   const withConsumers = routes.flatMap((one) => ("readers" in one && one.readers.length > 0 ? one.member : []));
   const surveyed = [...new Set([agent, ...withConsumers, ...findBalancerMembers(members)])];
   return { routes, survey: await client.routes({ ...question, isSurvey: true }, surveyed) };
-}
-
-async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {
-  const listed = await client.plugin("list", {}).catch(() => undefined);
-  return listed?.plugins.flatMap(({ plugin, state }) => (state === "disabled" ? [] : plugin));
 }
 
 function isPresent(member: AgentMember): boolean {

@@ -39,8 +39,6 @@ export interface Facts {
   readonly survey?: readonly MemberRoutes[];
   /** The failed deploys that have left a version unknown. */
   readonly failedDeploys?: readonly FailedDeploy[];
-  /** The names of the agent's enabled plugins. Collected only if the agent lacks some member's list of instances. */
-  readonly plugins?: readonly string[] | undefined;
 }
 
 export function reportsOf({ examinations }: Facts): (SelfReport & { readonly name: string })[] {
@@ -70,4 +68,9 @@ export function balancersOf({ members, others = [], survey = [] }: Facts): Balan
 export function statusesOf({ members, nowMs, others = [], survey = [] }: Facts): ServiceStatus[] {
   const all = [...members, ...others];
   return serviceStatuses(all, { pools: new PoolSurvey().record(survey, all).health, nowMs });
+}
+
+/** Whether the agent runs 1.1.0 or later. Only those releases can share a cluster with this one. */
+export function hasSupportedVersion({ version }: Pick<SelfReport, "version">): boolean {
+  return !/^(0\.|1\.0\.)/.test(version);
 }

@@ -7,11 +7,11 @@ const green = { ...blue, id: "green", port: 2 };
 const tags = { "serf.instances": "x", "svc.shop": "1:up" };
 const healthy = { keys: [], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
 
-/** Returns the evidence of the finding `id`. The doctor asks "a", which runs `version`. "b" has the instances. */
-function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", plugins?: string[]) {
+/** Returns the evidence of the finding `id`. The doctor asks "a". "b" has the instances. */
+function evidenceOf(id: string, ofB: Partial<AgentMember>) {
   const a = { name: "a", address: "10.0.0.1", port: 1, status: "alive", tags: {}, versions: {} } as AgentMember;
   const members = [a, { ...a, name: "b", port: 2, tags, ...ofB }];
-  const examinations = [{ name: "a", report: { ...healthy, version } }];
+  const examinations = [{ name: "a", report: { ...healthy, version: "1.1.0" } }];
   const { findings } = diagnosisOf({
     agent: "a",
     nowMs: 0,
@@ -20,7 +20,6 @@ function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", pl
     examinations,
     silent: [],
     keyCounts: undefined,
-    plugins,
   });
   return findings.find((one) => one.id === id)?.evidence.join("\n");
 }
@@ -57,16 +56,6 @@ test("the doctor reports a list that cannot be fetched, but not one that is bein
   expect(evidenceOf("instances-unexamined", { outdated: "" })).toContain("has not arrived");
   for (const id of ["instances-unfetched", "instances-unexamined"])
     expect(evidenceOf(id, { outdated: "", instances: [blue] })).toBeUndefined();
-});
-
-test("the doctor names an older agent only if it may miss an instance that should get requests", () => {
-  const id = "instances-missed";
-  expect(evidenceOf(id, { instances: [blue, green] }, "0.4.0")).toMatch(/^a: .* does not see shop\/green on b$/);
-  expect(evidenceOf(id, { instances: [blue, green] }, "0.10.0")).toBeUndefined();
-  expect(evidenceOf(id, { instances: [blue, { ...green, weight: 0 }] }, "0.4.0")).toBeUndefined();
-  expect(evidenceOf(id, { instances: [blue, { ...green, port: 0 }] }, "0.4.0")).toBeUndefined();
-  expect(evidenceOf(id, {}, "0.4.0", ["dns"])).toContain("the list of instances on b");
-  expect(evidenceOf(id, {}, "0.4.0", ["check"])).toBeUndefined();
 });
 
 test("hundreds of failing instances of a member without a report take one line", () => {

@@ -1,7 +1,5 @@
 /** Finds problems with the instances of services. Failed checks are reported by `member-symptoms.ts`. */
 
-import { formatEndpoint } from "../base/address.ts";
-import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { isInstanceListMissing, unknownVersion } from "../base/cluster/services.ts";
 import { orList } from "../base/text/or-list.ts";
 import { shellQuote } from "../base/text/shell-quote.ts";
@@ -15,16 +13,15 @@ import {
   viewPools,
 } from "../services/consumers/pool-view.ts";
 import { isDrain, isInOperatorMaintenance } from "../services/drain-marks.ts";
-import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
+import { instanceKey, servicesOf } from "../services/instances.ts";
 import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
 import { observeServices } from "../services/status/observed-service.ts";
 import { failingStage, type ServiceStatus } from "../services/status/status.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { groupSymptoms, type Symptom } from "./catalog.ts";
-import { balancersOf, type Facts, reportsOf, statusesOf } from "./facts.ts";
+import { balancersOf, type Facts, statusesOf } from "./facts.ts";
 import { groupNamesByKey, listNames } from "./names.ts";
 
-const pluginsThatUseInstances = ["haproxy", "nginx", "dns", "template", "monitoring"];
 const suggestedVersionsMax = 3;
 
 type Statuses = ReadonlyMap<string, ServiceStatus>;
@@ -42,7 +39,6 @@ export function findInstanceSymptoms(facts: Facts): Symptom[] {
     ...findVanishedInstances(alive),
     ...findMixedServiceVersions(alive),
     ...findZeroWeightServices(facts, statuses),
-    ...findAgentsThatMissInstances(facts, alive),
   ];
 }
 
@@ -174,31 +170,4 @@ function findZeroWeightServices({ members }: Facts, statuses: Statuses): Symptom
       node,
     ]),
   );
-}
-
-/**
- * Reports agents before 0.5.0, whose plugins miss the instances that tags do not show. The asked agent is skipped if
- * none of its plugins uses instances. Other such agents are never skipped, because they do not report their plugins.
- */
-function findAgentsThatMissInstances(facts: Facts, alive: readonly AgentMember[]): Symptom[] {
-  const mayRead = (name: string) =>
-    name !== facts.agent || (facts.plugins?.some((one) => pluginsThatUseInstances.includes(one)) ?? true);
-  const older = reportsOf(facts).filter(({ name, version }) => /^0\.[0-4]\./.test(version) && mayRead(name));
-  const hidden = alive.flatMap((member) => listInstancesNotInTags(member).map((what) => `${what} on ${member.name}`));
-  const text = `runs serf-ts before 0.5.0, which does not see ${listNames(hidden)}`;
-  return hidden.length === 0
-    ? []
-    : groupSymptoms(
-        "instances-missed",
-        older.map(({ name }) => [text, name]),
-      );
-}
-
-/** Names the instances that should get requests, and that the tags do not show. */
-function listInstancesNotInTags(member: AgentMember): string[] {
-  if (isInstanceListMissing(member)) return ["the list of instances"];
-  const placeOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;
-  const shown = new Set(servicesOf({ ...member, instances: undefined }).map(placeOf));
-  const servers = servicesOf(member).filter((one) => one.serving && hasPort(one));
-  return servers.filter((one) => !shown.has(placeOf(one))).map(instanceKey);
 }

@@ -5,7 +5,7 @@ import { isFaultOfWaitingPlugin } from "../services/consumers/plugin-fault.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { isPlaceholder } from "../services/own/deployed.ts";
 import { type FindingId, findingCatalog, groupSymptoms, type Symptom } from "./catalog.ts";
-import { balancersOf, type Facts, reportsOf } from "./facts.ts";
+import { balancersOf, type Facts, hasSupportedVersion, reportsOf } from "./facts.ts";
 import { groupNamesByKey, listNames, sortNames } from "./names.ts";
 
 /** The lowest health score that is reported. A lost probe can add 3 to the score, and a good probe subtracts 1. */
@@ -21,12 +21,12 @@ export function findMemberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>
     findMembersInMaintenance,
     findCutOffMembers,
     findReportedFaults,
-    findOpenPluginAccess,
     findKeylessMembers,
     findDifferingKeyrings,
     findDifferingMemberLists,
     findFlappingMembers,
     findFailedChecks,
+    findUnsupportedAgents,
     findMixedAgentVersions,
     findMissingReports,
   ];
@@ -71,27 +71,6 @@ function findReportedFaults(facts: Facts): Symptom[] {
       all.filter((fault) => fault.id === id).map(({ detail, name }) => [detail, name]),
     ),
   );
-}
-
-/** serf-ts 0.3.0 wrongly reports its version as 0.1.0. The real 0.1.0 sends no report, so the two cannot clash. */
-function releaseOf(version: string): string {
-  return version === "0.1.0" ? "0.3.0" : version;
-}
-
-/**
- * Finds 0.3.0 agents whose RPC is open to the network without a key. serf-ts 0.3.0 lets every RPC client install
- * plugins, and does not report that. The matched text is the one that this released version sends.
- */
-function findOpenPluginAccess(facts: Facts): Symptom[] {
-  const pairs = reportsOf(facts).flatMap(({ name, version, faults }) =>
-    faults
-      .filter(
-        ({ kind, detail }) =>
-          releaseOf(version) === "0.3.0" && kind === "rpc-open" && detail.endsWith("without rpc_auth"),
-      )
-      .map(({ detail }) => [`runs serf-ts 0.3.0 and ${detail}`, name] as const),
-  );
-  return groupSymptoms("plugins-open", pairs);
 }
 
 function findKeylessMembers(facts: Facts): Symptom[] {
@@ -187,12 +166,20 @@ function findFailedChecks(facts: Facts): Symptom[] {
   return groupSymptoms("check-failed", pairs);
 }
 
+function findUnsupportedAgents(facts: Facts): Symptom[] {
+  const older = reportsOf(facts).filter((report) => !hasSupportedVersion(report));
+  return groupSymptoms(
+    "members-older",
+    older.map(({ name }) => ["runs serf-ts before 1.1.0", name]),
+  );
+}
+
 const queryProtocolMin = 4;
 
 function findMixedAgentVersions({ examinations, members }: Facts): Symptom[] {
   const programs = examinations.flatMap(({ name, report, failure }): [string, string][] => {
-    if (report !== undefined) return [[`serf-ts ${releaseOf(report.version)}`, name]];
-    return failure?.kind === "older" ? [["HashiCorp Serf or serf-ts before 0.3.0", name]] : [];
+    if (report !== undefined) return hasSupportedVersion(report) ? [[`serf-ts ${report.version}`, name]] : [];
+    return failure?.kind === "older" ? [["HashiCorp Serf", name]] : [];
   });
   const protocolOf = ({ name, versions }: (typeof members)[number]) =>
     [`protocol ${versions.delegateCurrent}`, name] as const;
@@ -216,9 +203,7 @@ function findMissingReports({ agent, examinations, members, silent }: Facts): Sy
         "no-answer",
         silent.map((name) => ["acknowledged none of two queries", name]),
       ),
-      ...groupSymptoms("agent-unsupported", [
-        ["HashiCorp Serf or serf-ts before 0.3.0, whose RPC does not show these", agent],
-      ]),
+      ...groupSymptoms("agent-unsupported", [["HashiCorp Serf, whose RPC does not show these", agent]]),
     ];
   }
   // A member that is a program, not an agent, has no report to send.
@@ -233,12 +218,6 @@ function findMissingReports({ agent, examinations, members, silent }: Facts): Sy
     ...groupSymptoms(
       "members-unexamined",
       missing.map(({ name, failure }) => [failure?.detail ?? "not reached over TCP", name]),
-    ),
-    ...groupSymptoms(
-      "members-older",
-      examinations.flatMap(({ name, report }) =>
-        report && !report.surroundings ? [["runs serf-ts 0.3.0, or was asked by such an agent", name] as const] : [],
-      ),
     ),
     ...(examinations.length < members.length ? [{ id: "sampled", members: [], evidence: sample } as const] : []),
   ];

@@ -72,7 +72,7 @@ export class InstanceFiles {
 
   /** Returns the saved copy of the last configuration with which the plugin instance's balancer served its pools. */
   readServed(name: string): InstanceConfig | undefined {
-    const config = this.readFile(name, { isCopy: true });
+    const config = this.readFile(name, this.servedPathOf(name));
     return "problem" in config ? undefined : config;
   }
 
@@ -164,8 +164,7 @@ export class InstanceFiles {
     }
   }
 
-  private readFile(name: string, { isCopy = false } = {}): InstanceConfig | BrokenFile {
-    const path = isCopy ? this.servedPathOf(name) : this.pathOf(name);
+  private readFile(name: string, path = this.pathOf(name)): InstanceConfig | BrokenFile {
     const broken = (problem: string): BrokenFile => ({ name, problem: `${path}: ${problem}` });
     if (!isPluginName(name)) return broken("invalid instance name. Use 1 to 32 lower-case letters, digits and dashes");
     let json: ReturnType<typeof readJsonFile>;
@@ -175,7 +174,7 @@ export class InstanceFiles {
       return broken(describeFileFailure(error));
     }
     if ("problem" in json) return broken(json.problem);
-    const config = readConfig(name, json.value, isCopy);
+    const config = readConfig(name, json.value);
     return typeof config === "string" ? broken(config) : config;
   }
 }
@@ -187,14 +186,11 @@ function codeKeysOf({ plugin, origin: { kind: _, ...from } }: InstanceConfig) {
 
 const knownKeys = ["plugin", "folder", "package", "enabled", "options"];
 
-/**
- * Returns the configuration, or a description of what is wrong with it. Unknown keys are a mistake in an operator's
- * file. They are allowed in the agent's own copy (`isCopy`), which a later release may have written.
- */
-function readConfig(name: string, json: unknown, isCopy: boolean): InstanceConfig | string {
+/** Returns the configuration, or a description of what is wrong with it. */
+function readConfig(name: string, json: unknown): InstanceConfig | string {
   if (!isObject(json)) return "must be one JSON object";
   const unknown = Object.keys(json).find((key) => !knownKeys.includes(key));
-  if (unknown !== undefined && !isCopy) return `unknown key ${JSON.stringify(unknown)}; options belong into "options"`;
+  if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}; options belong into "options"`;
   const { plugin, folder, package: fromPackage, enabled = true, options = {} } = json;
   if (typeof plugin !== "string" || !isPluginName(plugin)) return `"plugin" must be the name of a plugin`;
   if (typeof enabled !== "boolean") return `"enabled" must be true or false`;

@@ -5,11 +5,10 @@
 
 import { join } from "node:path";
 import * as v from "valibot";
-import { extractUrls, savedUrls, withoutUrl, withUrls } from "../agent/data-dir/saved-urls.ts";
+import { savedUrls, withUrls } from "../agent/data-dir/saved-urls.ts";
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import { bootIdentity } from "../host/processes/processes.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
-import { withKnownFields } from "../services/own/declaration.ts";
 import { restartMsMax } from "../services/view/agent-restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
@@ -48,15 +47,10 @@ export class PluginServices {
     return problems;
   }
 
-  /** Saves each plugin's service instances in a state file for the next agent, which may be an older version. */
+  /** Saves each plugin's service instances in a state file for the next agent. */
   handOver(): void {
     for (const [plugin, instances] of this.files ? this.declared : [])
-      writeStateFile(this.pathOf(plugin), {
-        atMs: Date.now(),
-        boot: machineBoot(),
-        instances: instances.map(withoutUrl),
-        urls: extractUrls(instances),
-      });
+      writeStateFile(this.pathOf(plugin), { atMs: Date.now(), boot: machineBoot(), instances });
   }
 
   /**
@@ -71,7 +65,7 @@ export class PluginServices {
         writeStateFile(this.pathOf(name), undefined);
         const hasBooted = savedState.boot !== undefined && savedState.boot !== machineBoot();
         if (enabled && !hasBooted && Math.abs(Date.now() - savedState.atMs) < restartMsMax)
-          this.set(name, withUrls(savedState.instances.map(withoutUnknownFields), savedState.urls));
+          this.set(name, withUrls(savedState.instances, savedState.urls));
       }
     } catch {
       // The saved state is not essential: the plugins declare their instances again when they start.
@@ -81,8 +75,4 @@ export class PluginServices {
   private pathOf(plugin: string): string {
     return join(this.files!.dataFolderOf(plugin), "serf-hand-over");
   }
-}
-
-function withoutUnknownFields({ health, ...declared }: PluginServiceOptions): PluginServiceOptions {
-  return { ...withKnownFields(declared), ...(health !== undefined && { health }) };
 }

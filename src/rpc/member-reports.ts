@@ -96,13 +96,13 @@ export const selfReport = v.object({
   /** The number of events and queries that wait to be sent. */
   queued: v.number(),
   faults: v.array(fault),
-  /** Remarks that are not problems. An older `serf doctor` would report them as problems if they were in `faults`. */
+  /** Remarks that are not problems. */
   notes: v.exactOptional(v.array(fault)),
   /** The members that failed and soon came back in the last 10 minutes. */
   flaps: v.array(v.object({ name: v.string(), count: v.number() })),
   /** The members to which the agent sends its packets over TCP instead of UDP. */
   overTcp: boundedList(v.string(), 1_000),
   paths: boundedList(pathFacts, peersMax + 1),
-  /** Absent if the member or the asked agent runs serf-ts 0.3.0. */
+  /** Optional, so that the doctor can read the version in the report of an agent that is too old. */
   surroundings: v.exactOptional(surroundings),
 });

@@ -34,8 +34,7 @@ export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean
 
 /**
  * Returns the text to sign, with every field that decides what a target runs, and how. It omits `HeldMs`, which grows
- * after the signing. It also omits `Deploy.Rollback`, because agents before 1.1.0 drop that field, and the signature
- * would then be invalid.
+ * after the signing. It also omits `Deploy.Rollback`, because agents of 1.1.0 sign and verify the text without it.
  */
 export function signedText(request: RunRequest): string {
   const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;

@@ -11,8 +11,6 @@ const pingVersion = 1;
 
 /** Set if the node answers a digest of user events with the events that the asker lacks: see `AntiEntropy`. */
 const supportsPullBit = 1;
-/** Set if the node keeps streams open for members that watch it for crashes. Only serf-ts 0.1.0 reads this bit. */
-const keepsStreamsBit = 2;
 
 const pingPayload = struct({
   vec: field("Vec", list(f64)),
@@ -31,7 +29,7 @@ export interface PingPayload {
 
 /** Without `supportsPull`, the payload is that of a HashiCorp agent. */
 export function encodePingPayload(coordinate: Coordinate, supportsPull = false): Uint8Array {
-  const extensions = supportsPull ? supportsPullBit | keepsStreamsBit : 0;
+  const extensions = supportsPull ? supportsPullBit : 0;
   return pingPayload.encode({ ...coordinate, extensions }, pingVersion);
 }
 

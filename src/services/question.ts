@@ -17,8 +17,8 @@ export interface Question {
 }
 
 /**
- * `problem` is empty if the member has closed the channel without an answer. With `isUnknown`, the member is too old
- * for the question, or is not the kind of node that answers it.
+ * `problem` is empty if the member has closed the channel without an answer. With `isUnknown`, the member is not
+ * the kind of node that answers it.
  */
 export type Reply = { readonly answer: Uint8Array } | { readonly problem: string; readonly isUnknown: boolean };
 

@@ -21,7 +21,7 @@ export class MachineCluster {
   readonly falseFailures = new Set<string>();
   private readonly catalog: Catalog;
 
-  /** The nodes of a plain machine probe programs like other members, as HashiCorp Serf and serf-ts 0.6.0 do. */
+  /** The nodes of a plain machine probe programs like other members, as HashiCorp Serf does. */
   constructor(programCounts: readonly number[], seed: number, isPlain: (machine: number) => boolean = () => false) {
     this.network = new SimulatedNetwork({ seed, latencyMs: 1, logLinesMax: 0 });
     this.machines = programCounts.map((count, index) => this.startMachine(`10.0.0.${index + 1}`, count));

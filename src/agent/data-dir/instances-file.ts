@@ -7,7 +7,7 @@ import { reasonLengthMax } from "../../services/instance-list.ts";
 import { readServices } from "../../services/own/declaration.ts";
 import { noSources, type Sources, withConfigured, withRegistered } from "../../services/own/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { extractUrls, savedUrls, withoutUrl, withUrls } from "./saved-urls.ts";
+import { savedUrls, withUrls } from "./saved-urls.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const fileName = "instances";
@@ -50,10 +50,7 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
   const { registered = [], urls, maintenance = [], deployed = [], crashed = [] } = saved ?? {};
   const texts = withUrls(registered, urls).map((one) => JSON.stringify(one));
   try {
-    return withConfigured(
-      { ...withRegistered(noSources, texts, { areSaved: true }), maintenance, deployed, crashed },
-      configured,
-    );
+    return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed, crashed }, configured);
   } catch (error) {
     const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
     throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });
@@ -67,11 +64,9 @@ export function instancesFilePath(dataDir: string): string {
 
 /** Throws STATE_FILE_FAILED. */
 export function saveSources(dataDir: string, { registered, maintenance, deployed, crashed }: Sources): void {
-  const urls = extractUrls([...registered.values()].map(({ declaration }) => declaration));
   const content = {
     version: 1,
-    registered: [...registered.values()].map(({ given }) => withoutUrl(given)),
-    ...(urls.length > 0 && { urls }),
+    registered: [...registered.values()].map(({ given }) => given),
     maintenance,
     deployed,
     ...(crashed.length > 0 && { crashed }),

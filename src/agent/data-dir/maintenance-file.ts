@@ -22,8 +22,7 @@ const maintenanceFile = {
  */
 export function readMaintenance({ dataDir, tagsFile }: StatePaths): string | undefined {
   const saved = readStateFile(join(dataDir, fileName), maintenanceFile);
-  // The tags file overrides the maintenance file. An operator, or serf-ts 0.3.0 after a rollback, may have ended the
-  // maintenance in the tags file alone.
+  // The tags file overrides the maintenance file. An operator may have ended the maintenance in the tags file alone.
   return tagsFile !== "" && saved?.tags_file === resolve(tagsFile) ? undefined : saved?.reason;
 }
 

@@ -1,21 +1,10 @@
-/**
- * Saves the URLs of instances apart from their declarations. An agent before 0.8.0 refuses a declaration that has a
- * `url`, but ignores the separate field.
- */
+/** Reads the URLs of instances from the files of 0.8.0 to 1.1.0, which have them apart from their declarations. */
 
 import * as v from "valibot";
 
 /** `index` is the place of the declaration in its list. */
 export const savedUrls = v.array(v.object({ index: v.number(), url: v.string() }));
 type SavedUrls = v.InferOutput<typeof savedUrls>;
-
-export function extractUrls(declarations: readonly { readonly url?: string | undefined }[]): SavedUrls {
-  return declarations.flatMap(({ url }, index) => (url ? { index, url } : []));
-}
-
-export function withoutUrl(given: object): object {
-  return Object.fromEntries(Object.entries(given).filter(([key]) => key.toLowerCase() !== "url"));
-}
 
 export function withUrls<T>(declarations: readonly T[], urls: SavedUrls = []): T[] {
   const urlAt = new Map(urls.map(({ index, url }) => [index, url]));

@@ -38,7 +38,7 @@ const occupantsMax = 16;
 type Failure = NonNullable<Examination["failure"]>;
 
 const failuresByChannelError: Partial<Record<ChannelFailure["kind"], Failure>> = {
-  unsupported: { kind: "older", detail: "HashiCorp Serf or serf-ts before 0.3.0" },
+  unsupported: { kind: "older", detail: "HashiCorp Serf" },
   "no-service": { kind: "declined", detail: "a node embedded in a program" },
   busy: { kind: "declined", detail: "at its limit of open streams" },
 };

@@ -57,13 +57,13 @@ const phaseTransitions: Partial<Record<CutoverStep, readonly [from: CutoverPhase
 const remarkLengthMax = 1_000;
 const frontendsMax = 64;
 
-/** Returns the first state of a cutover. A caller before 0.6.0 sends only `DrainMs`, which then sets `minimumMs`. */
-export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): CutoverState {
+/** Returns the first state of a cutover. A request without `Cutover` gets the default drain. */
+export function newCutover({ Cutover, Deploy }: RunRequest, old: readonly AnnouncedInstance[]): CutoverState {
   const usual = planDrain("start-first", {});
   return {
     phase: "holding",
     asks: Cutover?.Asks ?? usual.asks,
-    minimumMs: Cutover?.MinimumMs ?? DrainMs,
+    minimumMs: Cutover?.MinimumMs ?? usual.minimumMs,
     requestsMs: Cutover?.RequestsMs ?? usual.requestsMs,
     services: [Deploy!.Service],
     oldIds: old.map(({ id }) => id),

@@ -287,13 +287,11 @@ export class LocalRun {
     }
   }
 
-  /** Returns a remark if the operator has given a URL that this deploy does not check, or "". */
+  /** Returns a remark if an invalid label has kept this deploy from checking a URL, or "". */
   private describeUncheckedUrl(): string {
-    const { deploy, isVisited, plan } = this.record;
+    const { deploy, plan } = this.record;
     if (deploy === undefined || plan.healthMs === 0) return "";
-    const { url } = this.deps.instances.instancesOf(deploy.service).find((one) => one.url) ?? {};
-    if (url !== undefined)
-      return isVisited ? "" : `${url} was not checked after the script. That needs 0.8.0 for the command and its agent`;
+    if (this.deps.instances.instancesOf(deploy.service).some((one) => one.url)) return "";
     const problem = findUrlLabelProblem(this.cutover!.sourceProblem);
     return problem === undefined ? "" : `no URL was checked: ${problem}`;
   }

@@ -86,7 +86,7 @@ function encodeReservation({ reservation, phase }: Extract<TargetAnswer, { kind:
   return resultRecord("unknown", reason, { Run, Targets: reservation.targets });
 }
 
-/** A run that is still in progress gets the status "unknown", which callers of serf-ts 0.3.0 expect. */
+/** A run that is still in progress gets the status "unknown", and its phase is in `Run`. */
 function encodeRun({ run, isHeld, output }: Extract<TargetAnswer, { kind: "run" }>): RunRecord {
   const common = {
     Cancelled: run.cancelledBy !== "",

@@ -66,9 +66,7 @@ export function probeAbsentBalancers(
 /**
  * Whether a member's tags show that it manages no balancer. A missing balancer tag alone does not show that: HashiCorp
  * Serf never sets the tag, and serf-ts omits it if the tags are nearly full. The list tag identifies serf-ts.
- *
- * serf-ts 0.5 and 0.6 set the list tag but no balancer tag, and their tags look like those of later versions. So this
- * result only removes a warning, and must never shorten a drain.
+ * This result only removes a warning, and must never shorten a drain.
  */
 function announcesNoBalancer({ tags, versions }: SerfMember): boolean {
   if (!Object.hasOwn(tags, listTag) || Object.hasOwn(tags, balancerTag)) return false;

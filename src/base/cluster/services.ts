@@ -86,7 +86,7 @@ export function isCutOff({ tags }: Tagged): boolean {
 
 /**
  * True if a live member has a list of instances, but the list is not known here. The member's tags show only a part of
- * its instances. An agent older than 0.5.0 knows no member's list.
+ * its instances.
  */
 export function isInstanceListMissing({
   instances,

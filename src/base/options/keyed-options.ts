@@ -150,12 +150,6 @@ export function fieldsOf(type: OptionType<unknown>): OptionDeclarations | undefi
   return "fields" in type ? (type.fields as OptionDeclarations) : undefined;
 }
 
-/** Drops the keys of an object that no option has. Returns any other value unchanged. */
-export function withKnownKeys<T>(declarations: OptionDeclarations, json: T): T {
-  if (typeof json !== "object" || json === null || Array.isArray(json)) return json;
-  return Object.fromEntries(Object.entries(json).filter(([key]) => findByKey(declarations, key) !== undefined)) as T;
-}
-
 function findByKey(declarations: OptionDeclarations, key: string): string | undefined {
   const wanted = key.toLowerCase();
   return Object.keys(declarations).find((name) => keyOf(name, declarations[name]!) === wanted);

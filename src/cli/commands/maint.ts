@@ -97,7 +97,7 @@ async function isOnlyOnOtherMembers(client: SerfClient, service: string, stats: 
 }
 
 const notSupportedText =
-  'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
+  'This agent is HashiCorp Serf, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
 
 /**
  * Reports whether the node, a service or an instance is in maintenance. For the node or a service, the report also

@@ -13,9 +13,7 @@ export class MemberPoller {
     const request = { Instances: true, Known: [...known.keys()], Name: "", Status: "", Tags: {} };
     const { Digests, Members } = await link.call("members-filtered", request);
     const sent = Members.map(decodeMember);
-    // An agent before 0.7.0 sends all members.
-    if (Digests === undefined) return sent;
-    this.known = new Map(Digests.map((digest) => [digest, known.get(digest) ?? sent.shift()!]));
+    this.known = new Map(Digests!.map((digest) => [digest, known.get(digest) ?? sent.shift()!]));
     return [...this.known.values()];
   }
 }

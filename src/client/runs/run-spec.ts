@@ -32,6 +32,7 @@ export function buildRunRequest({ cutover, deploy, name, options, targets }: Run
     Targets: targets.nodes.length,
     TimeoutMs: Math.ceil(timeoutMs),
     User: options.user,
+    // Without this field, a target of 1.1.0 reports that its URLs were not checked.
     ...(deploy && waitHealthy && { Visits: true }),
   });
 }

@@ -221,7 +221,7 @@ async function requireJoinedAgent(
   if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
   if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
   // The join state "first" means that this seed has found no other member, but there may be some. After a restart, a
-  // seed waits only briefly for them. Members before 0.4.0 and members behind a partition need longer to find it.
+  // seed waits only briefly for them. HashiCorp Serf and members behind a partition need longer to find it.
   if (stats["join"]?.["state"] === "first")
     throw new SerfError(
       "AGENT_ERROR",

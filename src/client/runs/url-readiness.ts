@@ -30,7 +30,7 @@ export class UrlReadiness {
 
   /**
    * Checks the URLs of a member that is back in its pools. Resolves to undefined if each URL that worked before the
-   * deploy still works. A member without URLs is not asked, because an agent before 0.8.0 does not know the request.
+   * deploy still works. A member without URLs is not asked.
    */
   async checkReadiness(
     node: string,

@@ -53,7 +53,7 @@ export class ClusterWatch {
   /** Called with the members that an operator has made the dashboard forget. */
   onForgotten: ((members: readonly Member[]) => void) | undefined;
   /** Counts the connections to the agent. A new connection can mean that the agent has restarted. */
-  connectionNumber = 1;
+  private connectionNumber = 1;
   private readonly remembered: RememberedMembers;
   private readonly instanceChanges = new InstanceChanges();
   private readonly cluster: Cluster;
@@ -179,7 +179,6 @@ export class ClusterWatch {
 
   stop(): void {
     clearTimeout(this.timer);
-    if (!this.stopping.signal.aborted) this.history.compact();
     this.stopping.abort();
   }
 
@@ -240,7 +239,7 @@ export class ClusterWatch {
 
   private reportChange(change: AppliedChange): void {
     this.remembered.recordChange(change);
-    const hasList = (member: Member) => this.isSerfTs && this.lists.isExpected(member);
+    const hasList = (member: Member) => this.isSerfTs && Object.hasOwn(member.tags, listTag);
     for (const [topic, event] of splitIntoEvents(change, Date.now(), hasList)) this.publishEvent(topic, event);
     if (change.kind === "member-failed") this.onFailed?.(change.members.map(({ name }) => name));
     for (const { name } of change.members) {

@@ -28,7 +28,6 @@ export class InstanceLists {
   onChange: ((list: InstanceList) => void) | undefined;
   private readonly members: () => readonly Member[];
   private readonly entries = new Map<string, CachedList>();
-  private isAgentOlder = false;
   private isReading = false;
   private needsAnotherRead = false;
 
@@ -39,11 +38,6 @@ export class InstanceLists {
   /** Returns the member with its instances. */
   withInstances(member: Member): Member {
     return withList(member, this.entries.get(member.name)?.list);
-  }
-
-  /** Whether the member's instance list is known or can be fetched. An agent before 0.5.0 does not send these lists. */
-  isExpected({ tags }: Member): boolean {
-    return Object.hasOwn(tags, listTag) && !this.isAgentOlder;
   }
 
   changesAfter(known: number): ListChanges {
@@ -92,7 +86,6 @@ export class InstanceLists {
     const { isAwaited, name, outdated, status } = member;
     const nowMs = performance.now();
     const old = this.entries.get(name);
-    if (Object.hasOwn(member.tags, listTag)) this.isAgentOlder = (member.instances ?? outdated) === undefined;
     // After a restart, the agent lacks a member's list until that member answers. The old list is kept meanwhile.
     const instances = member.instances ?? (outdated === undefined ? undefined : old?.list.instances);
     const list = { name, stamp: fingerprintMember(member), instances, outdated, isAwaited };

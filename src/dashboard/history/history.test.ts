@@ -117,15 +117,6 @@ test("checks that are added to an event are saved with it, and keep its place", 
   }
 });
 
-test("after an orderly stop, the file has each event once, as 0.3.0 expects", () => {
-  const history = open();
-  const event = { timeMs: 1, kind: "member-update", members: [member("a", "alive")] } as const;
-  history.amend(history.add("health", event), { ...event, checks: [{ ...checks[0]!, output: "too \x1b[31mmany" }] });
-  history.compact();
-  expect(readFileSync(join(folder, "history-health.ndjson"), "utf8").match(/"number":1/g)).toHaveLength(1);
-  expect(times(open(), { text: "too many" })).toEqual([1]);
-});
-
 test("a history of version 0.3.0 opens whole, and is found by new and by former words", () => {
   const members = [{ ...member("web-2", "alive"), tags: { "svc.api": "9000:down" } }];
   const tagChanges = [{ tag: "svc.api", from: "9000:up", to: "9000:down" }];

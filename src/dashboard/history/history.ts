@@ -97,7 +97,7 @@ export class History {
 
   /**
    * Replaces an event, unless it was dropped. This lets an event be saved before a check's output is known. The file
-   * gets a second record with the same number, a form that version 0.3.0 can still read.
+   * gets a second record with the same number.
    */
   amend(number: number, event: ClusterEvent): void {
     const log = [...this.logs.values()].find(({ entries }) => entries.some((entry) => entry.number === number));
@@ -105,14 +105,6 @@ export class History {
     const { json } = this.storeEvent(log, number, event);
     this.amendments += 1;
     log.file?.append(json);
-  }
-
-  /**
-   * Rewrites the files with one record for each event. Call it at shutdown: after a rollback, version 0.3.0 would
-   * otherwise show an amended event twice.
-   */
-  compact(): void {
-    if (this.amendments > 0) for (const { file } of this.logs.values()) file?.rewrite();
   }
 
   /** Drops old events, also from the disk. */

@@ -71,10 +71,7 @@ export class OutageRecorder {
     this.add({ site: subject }, `${service} ${titles[change]}. ${withAdvice(remark)}`, nowMs);
   }
 
-  /**
-   * Adds an event about a service. It has the kind "member-update" although it has no members, because after a
-   * downgrade an older dashboard would drop an unknown kind. That dashboard shows the text in `changes`.
-   */
+  /** Adds an event about a service. It has the kind "member-update" without members, and its text in `changes`. */
   private add(subject: Subject, text: string, timeMs: number): void {
     this.markRecorded(subject);
     const changes = [{ services: [], text }];

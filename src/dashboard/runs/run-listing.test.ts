@@ -6,7 +6,7 @@ test.each([
   ["lists again after a ping", 5_000, 1, "ok", 2],
   ["lists again while a run is under way", 5_000, 0, "running", 2],
   ["does not list at each of many pings", 4_000, 1, "ok", 1],
-  ["lists again in the end, for runs of older agents", 100_000, 0, "ok", 2],
+  ["lists again in the end, for runs without a ping", 100_000, 0, "ok", 2],
 ])("a dashboard of 100 members %s", async (_, laterMs, pings, state, expected) => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   const metric = { name: "serf.queries._serf_ping", count: 0 };

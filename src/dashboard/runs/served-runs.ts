@@ -137,11 +137,7 @@ export class ServedRuns {
     if (tracker !== undefined) return tracker.stopping.abort();
     const { state, stoppable } = await this.find(id).catch((): Partial<Run> => ({}));
     if (state !== "running") throw new Problem(404, `No run "${id}" is under way.`);
-    if (!stoppable)
-      throw new Problem(
-        409,
-        "The run is signed, has older targets, or has begun on all. Stop it where it was started.",
-      );
+    if (!stoppable) throw new Problem(409, "The run is signed, or has begun on all. Stop it where it was started.");
     const { ok, problem } = await this.withConcurrencyLimit(() => this.cluster.stopRun(id, { user: "dashboard" }));
     if (!ok) throw new Problem(502, `Not all targets have confirmed the stop. ${problem}`);
   }

@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { shopIn } from "../../../test/support/fakes/service-states.ts";
-import { rpcErrors } from "../../rpc/commands.ts";
 import type { PoolRoute, RouteQuestion } from "../../services/consumers/routes.ts";
 import { observeServices } from "../../services/status/observed-service.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
@@ -11,11 +10,13 @@ import { PoolWatch } from "./pool-watch.ts";
 function start(size: number, balancers: Set<string>) {
   const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
   const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];
-  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [] as PoolRoute[], pools }];
+  const consumers = [
+    { name: "haproxy", state: "known", problem: "", isBalancer: true, routes: [] as PoolRoute[], pools },
+  ];
   const routes = vi.fn(async (_: RouteQuestion, names: string[]) =>
     names.map((member) => ({ member, readers: balancers.has(member) ? consumers : [] })),
   );
-  const cluster = { members, connectionNumber: 1, isSerfTs: true, lists: { withInstances: (one: object) => one } };
+  const cluster = { members, isSerfTs: true, lists: { withInstances: (one: object) => one } };
   const connections = { use: (_: AbortSignal, call: (client: object) => unknown) => call({ routes }) };
   const watch = new PoolWatch(connections as unknown as ConnectionPool, cluster as unknown as ClusterWatch);
   const survey = async (times: number) => {
@@ -36,14 +37,12 @@ test("among 1,000 members, the dashboard finds balancers without a tag, and then
   expect(await survey(125)).toEqual(["m500", "m999"]);
 });
 
-test("an agent that lacks the command is asked once until it restarts, and the pools are unknown meanwhile", async () => {
-  const { cluster, routes, survey, watch } = start(2, new Set(["m1"]));
+test("the pools are unknown while the agent cannot ask the balancers", async () => {
+  const { routes, survey, watch } = start(2, new Set(["m1"]));
   await survey(1);
-  routes.mockRejectedValueOnce(new Error(rpcErrors.unsupportedCommand));
-  await survey(3);
-  expect(routes).toHaveBeenCalledOnce();
+  routes.mockRejectedValueOnce(new Error("closed")).mockRejectedValueOnce(new Error("closed"));
+  await survey(1);
   expect(watch.troubles).toEqual({ empty: [], unknown: ["m1 was not reached"] });
-  cluster.connectionNumber += 1;
   expect(await survey(1)).toEqual(["m1"]);
 });
 

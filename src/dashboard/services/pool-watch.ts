@@ -1,19 +1,12 @@
 import { formatEndpoint } from "../../base/address.ts";
 import { isProgram } from "../../base/cluster/services.ts";
-import { messageOf } from "../../base/errors.ts";
-import { rpcErrors } from "../../rpc/commands.ts";
 import {
   buildRouteQuestion,
   buildSurveyQuestion,
   findBalancerMembers,
 } from "../../services/consumers/balancer-states.ts";
 import { labelPool } from "../../services/consumers/pool-view.ts";
-import {
-  type Consumer,
-  type MemberRoutes,
-  programConsumer,
-  type RouteQuestion,
-} from "../../services/consumers/routes.ts";
+import type { MemberRoutes, RouteQuestion } from "../../services/consumers/routes.ts";
 import { servicesOf } from "../../services/instances.ts";
 import type { ObservedService } from "../../services/status/observed-service.ts";
 import { PoolSurvey } from "../../services/status/pool-survey.ts";
@@ -41,11 +34,6 @@ export class PoolWatch {
   private readonly watch: ClusterWatch;
   /** Whether each member runs a balancer, by name. The member that was asked longest ago comes first. */
   private readonly hasBalancer = new Map<string, boolean>();
-  /**
-   * The number of the connection on which the agent refused the `routes` command. An agent before 0.6.0 logs that
-   * command as an error, so it is asked again only on a new connection, such as after its restart.
-   */
-  private refusedConnection: number | undefined;
   private isSurveying = false;
   private earlySurveyAtMs = Infinity;
   /** The addresses of the serving instances of all services with a pool. */
@@ -124,7 +112,7 @@ export class PoolWatch {
     const former = [...hasBalancer.keys()].filter((name) => !announced.includes(name) || !hasBalancer.get(name));
     const due = [...unasked, ...former.slice(0, repeatedMembersMax)];
     for (const answer of await this.askForPools(buildRouteQuestion([]), watch.doubt === undefined ? due : [])) {
-      const has = "readers" in answer ? answer.readers.some(isBalancer) : hasBalancer.get(answer.member);
+      const has = "readers" in answer ? answer.readers.some((one) => one.isBalancer) : hasBalancer.get(answer.member);
       hasBalancer.delete(answer.member);
       hasBalancer.set(answer.member, has ?? false);
     }
@@ -134,22 +122,12 @@ export class PoolWatch {
 
   /** Asks the named members for their pools. If the agent cannot ask them, every member counts as "silent". */
   private async askForPools(question: RouteQuestion, names: readonly string[]): Promise<readonly MemberRoutes[]> {
-    const { connectionNumber, isSerfTs } = this.watch;
     const unreached = names.map((member): MemberRoutes => ({ member, absence: "silent", problem: "" }));
-    if (names.length === 0 || !isSerfTs || connectionNumber === this.refusedConnection) return unreached;
+    if (names.length === 0 || !this.watch.isSerfTs) return unreached;
     try {
       return await this.connections.use(AbortSignal.timeout(callMsMax), (client) => client.routes(question, names));
-    } catch (error) {
-      if (messageOf(error) === rpcErrors.unsupportedCommand) this.refusedConnection = connectionNumber;
+    } catch {
       return unreached;
     }
   }
-}
-
-/**
- * Agents of version 0.6.0 do not send `isBalancer`. In that version, every plugin that is not a balancer has the state
- * "blind", which means that the plugin cannot know where its requests go.
- */
-function isBalancer(consumer: Consumer): boolean {
-  return consumer.isBalancer ?? (consumer.name !== programConsumer && consumer.state !== "blind");
 }

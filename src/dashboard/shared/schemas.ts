@@ -192,7 +192,6 @@ const rollback = v.pipe(
 
 const waiting = v.pipe(v.optional(v.string()), v.description("Why it is held up. Only if this server has started it."));
 
-/** If only members of version 0.3.0 remember the run, `name` is empty, and `startedMs` and `by` are absent. */
 export const run = v.object({
   id: v.string(),
   name: v.string(),

@@ -70,7 +70,7 @@ export class Handshake implements StreamHandler {
     if (isRejected(answer)) end.fail(answer.detail);
     else if (answer.kind !== "ack") end.fail(answer.kind === "error" ? answer.error : `unexpected ${answer.kind}`);
     else if (answer.payload[0] !== channelAckMark || answer.payload.length !== 1 + saltBytes)
-      end.fail("the member runs HashiCorp Serf or serf-ts before 0.3.0", "unsupported");
+      end.fail("the member runs HashiCorp Serf", "unsupported");
     else {
       const { label } = this.deps.envelopes.opening();
       end.begin(new FrameCodec("opener", this.salt, answer.payload.subarray(1), label), this.service);

@@ -105,7 +105,7 @@ export class StateMerger {
     this.hasExchanged = true;
     // Adopt the form (4 or 16 bytes) in which the peer lists this node's IPv4 address, because HashiCorp Serf ignores
     // updates in another form. Do so at the first push/pull, and again whenever the peer has missed an update of this
-    // node. The form that was adopted first can be wrong, because serf-ts 0.3.0 relays every address in 4 bytes.
+    // node.
     if (own !== undefined && (isNew || own.incarnation < membership.self.incarnation)) membership.adoptAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);

@@ -4,16 +4,11 @@
  */
 
 import * as v from "valibot";
-import { fieldsOf } from "../../base/options/keyed-options.ts";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
 import { ifMatching, readPluginState, type StateFolder, savePluginState } from "../files/plugin-state.ts";
 import { digestOf } from "../members/members-file.ts";
 import type { ReconcilerState } from "./reconciler.ts";
 
-/**
- * serf-ts 0.4.0 writes a file of this name too, in another format. That is intended: after a downgrade, 0.4.0
- * overwrites this state, so a later upgrade cannot read a state that has become outdated meanwhile.
- */
 export const stateFileName = "pools.json";
 
 export interface SavedState<O> extends ReconcilerState<O> {
@@ -25,21 +20,7 @@ export interface SavedState<O> extends ReconcilerState<O> {
 export function savedOptionsSchema(declarations: OptionDeclarations) {
   return v.pipe(
     v.record(v.string(), v.unknown()),
-    v.transform((saved) => resolveOptions(declarations, withoutUnknownOptions(declarations, saved))),
-  );
-}
-
-/**
- * Drops the saved options that this release does not know. A later release saves all its options, even those with
- * default values, so after a downgrade the whole state would otherwise be refused.
- */
-function withoutUnknownOptions(declarations: OptionDeclarations, saved: object): Record<string, unknown> {
-  const known = Object.entries(saved).filter(([name]) => Object.hasOwn(declarations, name));
-  return Object.fromEntries(
-    known.map(([name, value]) => {
-      const fields = fieldsOf(declarations[name]!.type);
-      return [name, fields && Array.isArray(value) ? value.map((one) => withoutUnknownOptions(fields, one)) : value];
-    }),
+    v.transform((saved) => resolveOptions(declarations, saved)),
   );
 }
 

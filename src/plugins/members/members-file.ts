@@ -45,8 +45,8 @@ const savedSchema = v.object({
 export type SavedMembers = v.InferOutput<typeof savedSchema>;
 
 /**
- * A line of the journal. It applies only to the `members.json` that has its digest: after a downgrade, an older release
- * replaces that file, and leaves the outdated journal behind.
+ * A line of the journal. It applies only to the `members.json` that has its digest: a crash after a write of that file
+ * can leave the outdated journal behind.
  */
 const lineSchema = v.pipe(
   v.string(),

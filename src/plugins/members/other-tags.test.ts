@@ -77,7 +77,7 @@ test("tags that wait to be saved do not replace newer ones", async () => {
   expect(await savedTags()).toEqual({ role: "db" });
 });
 
-test("the journal does not apply to members that an older release has written since", async () => {
+test("the journal does not apply to members that were written after it", async () => {
   const { folder, setBuild, savedTags } = await start();
   await setBuild("1");
   appendFileSync(join(folder, "members.json"), " ");

@@ -88,7 +88,7 @@ export class LateReturn {
         () => undefined,
       );
     if (!this.deps.hasEvents()) return;
-    const risk = "Agents of HashiCorp Serf, or of serf-ts before 0.3.0, may ignore the user events since its start";
+    const risk = "Agents of HashiCorp Serf may ignore the user events since its start";
     this.host.logger.log("WARN", `serf: this node has met other members before its former ones. ${risk}`);
   }
 }

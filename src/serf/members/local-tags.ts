@@ -22,7 +22,7 @@ export class LocalTags {
   }
 
   /**
-   * The tags that members see. An unreachable node adds `serf.unreachable`, plus `check=down` for older versions. If
+   * The tags that members see. An unreachable node adds `serf.unreachable`, plus `check=down` for other tools. If
    * these markers do not fit, the node's service tags are left out.
    */
   get announced(): Tags {

@@ -7,7 +7,7 @@ test.each([
   ["two members fail", "a:failed", "a:failed b:failed", 2, true],
   ["the only other member fails twice", "a:failed", "a:failed", 1, true],
   ["one fails, and the other is HashiCorp's", "a:failed", "a:failed b:probes", 2, true],
-  ["two fail beside members of 0.3.0", "a:failed", "a:failed b:failed c:unable d:unable", 4, true],
+  ["two fail beside members without dial-back", "a:failed", "a:failed b:failed c:unable d:unable", 4, true],
   ["one fails, and the other reaches it", "a:failed", "a:failed b:reached", 2, false],
   ["one fails, and the other cannot be asked", "a:failed", "a:failed b:unable", 2, false],
   ["one fails, and the other is slow", "a:failed", "a:failed b:unclear", 2, false],

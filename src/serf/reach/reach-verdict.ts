@@ -4,7 +4,7 @@
  * - `reached`: the member has connected to the gossip port or to a service.
  * - `failed`: the member could connect to none of these ports.
  * - `unclear`: either side was too slow or too busy, or the address is right and the node has no service to try.
- * - `probes`: HashiCorp Serf, or serf-ts before 0.3.0. It has no dial-back, but each of its probes tries UDP and TCP.
+ * - `probes`: HashiCorp Serf. It has no dial-back, but each of its probes tries UDP and TCP.
  * - `unable`: the member has no dial-back, and may probe over a stream that this node opened. Or this node cannot
  *   connect to the member, as when many members have the same wrong set-up.
  */

@@ -96,7 +96,7 @@ export interface PoolsView {
 }
 
 export const absenceReasons: Readonly<Record<Absence, string>> = {
-  older: "is HashiCorp Serf or serf-ts before 0.6.0",
+  older: "is not a serf-ts agent",
   failed: "is marked as failed",
   left: "has left",
   silent: "was not reached",
@@ -191,8 +191,7 @@ export function withCause(reason: string, cause: string): string {
 }
 
 function classifyConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
-  // serf-ts 0.6.0 does not send `isBalancer`. In that version, only a balancer can be "silent".
-  const { problem, state, isBalancer = state === "silent" } = one;
+  const { problem, state, isBalancer = false } = one;
   if (state === "known") return undefined;
   const code = codeOfProblem(problem);
   if (state === "silent")

@@ -33,8 +33,7 @@ export interface RouteQuestion {
   readonly owner?: string;
   /**
    * Makes the question a *survey*: balancers list all their servers, not only `endpoints`. In a survey, a plugin makes
-   * no test connections to servers that the balancer checks with its own health check. serf-ts 0.6.0 ignores this
-   * field.
+   * no test connections to servers that the balancer checks with its own health check.
    */
   readonly isSurvey?: boolean;
 }
@@ -108,20 +107,15 @@ export interface Consumer {
   /** Why the consumer does not know all routes, or cannot apply changes of the members. Otherwise empty. */
   readonly problem: string;
   readonly routes: readonly PoolRoute[];
-  /**
-   * The pools of a balancer, including empty ones. Absent in the answer about a drain, and from agents before 0.7.0.
-   */
+  /** The pools of a balancer, including empty ones. Absent in the answer about a drain. */
   readonly pools?: readonly PoolSummary[];
   /** For a consumer in the state "blind": the endpoints in the files that it writes. Each file counts as a pool. */
   readonly files?: readonly PoolRoute[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
-  /** Whether a plugin declares that it is a load balancer. Absent before 0.7.0. */
+  /** Whether a plugin declares that it is a load balancer. Absent for a program. */
   readonly isBalancer?: boolean;
-  /**
-   * For a standby balancer: the floating IP and port that it announces, while its machine does not have that IP. Agents
-   * before 0.8.0 do not send this field.
-   */
+  /** For a standby balancer: the floating IP and port that it announces, while its machine does not have that IP. */
   readonly standbyAt?: string;
 }
 

@@ -19,11 +19,8 @@ import { type AnnouncedBalancer, formatBalancerTag } from "../consumers/balancer
 import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
 
-/**
- * These tags are added during maintenance, because balancer plugins before serf-ts 0.3.0 ignore maintenance. Those
- * plugins skip a member with `check=down`, except in 0.1.0, where only `weight=0` has that effect.
- */
-const legacyMaintenanceTags: Tags = { [healthTag]: "down", weight: "0" };
+/** These tags are added during maintenance, for tools that read tags but do not know the maintenance tag. */
+const outOfServiceTags: Tags = { [healthTag]: "down", weight: "0" };
 /**
  * Placeholders for two tags, for which a node with a list of instances keeps space. Without that space, announcing a
  * restart could push a service out of the tags.
@@ -105,7 +102,7 @@ export function checkTagsFit(
 }
 
 /**
- * Chooses one instance of each service for the tags, preferably one that takes requests. Members before serf-ts 0.5.0
+ * Chooses one instance of each service for the tags, preferably one that takes requests. Tools that read only tags
  * know only one instance of a service on each member, and expect it at that member's address.
  */
 function chooseInstancesForTags(
@@ -128,7 +125,7 @@ function withServiceTags(tags: Tags, instances: readonly AnnouncedInstance[]): T
   return {
     ...tags,
     ...Object.fromEntries(entries),
-    ...(maintenanceOf({ tags }) !== undefined && legacyMaintenanceTags),
+    ...(maintenanceOf({ tags }) !== undefined && outOfServiceTags),
   };
 }
 

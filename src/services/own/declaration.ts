@@ -5,7 +5,7 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance, ServiceVerdict } from "../../base/cluster/service-instance.ts";
 import { healthTag } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
-import { readByKeys, withKnownKeys } from "../../base/options/keyed-options.ts";
+import { readByKeys } from "../../base/options/keyed-options.ts";
 import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { isTooDeep } from "../../base/text/json-problem.ts";
 import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
@@ -96,16 +96,6 @@ function readValidServices(texts: readonly string[]): Declaration[] {
 export function readService(given: string): Checked<Declaration> {
   const json = serviceToJson(given);
   return "problem" in json ? json : readDeclaration(json.value, { needsPort: true });
-}
-
-/** Drops the fields that a later release may have added to a saved declaration, or to its check. */
-export function withKnownFields<T extends object>(saved: T): T {
-  const known = Object.entries(withKnownKeys(fields, saved));
-  const checked = known.map(([key, value]) => [
-    key,
-    key.toLowerCase() === "check" ? withKnownKeys(checkFields, value) : value,
-  ]);
-  return Object.fromEntries(checked);
 }
 
 export function readDeclaration(given: object, { needsPort }: { readonly needsPort: boolean }): Checked<Declaration> {

@@ -296,7 +296,7 @@ export class OwnInstances {
       listDrainedServices(drains),
     );
     // If only tags change and the instances have fitted into the tags so far, they must still fit. Moving them into a
-    // list would hide them from members before 0.5.0, which cannot read lists.
+    // list would hide them from tools that read only tags, such as the handlers of HashiCorp Serf.
     const mayHaveList = sources !== this.current.sources || needsList(this.current.tags, instances);
     checkTagsFit(tags, instances, this.deps.protocolVersion, mayHaveList && needsList(tags, instances));
   }

@@ -10,14 +10,7 @@ import type { Checked } from "../../base/options/options.ts";
 import { describeUndeclaredService } from "../../platform/undeclared-service.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
-import {
-  checkInstanceCount,
-  type Declaration,
-  readDeclaration,
-  readService,
-  serviceToJson,
-  withKnownFields,
-} from "./declaration.ts";
+import { checkInstanceCount, type Declaration, readDeclaration, readService, serviceToJson } from "./declaration.ts";
 import { type DeployRecord, isPlaceholder } from "./deployed.ts";
 import { serviceToText } from "./service-text.ts";
 
@@ -84,17 +77,14 @@ export function mergeDeclarations(sources: Sources): readonly Declaration[] {
   return [...declared.values()];
 }
 
-/**
- * Adds or replaces registered instances. With `areSaved`, fields that a later release has saved are ignored. Throws
- * INVALID_OPTION.
- */
-export function withRegistered(sources: Sources, texts: readonly string[], { areSaved = false } = {}): Sources {
+/** Adds or replaces registered instances. Throws INVALID_OPTION. */
+export function withRegistered(sources: Sources, texts: readonly string[]): Sources {
   checkInstanceCount(texts.length);
   const owners = findUnregisteredOwners(sources);
   const registered = new Map(sources.registered);
   for (const text of texts) {
     const given = valueOrThrow(serviceToJson(text));
-    const declaration = valueOrThrow(readDeclaration(areSaved ? withKnownFields(given) : given, { needsPort: true }));
+    const declaration = valueOrThrow(readDeclaration(given, { needsPort: true }));
     const key = instanceKey(declaration);
     if (owners.has(key))
       throw invalidOptionError(`${key} comes from ${owners.get(key)}. Change it there, or choose another id`);

@@ -215,7 +215,7 @@ function isNobodyListening(failure: ChannelFailure | undefined): boolean {
 function explainChannelFailure(failure: ChannelFailure | undefined, endpoint: Endpoint): string {
   const { kind, detail } = failure ?? { detail: "the channel has closed" };
   const node = formatEndpoint(endpoint);
-  if (kind === "unsupported" || kind === "no-service") return `${node} is not an agent of serf-ts 0.6.0 or later`;
+  if (kind === "unsupported" || kind === "no-service") return `${node} is not a serf-ts agent`;
   return kind === "unreachable"
     ? `${node}: ${detail}. Do both have the same key and label? Set them in the option memberlist`
     : `${node}: ${detail}`;

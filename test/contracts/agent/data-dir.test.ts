@@ -155,7 +155,7 @@ test("the maintenance state survives adding or removing tags_file, and so does i
     undefined,
     "disk",
   ]);
-  // As serf-ts 0.3.0 ends it, after a rollback.
+  // An operator ends it in the tags file.
   writeFileSync(tagsFile, "{}");
   expect([await restart(tagsFile), await restart("")]).toEqual([undefined, undefined]);
   writeFileSync(tagsFile, '{"serf.maint": "fan"}');

@@ -166,7 +166,7 @@ test.each([[[]], [["-service", "shop"]]])(
 );
 
 test.each([
-  ["does not know the question", (sent: string) => sent.replace("routes", "future"), /it needs serf-ts 0\.6\.0/],
+  ["does not know the question", (sent: string) => sent.replace("routes", "future"), /it is HashiCorp Serf/],
   ["closes the connection", (sent: string) => (sent.includes("routes") ? undefined : sent), /[^\n]*closed/],
 ])("if the agent %s, commands say why they lack the balancers' view", async (_, change, cause) => {
   const { agents, client, shown } = await startSites("true", 2);

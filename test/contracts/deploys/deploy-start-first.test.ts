@@ -93,7 +93,7 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
     expect(other.results[0]!.output).toContain('not in "start_first"');
   });
 
-  test("a caller before 0.6.0 is told that its drain is complete, and nothing is drained", async () => {
+  test("a caller that asks for a drain is told that it is complete, and nothing is drained", async () => {
     const bench = new TargetBench();
     bench.scripts = [{ ...bench.scripts[0]!, startFirst: ["shop"] }];
     const plan = { Deploy: { Force: false, Service: "shop", Version: "2" }, DrainMs: 10_000 };

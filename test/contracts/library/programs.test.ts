@@ -154,7 +154,7 @@ test("a program says why it is not attached", async () => {
   expect((await attach(agents[0]!)).joinStatus.lastFailure).toMatch(/same key/);
   const plain = await createSerf({ nodeName: "plain", bind: "127.0.0.1:0" });
   onTestFinished(() => plain.shutdown());
-  expect((await attach(plain.localMember.port)).joinStatus.lastFailure).toMatch(/is not an agent of serf-ts 0.6.0/);
+  expect((await attach(plain.localMember.port)).joinStatus.lastFailure).toMatch(/is not a serf-ts agent/);
   for (const agent of ["", "web-1", "srv+_serf", 7946, null])
     await expect(createSerf({ agent: agent as never })).rejects.toThrow(/agent must be true, or the IP address/);
 });

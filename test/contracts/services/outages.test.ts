@@ -61,7 +61,6 @@ const cases: Record<string, Case> = {
   },
   "old workers that cannot be asked": { ...well, answer: balancer([route], { state: "partial" }) },
   "an unreachable server": { ...unreachable, answer: balancer([refused]) },
-  "an unreachable server behind 0.6.0": { ...unreachable, answer: reader({ routes: [refused] }) },
   "a missing server": { ...down, answer: balancer([{ ...route, state: "missing" }]), detailed: "lacks it" },
   "a stopped balancer": {
     ...down,

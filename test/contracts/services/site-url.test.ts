@@ -100,13 +100,13 @@ test("a deploy says that an invalid label has kept it from checking a URL", asyn
   const bench = new TargetBench();
   const problem = "container shop-1: invalid label serf.url: the url must be one such as https://shop.example/health";
   Object.assign(bench.deps, { readSources: async () => `container db: it has no network; ${problem}` });
-  bench.start({ Deploy: { Force: false, Service: "shop", Version: "1" }, HealthTimeoutMs: 1_000, Visits: true });
+  bench.start({ Deploy: { Force: false, Service: "shop", Version: "1" }, HealthTimeoutMs: 1_000 });
   await bench.target.cutOver({ ID: "1", Step: "begin", NewIDs: [] } as never, "script");
   await bench.end(exit(0));
   expect(bench.verdict).toBe(`ok: no URL was checked: ${problem}`);
 });
 
-test("a plugin's URL outlasts a restart of the agent, outside the instances of the file", async () => {
+test("a plugin's URL outlasts a restart of the agent", async () => {
   const folder = await sandbox.folder();
   const files = { dataFolderOf: () => folder, read: () => ({ configs: [{ name: "docker", enabled: true }] }) } as never;
   const instances = [
@@ -117,14 +117,13 @@ test("a plugin's URL outlasts a restart of the agent, outside the instances of t
   const [former, next] = [0, 1].map(() => new PluginServices(declare, files));
   former!.set("docker", instances);
   former!.handOver();
-  expect(JSON.stringify(JSON.parse(readFileSync(`${folder}/serf-hand-over`, "utf8")).instances)).not.toContain("url");
   next!.takeOver();
   expect(declare.mock.calls.map(([, given]) => given)).toEqual([instances, instances]);
 });
 
-test("a registered URL reaches other members with its result, and outlasts a restart outside the field registered", async () => {
+test("a registered URL reaches other members with its result, and outlasts a restart", async () => {
   const site = await startSite();
-  const { agents, client, path, restart } = await start("true", [{}, { dataDir: "data" }]);
+  const { agents, client, restart } = await start("true", [{}, { dataDir: "data" }]);
   const register = (...words: string[]) =>
     commandHere(["register", ...words], { SERF_RPC_ADDR: agents[1]!.rpcAddress });
   expect((await register("-url=https://ann:secret@shop.example", "shop:80")).stdout).toContain("no user or password");
@@ -138,7 +137,6 @@ test("a registered URL reaches other members with its result, and outlasts a res
     [`${site.url}wiki`, works],
   ];
   await expect.poll(shown).toEqual(expected);
-  expect(JSON.stringify(JSON.parse(readFileSync(path("data/instances"), "utf8")).registered)).not.toMatch(/url/i);
   await restart(1);
   expect(agents[1]!.services().map(({ url }) => url)).toEqual(expected.map(([url]) => url));
 });

@@ -48,6 +48,7 @@ function startProject(root: string, parts: object, fates: Record<string, object>
       old: [],
       fresh: [],
       healthMs: 3_000,
+      down: [],
       ...(!inPlace && { plan: {} }),
       ...status,
     });

@@ -23,7 +23,7 @@ class Worker {
     this.rows = rows;
   }
 
-  runtimeServers(savedState: SavedServerStates | "none" = { drained: [], settings: [] }): RuntimeServers {
+  runtimeServers(savedState: SavedServerStates = { drained: [], settings: [] }): RuntimeServers {
     return new RuntimeServers({
       ask: async (command, keeps) => {
         if (keeps === undefined) return this.answer(command);
@@ -33,7 +33,7 @@ class Worker {
       nowMs: () => this.nowMs,
       acceptsConnection: async () => this.isReachable,
       drainMs,
-      savedState: savedState === "none" ? undefined : savedState,
+      savedState,
     });
   }
 
@@ -272,12 +272,6 @@ describe("the servers of a running HAProxy", () => {
         : runtimeServers.reconcile(same, config()));
       expect(worker.told.join().includes("set server web/a health down")).toBe(startsDown);
     }
-  });
-
-  test("the plugin restores an HAProxy server that serf-ts 0.3.0 drained", async () => {
-    const worker = new Worker("web a 10.0.0.1 80 1 8");
-    await worker.runtimeServers("none").reconcile(one, config());
-    expect(worker.told).toEqual(["enable agent web/a", "set server web/a state ready"]);
   });
 
   test("a restarted plugin remembers an operator's drain with weight 0 and the weights of deleted servers", async () => {

@@ -50,10 +50,7 @@ export interface RuntimeServersOptions {
   acceptsConnection(server: ConfigServer): Promise<boolean>;
   nowMs(): number;
   readonly drainMs: number;
-  /**
-   * The state that the plugin's previous process has saved. If there is none, that process may have been serf-ts 0.3.0,
-   * which drained servers without marking them by the weight 0.
-   */
+  /** The state that the plugin's previous process has saved, if it has stopped cleanly. */
   readonly savedState?: SavedServerStates | undefined;
 }
 
@@ -190,20 +187,11 @@ export class RuntimeServers {
     return this.leaving.size;
   }
 
-  /**
-   * Returns the state to save for the plugin's next start. Rejects if HAProxy does not answer.
-   *
-   * It also enables the checks of the leaving servers that the plugin has marked as down. These servers stay drained.
-   * The next start may be a downgrade to serf-ts 0.5.0 or earlier, which would never bring them up again.
-   */
+  /** Returns the state to save for the plugin's next start. Rejects if HAProxy does not answer. */
   async prepareForRestart(): Promise<SavedServerStates> {
-    const drained: string[] = [];
-    for (const [key, state] of await this.readStates()) {
-      if (state.admin !== "drain") continue;
-      if (!this.wasDrainedByPlugin(key, state, true)) drained.push(key);
-      else if (this.leaving.get(key)?.marksDown ?? state.down === "untilCommand")
-        await this.options.ask(`enable health ${key}; ${resetStateCommands(key, "drain")}`);
-    }
+    const drained = [...(await this.readStates())].flatMap(([key, state]) =>
+      state.admin === "drain" && !this.wasDrainedByPlugin(key, state) ? key : [],
+    );
     return { drained, settings: [...this.operatorSettings] };
   }
 
@@ -233,7 +221,7 @@ export class RuntimeServers {
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.operatorSettings.get(key)?.configuredWeight;
-      const isDrainedByPlugin = this.wasDrainedByPlugin(key, state, loaded?.servers.has(key) ?? false);
+      const isDrainedByPlugin = this.wasDrainedByPlugin(key, state);
       const weight = isDrainedByPlugin ? leaving?.weight : state.weight;
       const admin = isDrainedByPlugin && state.admin === "drain" ? "ready" : state.admin;
       // Record the operator's settings, to restore them below. Skip a server that the file declares as `disabled`: its
@@ -267,7 +255,7 @@ export class RuntimeServers {
   async reconcile(wanted: ParsedConfig, loaded: ParsedConfig): Promise<ChangeOutcome> {
     const states = await this.readStates();
     const ids = new ServerIds(states.values());
-    const takenOut = [...states].filter(([key, state]) => this.wasDrainedByPlugin(key, state, false));
+    const takenOut = [...states].filter(([key, state]) => this.wasDrainedByPlugin(key, state));
     const unreachable = await this.findUnreachable(wanted, new Map(takenOut));
     for (const [key, server] of wanted.servers) {
       const state = states.get(key);
@@ -374,18 +362,18 @@ export class RuntimeServers {
   }
 
   /** Whether the server was taken out by this process of the plugin or an earlier one, and not by an operator. */
-  private wasDrainedByPlugin(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
+  private wasDrainedByPlugin(key: string, { admin, weight }: ServerState): boolean {
     const { savedState } = this.options;
     const leaving = this.leaving.get(key);
     if (leaving !== undefined) return leaving.isDrainedByPlugin;
     if (!this.mayHaveUntrackedDrains || admin !== "drain" || savedState?.drained.includes(key)) return false;
-    return weight === 0 || (savedState === undefined && !isInFile);
+    return weight === 0;
   }
 
   private async beginDrain(key: string, state: WorkerServer | undefined, loaded: ParsedConfig) {
     if (state === undefined || this.leaving.has(key)) return;
     const configured = loaded.servers.get(key);
-    const isDrainedByPlugin = this.wasDrainedByPlugin(key, state, configured !== undefined);
+    const isDrainedByPlugin = this.wasDrainedByPlugin(key, state);
     const weight = isDrainedByPlugin ? undefined : state.weight;
     const leaving = {
       closeMs: this.options.nowMs() + this.options.drainMs,
@@ -495,7 +483,7 @@ export class RuntimeServers {
       const answer = await ask(`set server ${key} addr ${address} port ${port}`);
       if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
     }
-    const isDrainedByPlugin = this.wasDrainedByPlugin(key, state, before !== undefined);
+    const isDrainedByPlugin = this.wasDrainedByPlugin(key, state);
     const { weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
     if (state.weight !== weight && (isDrainedByPlugin || before?.weight !== server.weight)) {

@@ -24,7 +24,7 @@ export const noticeSchema = v.variant("kind", [
 ]);
 
 /**
- * The saved alerts. serf-ts 0.8.0 must be able to read them after a downgrade, so the fields keep their old names:
+ * The saved alerts. The fields have the names under which 0.8.0 has saved them:
  * `isPosted` means that the outage is confirmed, and not that a receiver has got it.
  */
 export const savedAlertsSchema = v.object({

@@ -2,12 +2,11 @@
 
 import { copyFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { packageRelease, readReleased, releases } from "../releases/builds.ts";
+import { packageRelease, readReleased, handMadeRelease as release } from "../releases/builds.ts";
 import { readSteps } from "../support/pages/production-guide.ts";
 import { firstAddress } from "./machines.ts";
 import { stepsOf, useReader, withOwnAddress } from "./reader.ts";
 
-const release = releases.find(({ version }) => version === "1.0.0")!;
 const oldSteps = ["FIRST-SERVER", "DATABASE"].flatMap((name) =>
   readSteps(withOwnAddress(readReleased(release, `docs/guides/${name}.md`))),
 );

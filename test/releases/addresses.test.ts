@@ -7,43 +7,24 @@ import { whyNoNetworks } from "../support/network/netns.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { inSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { buildRelease, isAtLeast, releases } from "./builds.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: folder = "" } = process.env;
-const skip = !isAtLeast(version, "0.3.0") || requirePeer("serf") === undefined || (await whyNoNetworks()) !== undefined;
+const skip = requirePeer("serf") === undefined || (await whyNoNetworks()) !== undefined;
 
 type Program = Pick<AgentOptions, "kind" | "command">;
 const builtIn = (path: string): Program => ({ kind: "ours", command: [process.execPath, join(path, "dist/serf.cjs")] });
-// A build blocks this process, so it must not begin while a test waits for an agent.
-const olderFolder = skip ? "" : buildRelease(releases.find((release) => release.version === "0.4.0")!);
-const formerPrograms = {
-  "HashiCorp Serf": (): Program => ({ kind: "debian" }),
-  // It announces 4 bytes, unless its predecessor had 16.
-  "0.4.0": () => builtIn(olderFolder),
-};
-/** Beside a member that relays every address in 4 bytes, the way back needs a leave, and HashiCorp Serf needs -bind. */
-const shortens = version === "0.3.0";
-const endings: readonly (readonly [there: NodeJS.Signals, back: NodeJS.Signals])[] = shortens
-  ? [
-      ["SIGINT", "SIGINT"],
-      ["SIGTERM", "SIGINT"],
-      ["SIGKILL", "SIGINT"],
-    ]
-  : [
-      ["SIGINT", "SIGTERM"],
-      ["SIGINT", "SIGKILL"],
-      ["SIGTERM", "SIGINT"],
-      ["SIGKILL", "SIGKILL"],
-    ];
+const formerPrograms: Record<string, Program> = { "HashiCorp Serf": { kind: "debian" }, [version]: builtIn(folder) };
+const endings: readonly (readonly [there: NodeJS.Signals, back: NodeJS.Signals])[] = [
+  ["SIGINT", "SIGTERM"],
+  ["SIGINT", "SIGKILL"],
+  ["SIGTERM", "SIGINT"],
+  ["SIGKILL", "SIGKILL"],
+];
 
 async function expectNewTag(node: Agent, members: readonly Agent[], step: string): Promise<void> {
   await node.command(["tags", `-set=step=${step}`]);
   for (const member of members) {
-    const seen = async () => {
-      // A push/pull with HashiCorp Serf corrects a shortened address. The next regular one can take a minute.
-      if (shortens && member.kind === "debian") await member.command(["join", node.address]);
-      return (await member.members()).find(({ name }) => name === node.name);
-    };
+    const seen = async () => (await member.members()).find(({ name }) => name === node.name);
     await waitFor(async () => expect(await seen()).toMatchObject({ status: "alive", tags: { step } }), {
       what: `${member.name} to see the tag step=${step}`,
       // The gossip of HashiCorp Serf can miss a member, which then needs a push/pull.
@@ -64,25 +45,24 @@ describe.skipIf(skip)(`beside release ${version}`, () => {
             const names = ["hashicorp", "release", "node"];
             const hosts = await (await sandbox.network()).addHosts(3);
             const hostOf = (name: string) => hosts[names.indexOf(name)]!;
-            const start = (program: Program, name: string, via?: string, binds = false) => {
+            const start = (program: Program, name: string, via?: string) => {
               const args = via === undefined ? [] : [`-join=${hostOf(via).address}`];
-              return sandbox.startAgent({ ...program, name, host: hostOf(name), args, ...(!binds && { listen: [] }) });
+              return sandbox.startAgent({ ...program, name, host: hostOf(name), args, listen: [] });
             };
-            const members = [await start({ kind: "debian" }, "hashicorp", undefined, shortens)];
+            const members = [await start({ kind: "debian" }, "hashicorp")];
             members.push(await start(builtIn(folder), "release", "hashicorp"));
-            let node = await start(former(), "node", "hashicorp");
+            let node = await start(former, "node", "hashicorp");
             await expectNewTag(node, members, "before");
             for (const [step, signal, program] of [
               ["there", there, { kind: "ours" }],
-              ["back", back, former()],
+              ["back", back, former],
             ] as const) {
               node.process.signal(signal);
               await node.process.exited;
-              node = await start(program, "node", seed, shortens && program.kind === "debian");
+              node = await start(program, "node", seed);
               await expectNewTag(node, members, step);
             }
-            if (!shortens && node.kind === "debian")
-              expect(members[0]!.log + node.log).not.toContain("Conflicting address");
+            if (node.kind === "debian") expect(members[0]!.log + node.log).not.toContain("Conflicting address");
           }),
       );
 });

@@ -23,16 +23,13 @@ export interface Release {
 
 export const root = join(import.meta.dirname, "../..");
 
-/** Oldest first. `npm version` adds each new release. */
+/** The releases that share a cluster with today's build, oldest first. `npm version` adds each new release. */
 export const releases: readonly Release[] = JSON.parse(
   readFileSync(join(import.meta.dirname, "releases.json"), "utf8"),
 );
 
-/** Whether `version` is the release `oldest` or a later one. */
-export function isAtLeast(version: string | undefined, oldest: string): boolean {
-  const indexOf = (wanted?: string) => releases.findIndex((release) => release.version === wanted);
-  return indexOf(version) >= indexOf(oldest);
-}
+/** The last release whose guides set machines up by hand. Such machines keep their files through every upgrade. */
+export const handMadeRelease: Release = { version: "1.0.0", revision: "0148545432f0d68e493908ba4faf0f5e226c00a0" };
 
 /** Returns false in a clone without history. Throws if the history is complete, and yet lacks the release. */
 export function isInHistory(release: Release): boolean {

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type * as Library from "../../src/index.ts";
 import { loopback } from "../support/network/loopback.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
-import { isAtLeast, root as today } from "./builds.ts";
+import { root as today } from "./builds.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
 
@@ -19,7 +19,7 @@ async function start(folder: string, nodeName: string, seed?: Library.SerfNode) 
   return node;
 }
 
-describe.skipIf(!isAtLeast(version, "0.3.0")).each([
+describe.each([
   [`${version} calls today's build`, release, today],
   [`today's build calls ${version}`, today, release],
 ])("%s", (_, callerFolder, serverFolder) => {

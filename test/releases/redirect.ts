@@ -3,23 +3,22 @@
 import { createHash } from "node:crypto";
 import { appendFileSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isAtLeast, root } from "./builds.ts";
+import { root } from "./builds.ts";
 
 /** Some tests import a public function from the file that declares it. */
 const publicFiles = {
   "src/agent/create-agent.ts": "dist/agent/index.js",
   "src/client/client.ts": "dist/client/index.js",
   "src/client/connect.ts": "dist/client/index.js",
-  "src/plugins/bench.ts": "dist/plugins/index.js",
   "src/plugins/runtime/bench.ts": "dist/plugins/index.js",
 };
 
 /** Today's support runs today's commands in the test's process, finds today's peers, and spares the user's ports. */
-const supportFiles = {
-  "test/support/command-here.ts": "test/support/agents/command-here.ts",
-  "test/support/peers.ts": "test/support/peers/peers.ts",
-  "test/support/shell-session.ts": "test/support/system/shell-session.ts",
-};
+const supportFiles = [
+  "test/support/agents/command-here.ts",
+  "test/support/peers/peers.ts",
+  "test/support/system/shell-session.ts",
+];
 
 const builtInFolder = "src/plugins/built-in";
 
@@ -47,7 +46,7 @@ export interface Redirection {
   isIntact(): boolean;
 }
 
-export function redirect(folder: string, version: string): Redirection {
+export function redirect(folder: string): Redirection {
   const dist = join(folder, "dist");
   cpSync(join(root, "dist"), dist, { recursive: true });
   cpSync(join(dist, "index.js"), join(folder, unwitnessedLibrary));
@@ -57,13 +56,10 @@ export function redirect(folder: string, version: string): Redirection {
   const entries = entriesOf(folder);
   for (const entry of entries) forward(sourceOf(entry), join(folder, entry));
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
-  for (const [former, file] of Object.entries(supportFiles))
-    for (const path of [former, file]) forward(path, join(root, file));
-  for (const file of dashboardFiles) forward(file, join(root, file));
-  for (const file of builtInFiles)
-    for (const place of ["src/plugins", builtInFolder]) forward(join(place, file), join(root, builtInFolder, file));
+  for (const file of [...supportFiles, ...dashboardFiles]) forward(file, join(root, file));
+  for (const file of builtInFiles) forward(join(builtInFolder, file), join(root, builtInFolder, file));
   // A test runs the command from this source, which needs a private function of the replaced client.
-  if (isAtLeast(version, "0.6.0")) forward(commandLine, join(root, commandLine));
+  forward(commandLine, join(root, commandLine));
 
   const log = join(folder, "witnessed");
   writeFileSync(log, "");

@@ -3,27 +3,20 @@
 import { execFileSync } from "node:child_process";
 import { beforeAll, describe, expect, test } from "vitest";
 import { useSandbox } from "../support/sandbox.ts";
-import { isAtLeast, root as today } from "./builds.ts";
+import { root as today } from "./builds.ts";
 import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
-const hasRollouts = isAtLeast(version, "0.4.0");
-const hasDeploys = isAtLeast(version, "0.5.0");
-const confirmsDrains = isAtLeast(version, "0.6.0");
 
-describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`, async () => {
+describe(`serf run with release ${version}`, async () => {
   const sandbox = useSandbox();
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const runsOf = (machine: Machine) => machine.linesOf("ran").length;
 
-  /** Today's command asks the balancers. It warns if a member of the release cannot answer. */
   const expectDrained = async (local: Machine, command: string, name: string, ...words: string[]) => {
     const { code, stdout, stderr } = await local.attemptApart(command, name, "-drain=100ms", ...words);
     expect([code, stdout]).toEqual([0, expect.stringMatching(/2 ok: current, former\n$/)]);
-    const warns = command === today && !confirmsDrains;
-    expect(stderr.replace(/^(current|former): .*\n/gm, "")).toMatch(
-      warns ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/,
-    );
+    expect(stderr.replace(/^(current|former): .*\n/gm, "")).toBe("");
     return stdout;
   };
 
@@ -50,7 +43,7 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     expect([runsOf(former), runsOf(current)]).toEqual([4, 4]);
   });
 
-  test.runIf(hasRollouts)("a run with a drain works and is listed with either version as the local agent", async () => {
+  test("a run with a drain works and is listed with either version as the local agent", async () => {
     for (const [command, local] of [
       [today, former],
       [release, current],
@@ -60,7 +53,7 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     }
   });
 
-  test.runIf(hasDeploys)("a deploy works with every pairing of released and current command and agent", async () => {
+  test("a deploy works with every pairing of released and current command and agent", async () => {
     let deployed = 0;
     for (const command of [release, today]) {
       for (const local of [former, current]) {
@@ -72,43 +65,9 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
       }
     }
   });
-
-  test.skipIf(hasDeploys)(
-    "a deploy runs nothing if a target or the local agent is a release that would take it for a plain run",
-    async () => {
-      const before = [runsOf(former), runsOf(current)];
-      const deploy = ["deploy", "-handler=job", "web", "4"] as const;
-      expect(await current.attempt(today, ...deploy)).toContain("1 refused: former (a deploy needs serf-ts 0.5.0");
-      expect(await former.attempt(today, ...deploy)).toMatch(/^exit 1\n.*and cannot deploy/);
-      expect([runsOf(former), runsOf(current)]).toEqual(before);
-    },
-  );
-
-  test.skipIf(hasRollouts).each(["-drain=1s", "-wait-restart", "-sign=key"])(
-    "serf run refuses %s if the target or the local agent is a release that would ignore it",
-    async (flag) => {
-      const before = [runsOf(former), runsOf(current)];
-      const refusal = `(${flag.split("=")[0]} needs serf-ts 0.4.0`;
-      expect(await current.attempt(today, "run", "-node=former", flag, "job", "v3")).toContain(
-        `1 refused: former ${refusal}`,
-      );
-      expect(await former.attempt(today, "run", "-node=current", flag, "job", "v3")).toContain(
-        `1 refused: current ${refusal}`,
-      );
-      expect([runsOf(former), runsOf(current)]).toEqual(before);
-    },
-  );
-
-  test.skipIf(hasRollouts)(
-    "serf run -list reports that an old release cannot list runs, as a member and as the local agent",
-    async () => {
-      expect(await current.attempt(today, "run", "-list")).toContain("No list from former (not supported");
-      expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
-    },
-  );
 });
 
-describe.skipIf(!isAtLeast(version, "1.0.0"))(`signed rollbacks with release ${version}`, async () => {
+describe(`signed rollbacks with release ${version}`, async () => {
   const sandbox = useSandbox();
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const key = former.pathOf("key");

@@ -4,58 +4,50 @@ import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "../support/runner/longest-first.ts";
 import { canOpenShellSession } from "../support/system/shell-session.ts";
-import { isAtLeast } from "./builds.ts";
 import { unwitnessedLibrary } from "./redirect.ts";
 import { ResultsReporter } from "./results-reporter.ts";
-
-const version = process.env["RELEASE_VERSION"];
 
 const publicContracts = [
   "agent",
   "agent-files",
   "check-plugin",
+  "check-results",
   "create-agent",
+  "daily-operation",
+  "{dashboard,dns,doctor}-instances",
   "dashboard-plugin",
+  "dashboard-{access,agent,health,http,members,operation,sending}",
+  "data-dir",
+  "deploy",
+  "deploy-{bystanders,start-first}",
   "dns-forwarding",
   "dns-plugin",
+  "docker-plugin",
   "doctor",
+  "drain-readers",
   "embed",
   "hosts-plugin",
+  "instance-policy",
+  "instances",
   "key-restart",
+  "library-services",
   "lossy-query",
   "process-plugin",
+  "programs",
+  "restart-rollback",
+  "rollout",
   "rpc",
   "rpc-socket-file",
   "run",
+  "run-{records,signing}",
+  "seed-commands",
   "services",
+  "signed-versions",
   "template-plugin",
   "vocabulary",
   "wait-command",
   "webhook",
-  ...(isAtLeast(version, "0.4.0")
-    ? [
-        "check-results",
-        "dashboard-{access,agent,health,http,members,operation,sending}",
-        "data-dir",
-        "rollout",
-        "run-{records,signing}",
-        "seed-commands",
-      ]
-    : []),
-  ...(isAtLeast(version, "0.5.0")
-    ? ["{dashboard,dns,doctor}-instances", "deploy", "docker-plugin", "instances", "library-services", "wrong-options"]
-    : []),
-  ...(isAtLeast(version, "0.6.0")
-    ? [
-        "daily-operation",
-        "deploy-{bystanders,start-first}",
-        "drain-readers",
-        "instance-policy",
-        "programs",
-        "signed-versions",
-      ]
-    : []),
-  ...(isAtLeast(version, "1.0.0") ? ["restart-rollback"] : []),
+  "wrong-options",
 ];
 
 /** These test the release's own clone, packages and tools. */
@@ -75,18 +67,17 @@ const ofTheRepository = [
 ];
 
 const include = [
-  "test/{e2e,interop}/**/*.test.ts",
+  "test/interop/**/*.test.ts",
   `test/contracts/**/{${publicContracts}}.test.ts`,
   "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
   "src/testing/*.test.ts",
-  "src/plugins/{bench,runtime/bench}.test.ts",
-  "src/plugins/{,built-in/}{check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
+  "src/plugins/runtime/bench.test.ts",
+  "src/plugins/built-in/{check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
   "examples/recipes/*.test.ts",
 ];
 
 const exclude = [
-  `test/{e2e,interop}/**/{${ofTheRepository}}.test.ts`,
-  ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
+  `test/interop/**/{${ofTheRepository}}.test.ts`,
   // Its agents run on a copy of this system, where they cannot note that they are today's build.
   "test/interop/**/docker-plugin.test.ts",
   // It tests a private function of the release.
@@ -102,10 +93,6 @@ const alone = "test/interop/**/{demo,deploy-faults,nginx-routes}.test.ts";
 const leftOut = [
   // It compares the hash of every simulated packet.
   "prints what docs/SIMULATE.md shows",
-  // This version does not make the agent write another line, so the result depends on timing. Later versions do.
-  ...(version === "0.1.0" ? ["that nobody reads any more ends the agent"] : []),
-  // This version sorts lines before it compares them, so it fails with any build if a random key begins with a digit.
-  ...(version === "0.2.0" ? ["'docs/ENCRYPTION.md' works word by word"] : []),
 ];
 
 /** Tests and built-in plugins import SerfError from its source. `instanceof` needs the class of today's build. */
@@ -138,8 +125,8 @@ export default defineConfig({
     reporters: [new ResultsReporter()],
     sequence: { sequencer: LongestFirst },
     silent: true,
-    restoreMocks: isAtLeast(version, "0.5.0"),
-    unstubEnvs: isAtLeast(version, "0.5.0"),
+    restoreMocks: true,
+    unstubEnvs: true,
     server: { deps: { external: [/\/dist\//] } },
     testTimeout: 120_000,
     hookTimeout: 120_000,

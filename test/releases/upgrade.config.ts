@@ -2,7 +2,7 @@ import { defineConfig } from "vitest/config";
 
 export default defineConfig({
   test: {
-    include: ["test/releases/{addresses,calls,cutover,plugins,runs,upgrade,urls}.test.ts"],
+    include: ["test/releases/*.test.ts"],
     reporters: "verbose",
     // Each step builds on the one before it.
     bail: 1,

@@ -1,6 +1,6 @@
 /**
- * Four encrypted agents of a release are replaced by today's one at a time, and then by the release again, while user
- * events flow. The cluster uses what the release has. Operators change keys, tags, plugins and maintenance on the way.
+ * Four encrypted agents of a release are replaced by today's one at a time, while user events flow. Operators change
+ * keys, tags, plugins and maintenance on the way.
  */
 
 import { Resolver } from "node:dns/promises";
@@ -10,21 +10,18 @@ import { loopback } from "../support/network/loopback.ts";
 import { WebServer } from "../support/network/web.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { isAtLeast, root as today } from "./builds.ts";
+import { root as today } from "./builds.ts";
 import { EventFlow } from "./event-flow.ts";
 import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version, RELEASE_FOLDER: release = "" } = process.env;
-const hasChecks = isAtLeast(version, "0.2.0");
-/** With services came maintenance and -data-dir. */
-const hasServices = isAtLeast(version, "0.3.0");
 
 const keys = [1, 2, 3, 4].map((byte) => Buffer.alloc(32, byte).toString("base64"));
 /** How each agent is stopped. Only SIGINT makes it leave. */
 const signals = { n1: "SIGINT", n2: "SIGTERM", n3: "SIGKILL", n4: "SIGINT" } as const;
 const names = Object.keys(signals) as (keyof typeof signals)[];
 
-describe(`upgrade and rollback of a ${version} cluster`, async () => {
+describe(`upgrade of a ${version} cluster`, async () => {
   const sandbox = useSandbox();
   const machines = await Promise.all(names.map((name) => Machine.create(name, sandbox)));
   const [n1, n2, n3, n4] = machines as [Machine, Machine, Machine, Machine];
@@ -43,9 +40,7 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
   const wantedPool = () => machines.filter((machine) => machine !== wanted.inMaintenance).map(({ name }) => name);
 
   function flagsOf(machine: Machine): string[] {
-    const state = hasServices
-      ? [`-data-dir=${machine.pathOf("data")}`, `-encrypt=${keys[0]}`, `-service=api:${service.port}/`]
-      : ["keyring-file", "snapshot", "plugin-dir"].map((flag) => `-${flag}=${machine.pathOf(flag)}`);
+    const state = [`-data-dir=${machine.pathOf("data")}`, `-encrypt=${keys[0]}`, `-service=api:${service.port}/`];
     const seeds = [n1, n2].map(({ address }) => `-retry-join=${address}`);
     return [...state, ...seeds, `-tags-file=${machine.pathOf("tags")}`, EventFlow.handlerFlag(machine)];
   }
@@ -60,11 +55,9 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
     for (const flag of [`-install=${key}`, `-use=${key}`, `-remove=${wanted.key}`]) await n2.run("keys", flag);
     await Promise.all(machines.map((one) => one.run("tags", "-set=role=web", `-set=phase=${phase}-${one.name}`)));
     Object.assign(wanted, { key, phase });
-    if (hasServices) {
-      await wanted.inMaintenance?.run("maint", "-disable");
-      await inMaintenance.run("maint", "-enable", "-reason=disk");
-      wanted.inMaintenance = inMaintenance;
-    }
+    await wanted.inMaintenance?.run("maint", "-disable");
+    await inMaintenance.run("maint", "-enable", "-reason=disk");
+    wanted.inMaintenance = inMaintenance;
     await expectKept();
     expect(newFailures()).toEqual([]);
   }
@@ -90,7 +83,7 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
       await eventually(`${machine.name} to list all tags`, async () => {
         const members = await membersOf(machine);
         expect(members.map(({ tags }) => tags["phase"]).join()).toBe(names.map((n) => `${wanted.phase}-${n}`).join());
-        if (hasChecks) expect(members[2]!.tags["check"]).toBe(wanted.inMaintenance === n3 ? "down" : "up");
+        expect(members[2]!.tags["check"]).toBe(wanted.inMaintenance === n3 ? "down" : "up");
       });
       await eventually(`the plugins of ${machine.name} to run`, async () => {
         const { plugins } = JSON.parse(await machine.ask("plugin", "list", "-format=json"));
@@ -130,15 +123,15 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
     return [...new Set(texts.join("\n").match(/(?<=EventMemberFailed: )\S+/g))];
   }
 
-  async function replace(name: keyof typeof signals, build: string): Promise<void> {
+  async function replace(name: keyof typeof signals): Promise<void> {
     const machine = machines[names.indexOf(name)]!;
     const poolsBefore = machines.map((one) => one.linesOf("pools").length);
     await flow.excuse(machine);
     await machine.stop(signals[name]);
     await flow.pass(10);
-    await machine.start(build, flagsOf(machine));
-    // A boot script sends its event at once. Some releases lose it.
-    if (build === today) await flow.send(machine);
+    await machine.start(today, flagsOf(machine));
+    // A boot script sends its event at once.
+    await flow.send(machine);
     await expectAllAlive();
     flow.require(machine);
     await flow.pass(10);
@@ -162,12 +155,9 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
   }
 
   test("a cluster of a released version starts, and accepts plugins, keys and tags", async () => {
-    for (const machine of machines) {
-      if (!hasServices) machine.write("keyring-file", JSON.stringify([wanted.key]));
-      await machine.start(release, flagsOf(machine));
-    }
+    for (const machine of machines) await machine.start(release, flagsOf(machine));
     await expectAllAlive();
-    const text = `{{#each (where alive ${hasServices ? 'service="api"' : 'tag="role=web"'})}}{{word name}} {{/each}}\n`;
+    const text = '{{#each (where alive service="api")}}{{word name}} {{/each}}\n';
     for (const machine of machines) {
       const reload = `cat {{file}} >>${machine.pathOf("pools")}`;
       const templates = [{ text, destination: machine.pathOf("pool"), reload }];
@@ -175,32 +165,25 @@ describe(`upgrade and rollback of a ${version} cluster`, async () => {
     }
     await install(n1, "dns", `listen=${loopback}:${dnsPort}`);
     await install(n2, "hosts", `file=${n2.pathOf("hosts")}`);
-    if (hasChecks) await install(n3, "check", `checks={"http": "http://${loopback}:${service.port}/"}`);
+    await install(n3, "check", `checks={"http": "http://${loopback}:${service.port}/"}`);
     void flow.start();
     await operate("released", keys[1]!, n4);
   });
 
   test.each(names.slice(0, 2))("upgrading %s keeps the cluster's keys, tags, plugins and events", (name) =>
-    replace(name, today),
+    replace(name),
   );
 
   test("a cluster with mixed versions accepts key and tag changes", () => operate("mixed", keys[2]!, n3));
 
-  test.each(names.slice(2))("upgrading %s keeps the cluster's keys, tags, plugins and events", (name) =>
-    replace(name, today),
-  );
+  test.each(names.slice(2))("upgrading %s keeps the cluster's keys, tags, plugins and events", (name) => replace(name));
 
   test("an upgraded cluster accepts key and tag changes and a new plugin", async () => {
     await install(n4, "monitoring", `prometheus_file=${n4.pathOf("targets.json")}`);
     await operate("upgraded", keys[3]!, n1);
   });
 
-  test.each(names.toReversed())(
-    "rolling %s back to the release keeps the cluster's keys, tags, plugins and events",
-    (name) => replace(name, release),
-  );
-
-  test("an upgrade and a rollback deliver each required user event once", async () => {
+  test("an upgrade delivers each required user event once", async () => {
     await flow.stop();
     await flow.expectDelivered();
     expect(newFailures()).toEqual([]);

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { isInHistory, packageRelease, readReleased, releases } from "../../releases/builds.ts";
+import { handMadeRelease, isInHistory, packageRelease, readReleased } from "../../releases/builds.ts";
 import { type GuideStep, guideSteps, readSteps } from "../../support/pages/production-guide.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
@@ -22,7 +22,6 @@ if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the prod
 /** The reader's machines have other addresses than the page: 172.29.4.21 for 10.0.0.1, and so on. */
 const withOwnAddresses = (script: string) =>
   script.replaceAll("10.0.0.0/24", "172.29.4.0/24").replace(/10\.0\.0\.(\d)/g, "172.29.4.2$1");
-const lastGuideRelease = releases.find(({ version }) => version === "1.0.0")!;
 
 /** What the reader has before the first step. Debian 13 would have a package of Node, and Prometheus its folder. */
 const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
@@ -272,13 +271,13 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     expect(followed.size).toBe(guideSteps.length);
   });
 
-  test.skipIf(!isInHistory(lastGuideRelease))(
+  test.skipIf(!isInHistory(handMadeRelease))(
     "a machine of the guide of 1.0.0 is upgraded, and takes the new commands",
     async () => {
       await boot("old-1", "172.29.4.25");
-      copyFileSync(packageRelease(lastGuideRelease), machines.get("old-1")!.pathOf("/root/serf-ts_1_all.deb"));
+      copyFileSync(packageRelease(handMadeRelease), machines.get("old-1")!.pathOf("/root/serf-ts_1_all.deb"));
       await copy("serf.key", "old-1");
-      const oldSteps = readSteps(readReleased(lastGuideRelease, "docs/guides/PRODUCTION.md"));
+      const oldSteps = readSteps(readReleased(handMadeRelease, "docs/guides/PRODUCTION.md"));
       for (const step of oldSteps.filter((one) => one.section.startsWith("2.") && one.machines.includes("web-2")))
         await play(step, "old-1");
       expect(await run("old-1", "serf wait -members 4; serf version")).toMatch(/^1\.0\.0/);

@@ -29,3 +29,23 @@ test.each([
   const selected = roles.filter((role) => "matches" in filter && filter.matches({ name: "a", tags: { role } }));
   expect(selected.join(" ")).toBe(expected);
 });
+
+const manyTags = (count: number, expression: string) =>
+  Object.fromEntries(Array.from({ length: count }, (_, index) => [`tag-${index}`, expression]));
+
+test.each([
+  ["a name with large counts", { name: ".{1000}".repeat(400) }],
+  ["a status with large counts", { status: ".{1000}".repeat(40) }],
+  ["tags that are expensive only together", { tags: manyTags(40, ".{1000}") }],
+  ["a list of expressions for one tag", { tags: { role: Array(40).fill(".{1000}") } }],
+  ["very many empty expressions", { tags: manyTags(20_000, "") }],
+  ["a plain list of a megabyte", { name: "web-1|".repeat(170_000) }],
+])("a member filter is refused as too expensive: %s", (_, criteria) => {
+  expect(compileMemberFilter(criteria, "whole")).toEqual({ problem: expect.stringContaining("too expensive") });
+});
+
+test("a member filter can be a plain list of 1,000 long host names", () => {
+  const names = Array.from({ length: 1_000 }, (_, index) => `ip-10-0-${index}.eu-central-1.compute.internal.example`);
+  const list = `(${names.join("|").replaceAll(".", "\\.")})`;
+  expect([names[999]!, "ip-10-0-1"].map((name) => matches(list, name))).toEqual([true, false]);
+});

@@ -5,6 +5,7 @@
 
 import { RE2JS } from "re2js";
 import { messageOf } from "../errors.ts";
+import { expressionCost, expressionCostMax } from "./expression-cost.ts";
 import { groupAlternatives } from "./whole-expression.ts";
 
 const modes = {
@@ -15,6 +16,14 @@ const modes = {
   /** HashiCorp's queries: "web|db" matches what contains "web" or "db". */
   anywhere: (expression: string) => expression,
 } as const;
+
+/** RE2 needs as much memory for an empty expression as for this many instructions. */
+const expressionCostMin = 40;
+/** Matches a list such as "web-1|web-2", with or without parentheses. */
+const plainList = /^\(?(?:[\w.|-]|\\\.)*\)?$/;
+/** A plain list counts with this share of its length, so that it can have 1,000 names of 128 characters. */
+const plainListShare = 1 / 4;
+const cheaperFilterAdvice = "Use shorter expressions, and smaller counts in {}";
 
 type MatchMode = keyof typeof modes;
 type Tags = Readonly<Record<string, string>>;
@@ -31,19 +40,23 @@ export interface MemberFilter {
   matches(member: { readonly name: string; readonly status?: string; readonly tags: Tags }): boolean;
 }
 
-/** Returns the filter, or RE2's message for an invalid expression. */
+/** Returns the filter, or the problem if an expression is invalid or the filter is too expensive. */
 export function compileMemberFilter(
   { name = "", status = "", tags = {} }: MemberCriteria,
   mode: MatchMode,
 ): MemberFilter | { readonly problem: string } {
+  const expressions = [...[name, status].filter(Boolean), ...Object.values(tags).flat()];
+  const cost = expressions.reduce((sum, expression) => sum + costOf(expression), 0);
+  if (cost > expressionCostMax)
+    return { problem: `the filter is too expensive: it costs ${cost} of ${expressionCostMax}. ${cheaperFilterAdvice}` };
   const compile = (expression: string) => {
     // First check the expression without the parentheses that "whole" adds. They would make the invalid "a)|(b" valid.
     if (mode === "whole") RE2JS.compile(modes.anchored(expression));
     return RE2JS.compile(modes[mode](expression));
   };
   try {
-    const ofTags = Object.entries(tags).flatMap(([tag, expressions]) =>
-      [expressions].flat().map((expression) => ({ tag, pattern: compile(expression) })),
+    const ofTags = Object.entries(tags).flatMap(([tag, given]) =>
+      [given].flat().map((expression) => ({ tag, pattern: compile(expression) })),
     );
     const [ofStatus, ofName] = [status, name].map((expression) =>
       expression === "" ? undefined : compile(expression),
@@ -57,4 +70,9 @@ export function compileMemberFilter(
   } catch (error) {
     return { problem: messageOf(error) };
   }
+}
+
+function costOf(expression: string): number {
+  const share = plainList.test(expression) ? plainListShare : 1;
+  return Math.max(Math.ceil(share * expressionCost(expression)), expressionCostMin);
 }

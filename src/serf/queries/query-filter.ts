@@ -4,10 +4,10 @@
  * takes linear time and has no I/O and no state. The total cost of a query's filters is limited here.
  */
 
+import { expressionCost, expressionCostMax } from "../../base/cluster/expression-cost.ts";
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Tags } from "../members/member.ts";
-import { expressionCost, expressionCostMax } from "./expression-cost.ts";
 import { filterTypes, nodeFilter, tagFilter } from "./query-messages.ts";
 
 /** The conditions for members that answer a query. All must match. */

@@ -16,6 +16,7 @@ describe("the cost of a regular expression", () => {
   test.each([
     ["repeats of a long group", `(?:${"a?".repeat(300)}){1000}`],
     ["repeats of groups in groups", `(${"(a|aa)".repeat(100)}{10}){100}`],
+    ["repeats of a group behind an empty quotation", `(${"a?".repeat(300)})\\Q\\E{1000}`],
     ["many repeats side by side", "[^a]{1000}".repeat(60)],
     ["many classes of Unicode", `(?i)[${"\\pL".repeat(300)}]`],
     ["the same, negated", "\\P{Latin}".repeat(150)],

@@ -1,4 +1,4 @@
-/** The cost limit for the expressions of a query: about 10 ms to compile them, and 10 ms to match a long tag. */
+/** The cost limit for the expressions of one filter: about 10 ms to compile them, and 10 ms to match a long tag. */
 export const expressionCostMax = 40_000;
 
 /** The extra cost of a Unicode class such as \pL, which has hundreds of ranges. */
@@ -7,7 +7,8 @@ const unicodeClassCost = 300;
 const nestedRepeatsMax = 1_000;
 
 const unicodeClass = /\\p/gi;
-const repeat = /(\)?)\{(\d+)(?:,(\d*))?\}/g;
+/** A count after \E can repeat a group too, because an empty quotation \Q\E stands for nothing. */
+const repeat = /(\)|\\E|)\{(\d+)(?:,(\d*))?\}/g;
 
 /**
  * Estimates the instructions that RE2 makes of an expression. A few hundred letters can become hundreds of thousands of

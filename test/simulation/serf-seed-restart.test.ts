@@ -67,11 +67,48 @@ test("a member that left with the seed and restarts before it loses no event, an
   expect(told(member)).toContain("user deploy");
 });
 
-test("a restarted seed rejoins within 3 s even with a new name and no seeds of its own", () => {
+test.each([
+  ["a leave", "a label", { label: "shop" }],
+  ["a leave", "a key", { keys: [new Uint8Array(16)] }],
+  ["a kill", "neither key nor label", {}],
+] as const)("after %s, a seed with %s rejoins even with a new name and no seeds of its own", (end, _, memberlist) => {
+  const { cluster, nodes } = startCluster(1, 3, ["10.0.0.1"], { memberlist });
+  ends[end](cluster, nodes[0]!);
+  cluster.expectSoon(() => countOf(nodes[1]!, "alive") === 2, "it is down");
+  const seed = cluster.start("renamed", { memberlist }, "10.0.0.1");
+  cluster.expectSoon(() => countOf(seed, "alive") === 3, "it is back", 3_000);
+});
+
+test.each([
+  ["the only seed", ["10.0.0.1"]],
+  ["one of two seeds", ["10.0.0.1", "10.0.0.2"]],
+])("without key or label, only the node with the name of %s that has left is joined at its address", (_, seeds) => {
+  const options = { tombstoneTimeoutMs: 120_000 };
+  const { cluster, nodes } = startCluster(1, 3, seeds, options);
+  ends["a leave"](cluster, nodes[0]!);
+  const unrelated = cluster.start("unrelated", {}, "10.0.0.1");
+  cluster.network.run(15 * 60_000);
+  expect(statusOf(nodes[1]!, "node-1")).toBeUndefined();
+  expect(unrelated.serf.members()).toHaveLength(1);
+  ends["a kill"](cluster, unrelated);
+  const seed = cluster.start("node-1", options, "10.0.0.1");
+  cluster.expectSoon(() => countOf(seed, "alive") === 3, "it is back", 3_000);
+});
+
+test("a seed that was replaced under another name is found by its new name after it has left too", () => {
   const { cluster, nodes } = startCluster(1, 3);
   ends["a leave"](cluster, nodes[0]!);
-  const seed = cluster.start("renamed", {}, "10.0.0.1");
-  cluster.expectSoon(() => countOf(seed, "alive") === 3, "it is back", 3_000);
+  cluster.network.run(5_000);
+  for (const name of ["successor", "node-1"]) {
+    const seed = cluster.start(name, {}, "10.0.0.1");
+    cluster.join(seed, nodes[1]!);
+    cluster.network.run(15_000);
+    ends["a leave"](cluster, seed);
+    cluster.network.run(15_000);
+    const again = cluster.start(name, {}, "10.0.0.1");
+    cluster.expectSoon(() => countOf(again, "alive") === 3, `${name} is back`, 3_000);
+    ends["a leave"](cluster, again);
+  }
 });
 
 test("a seedless node with a snapshot of the cluster that it left waits 3 s for members to contact it", () => {

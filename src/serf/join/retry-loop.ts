@@ -3,6 +3,7 @@ import { backoffMs } from "../../base/limits/backoff.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import { describeFailures } from "./join-failures.ts";
+import { LeftSeeds } from "./left-seeds.ts";
 import type { Rejoiner } from "./rejoiner.ts";
 import { SeedPingLoop } from "./seed-ping-loop.ts";
 import { Seeds } from "./seeds.ts";
@@ -68,8 +69,9 @@ export class RetryLoop {
   constructor(deps: RetryLoopDeps, host: Host) {
     this.deps = deps;
     this.host = host;
-    this.seeds = new Seeds(deps, host);
-    this.seedPings = new SeedPingLoop(deps, host);
+    const seedDeps = { ...deps, leftSeeds: new LeftSeeds(deps) };
+    this.seeds = new Seeds(seedDeps, host);
+    this.seedPings = new SeedPingLoop(seedDeps, host);
   }
 
   get addresses(): readonly string[] {

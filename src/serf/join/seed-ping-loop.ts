@@ -3,8 +3,8 @@ import type { Host } from "../../base/host.ts";
 import { Ticker } from "../../base/limits/ticker.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
-import type { SerfDeps } from "../deps.ts";
 import { hasKeyOrLabel } from "./seed-ping-rule.ts";
+import type { SeedsDeps } from "./seeds.ts";
 
 const turnMs = 1_000;
 /**
@@ -29,13 +29,13 @@ const outputAgeMsMax = 5 * 60_000;
  * member at that address into the ping.
  */
 export class SeedPingLoop {
-  private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;
+  private readonly deps: SeedsDeps;
   private readonly host: Host;
   private readonly ticker: Ticker;
   /** The results of the last lookups, by address. */
   private endpointsByAddress = new Map<string, readonly Endpoint[]>();
 
-  constructor(deps: Pick<SerfDeps, "memberlist" | "membership">, host: Host) {
+  constructor(deps: SeedsDeps, host: Host) {
     this.deps = deps;
     this.host = host;
     const { random, timers } = host;
@@ -75,6 +75,7 @@ export class SeedPingLoop {
    * Pings a seed endpoint at which no member is alive. A ping without a node name makes any lone node at that address
    * join, even a node that is meant for another cluster. So the name is left out only if the cluster has a key or
    * label, no seed is alive, or this node is a seed itself. Otherwise the ping names the last member at that address.
+   * `LeftSeeds` can require a name in the last two cases too.
    */
   private pingMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
     const memberlist = this.deps.memberlist();
@@ -85,7 +86,7 @@ export class SeedPingLoop {
       !seeds.some(find) ||
       seeds.some((seed) => isSameEndpoint(seed, memberlist.localMember))
     ) {
-      seedPings.pingAddress(endpoint);
+      seedPings.pingAddress(endpoint, this.deps.leftSeeds.requiredName(formatEndpoint(endpoint)));
       return;
     }
     const former = this.deps.membership.members().findLast((member) => isSameEndpoint(member, endpoint));

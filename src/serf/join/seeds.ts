@@ -4,6 +4,7 @@ import { mark } from "../../base/marks.ts";
 import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
 import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
+import type { LeftSeeds } from "./left-seeds.ts";
 
 /** How long results of name lookups and joins are valid while all seeds are members. */
 const resultsValidMs = 10 * 60_000;
@@ -14,7 +15,9 @@ const resultsValidMs = 10 * 60_000;
 const searchersPerTurn = 3;
 const triesMax = 3;
 
-type SeedsDeps = Pick<SerfDeps, "memberlist" | "membership">;
+export interface SeedsDeps extends Pick<SerfDeps, "memberlist" | "membership"> {
+  readonly leftSeeds: LeftSeeds;
+}
 
 /**
  * Looks for members at the seed addresses after the node has joined. So two halves of a cluster that forgot each other
@@ -110,7 +113,9 @@ export class Seeds {
       done();
       return;
     }
-    const address = this.found.get(place) ?? place;
+    const given = this.found.get(place) ?? place;
+    const name = given === place ? this.deps.leftSeeds.requiredName(place) : undefined;
+    const address = name === undefined ? given : `${name}/${place}`;
     const known = this.listOtherAddresses().size;
     // As in a reconnect, missed events are reported, and no join intent is sent.
     this.deps.memberlist().join([address], ({ joined, reachedSelf }) => {

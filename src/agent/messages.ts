@@ -52,6 +52,3 @@ export function respondTo(query: QueryEvent, payload: Uint8Array): void {
     throw new Error(`failed to respond to key query: ${messageOf(error)}`, { cause: error });
   }
 }
-
-export const keysRefusal =
-  "keys cannot be listed or changed while encrypt_verify_incoming is off. Finish the encryption of the cluster first";

@@ -11,6 +11,7 @@ import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.t
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
+import { expectUsersQuery } from "../serf/queries/internal-queries.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { listServices } from "../services/instances.ts";
@@ -155,12 +156,15 @@ export abstract class ClusterNode extends CallingNode {
     return this.keysDone("install", key);
   }
 
-  /** Makes every member encrypt with an installed key. Rejects as `installKey` does. */
+  /**
+   * Makes every member encrypt with an installed key. Rejects as `installKey` does. It also rejects while a member has
+   * failed, or has left in the last ten minutes, because that member would be locked out. `forceLeave` gives it up.
+   */
   useKey(key: Uint8Array | string): Promise<KeyReport> {
     return this.keysDone("use", key);
   }
 
-  /** Removes a key from every member. The key must not be in use. Rejects as `installKey` does. */
+  /** Removes a key from every member. The key must not be in use. Rejects as `useKey` does. */
   removeKey(key: Uint8Array | string): Promise<KeyReport> {
     return this.keysDone("remove", key);
   }
@@ -199,6 +203,7 @@ export abstract class ClusterNode extends CallingNode {
 
   /** Sends a query. The listener receives its acknowledgements, its answers and its end. */
   protected sendQuery(name: string, payload: Uint8Array, params: QueryParams, to: QueryListener): SentQuery {
+    expectUsersQuery(name, payload);
     return this.serf.query(name, payload, params, to);
   }
 

@@ -40,7 +40,7 @@ export type LeaveIntent = Value<typeof leaveIntent>;
 export type JoinIntent = Value<typeof joinIntent>;
 export type UserEventMessage = Value<typeof userEvent>;
 
-/** A message for another node. The receiver forwards it unchanged. */
+/** A query response for another node. The receiver forwards it unchanged. */
 export interface Relay {
   readonly kind: "relay";
   readonly destination: Endpoint;
@@ -95,6 +95,8 @@ function decodeRelay(received: Uint8Array): Relay | Rejected {
   const { destination, destinationName } = relayHeader.read(reader);
   if (reader.failure !== undefined) return reader.failure;
   if (destination.address === "") return rejected("malformed", "no destination address");
+  // The receiver forwards the message under its own key, so a relay must not carry a query from a sender without it.
+  if (received[reader.position] !== messageTypes.queryResponse) return rejected("malformed", "no query response");
   const { address, port } = destination;
   return {
     kind: "relay",

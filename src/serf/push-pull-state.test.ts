@@ -16,6 +16,7 @@ const nobody = {
   self: () => ({ name: "", tags: {} }),
   acknowledge: () => undefined,
   take: () => undefined,
+  mayPassOn: () => true,
 };
 
 function createState(name: string, eventBufferLength = 512) {

@@ -84,7 +84,7 @@ function* mergeStatuses(
     const status = membership.member(node)?.status;
     const lamportTime = (remote.statusTimes.get(node) ?? 0) + (status === "left" ? 0 : 1);
     const intent = { kind: "leave", lamportTime, node, prune: false } as const;
-    if (membership.receiveLeaveIntent(intent) && status === "alive") passOn(intent);
+    if (membership.receiveLeaveIntent(intent, { isInferred: true }) && status === "alive") passOn(intent);
   }
   for (const [node, lamportTime] of remote.statusTimes) {
     if (!left.has(node)) membership.receiveStatusTime(node, lamportTime);

@@ -1,9 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { base64Encode } from "../../src/base/bytes.ts";
 import type { KeyOperation, KeyReport } from "../../src/base/cluster/key-report.ts";
+import { programTag } from "../../src/base/cluster/services.ts";
+import { encodeSerfMessage } from "../../src/serf/messages.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { encodeKeyResponse } from "../../src/serf/queries/key-messages.ts";
-import { countOf, SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
+import { encodeKeyResponse, keyMessageTypes, keyRequest } from "../../src/serf/queries/key-messages.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf } from "../support/fakes/serf-cluster.ts";
 
 const oldKey = new Uint8Array(32).fill(1);
 const newKey = new Uint8Array(16).fill(2);
@@ -128,7 +130,7 @@ describe("cluster keys", () => {
       expect.objectContaining({ message: "serf: install-key does not reach members that are down: node-4" }),
     );
     cluster.network.crash(c!.host);
-    const report = request(cluster, a!, "use", new64);
+    const report = request(cluster, a!, "install", new64);
     expect(report.problem).toBe("2/3 nodes reported success");
     expect(Object.fromEntries(report.messages)).toEqual({ "node-3": "no response" });
   });
@@ -174,6 +176,134 @@ describe("cluster keys", () => {
     a!.serf.shutdown();
     expect(problems).toEqual(["0/2 nodes reported success", "the node is shut down"]);
     expect(() => a!.serf.requestKeys("list", "", () => undefined)).toThrow("the node is shut down");
+  });
+});
+
+describe("a key rotation while a member is down", () => {
+  const ends = {
+    failed: (cluster: SerfCluster, { host }: SimulatedNode) => cluster.network.crash(host),
+    left: (cluster: SerfCluster, { host, serf }: SimulatedNode) => {
+      cluster.settle((done) => serf.leave(done));
+      serf.shutdown();
+      cluster.network.crash(host);
+    },
+  };
+  const statuses = ["failed", "left"] as const;
+  const refusal = expect.stringMatching(/lock out the members that are down: node-3\. .*serf force-leave/);
+
+  function startWithOneDown(status: keyof typeof ends, tags = {}) {
+    const cluster = new SerfCluster(1);
+    const [a, b] = cluster.startJoined(2, encrypted()) as [SimulatedNode, SimulatedNode];
+    const down = cluster.start("node-3", { ...encrypted(), tags });
+    cluster.join(down, a);
+    cluster.network.run(1_000);
+    ends[status](cluster, down);
+    cluster.expectSoon(() => [a, b].every((node) => statusOf(node, "node-3") === status), "it is down");
+    return { cluster, a, b };
+  }
+
+  test.each(statuses)("the key is neither used nor removed until a member that has %s is back", (status) => {
+    const { cluster, a, b } = startWithOneDown(status);
+    cluster.network.run(9 * 60_000);
+    expect(rotate(cluster, a)).toEqual([undefined, refusal, refusal]);
+    expect(keysOf(b)).toEqual([old64, new64]);
+    const back = cluster.start("node-3", encrypted(), "10.0.0.3");
+    cluster.join(back, a);
+    cluster.expectSoon(() => statusOf(a, "node-3") === "alive", "it is back");
+    expect(rotate(cluster, a)).toEqual([undefined, undefined, undefined]);
+    expect(keysOf(back)).toEqual([new64]);
+  });
+
+  test.each(statuses.flatMap((status) => [[status, "a"] as const, [status, "b"] as const]))(
+    "a key can be revoked on node a once a member that has %s is forced to leave on node %s",
+    (status, where) => {
+      const { cluster, ...nodes } = startWithOneDown(status);
+      cluster.settle((done) => nodes[where].serf.forceLeave("node-3", false, done));
+      expect(rotate(cluster, nodes.a)).toEqual([undefined, undefined, undefined]);
+    },
+  );
+
+  test("a key can be revoked if a member was forced to leave before its failure was noticed", () => {
+    const cluster = new SerfCluster(1);
+    const [a, , c] = cluster.startJoined(3, encrypted());
+    c!.host.losePower();
+    cluster.settle((done) => a!.serf.forceLeave("node-3", false, done));
+    cluster.expectSoon(() => statusOf(a!, "node-3") === "left", "it has left");
+    expect(rotate(cluster, a!)).toEqual([undefined, undefined, undefined]);
+  });
+
+  test("a node that has missed a member's leave still waits for that member", () => {
+    const cluster = new SerfCluster(1);
+    const [a, b, c] = cluster.startJoined(3, encrypted()) as [SimulatedNode, SimulatedNode, SimulatedNode];
+    cluster.network.partition([a.host], [b.host, c.host]);
+    cluster.expectSoon(() => countOf(a, "failed") === 2, "a is alone");
+    ends.left(cluster, c);
+    cluster.network.run(30_000);
+    cluster.network.heal();
+    cluster.expectSoon(() => statusOf(a, "node-3") === "left" && countOf(a, "alive") === 2, "a knows", 300_000);
+    expect(rotate(cluster, a)).toEqual([undefined, refusal, refusal]);
+  });
+
+  test.each([
+    ["left", undefined],
+    ["failed", refusal],
+  ] as const)("after ten minutes, a rotation waits only for a failed member (%s)", (status, problem) => {
+    const { cluster, a } = startWithOneDown(status);
+    cluster.network.run(10 * 60_000 + 5_000);
+    expect(rotate(cluster, a)).toEqual([undefined, problem, problem]);
+  });
+
+  test.each(statuses)("a program that has %s does not hold up a rotation", (status) => {
+    const { cluster, a } = startWithOneDown(status, { [programTag]: "" });
+    expect(rotate(cluster, a)).toEqual([undefined, undefined, undefined]);
+  });
+});
+
+describe("keys while a running cluster is being encrypted", () => {
+  /** Only `finished` demands the key yet. The node `stranger` has none. */
+  function startLastRound() {
+    const cluster = new SerfCluster(1);
+    const finished = cluster.start("finished", encrypted());
+    const open = cluster.start("open", { memberlist: { keys: [oldKey], verifyIncoming: false } });
+    cluster.join(open, finished);
+    return { cluster, finished, open, stranger: cluster.start("stranger") };
+  }
+
+  const installQuery = encodeSerfMessage({
+    kind: "query",
+    lamportTime: 5,
+    id: 1,
+    address: "10.0.0.3",
+    port: 7946,
+    sourceNode: "stranger",
+    filters: undefined,
+    flags: 0,
+    relayFactor: 0,
+    timeoutNs: 5e9,
+    name: "_serf_install-key",
+    payload: keyRequest.encode({ key: newKey }, keyMessageTypes.request),
+  });
+
+  test.each(["gossip", "a relay"])("a stranger's key does not reach a finished member through %s", (way) => {
+    const { cluster, finished, open, stranger } = startLastRound();
+    const destination = { address: finished.host.address, port: finished.host.port };
+    const relayed = encodeSerfMessage({ kind: "relay", destination, destinationName: "", message: installQuery });
+    stranger.serf.memberlist.sendBestEffort(open.serf.localMember, way === "gossip" ? installQuery : relayed);
+    cluster.network.run(10_000);
+    expect([keysOf(open), keysOf(finished)]).toEqual([[old64], [old64]]);
+  });
+
+  test("a member that still accepts unencrypted messages refuses key requests, and says why", () => {
+    const { cluster, finished, open } = startLastRound();
+    const reason = expect.stringContaining("while encrypt_verify_incoming is off");
+    expect(request(cluster, finished, "list").messages.get("open")).toEqual(reason);
+    expect(request(cluster, open, "install", new64).problem).toEqual(reason);
+  });
+
+  test("a node that sends unencrypted messages sends no key request", () => {
+    const cluster = new SerfCluster(1);
+    const node = cluster.start("a", { memberlist: { keys: [oldKey], verifyOutgoing: false } });
+    expect(request(cluster, node, "install", new64).problem).toContain("while encrypt_verify_outgoing is off");
   });
 });
 

@@ -10,7 +10,7 @@ export const forceLeaveCommand = defineCommand({
   synopsis: "Mark a failed member as left",
   description: [
     "Mark a failed member as left, so that agents stop trying to reconnect to it.",
-    "Use it for a machine that will not come back. If the member is still alive, it stays in the cluster, and the command says so on standard error. An unknown name is not an error.",
+    "Use it for a machine that will not come back. serf keys then no longer waits for that member, even if it has left by itself. If the member is still alive, it stays in the cluster, and the command says so on standard error. An unknown name is not an error.",
   ],
   example: "force-leave web-3",
   argument: "members",

@@ -27,6 +27,8 @@ interface MemberRecord {
   statusTime: number;
   /** Monotonic time at which memberlist reported that the member failed or left. */
   goneAtMs: number | undefined;
+  /** For a member that is down: false if an operator has forced it to leave. */
+  mayReturn: boolean;
   /** Monotonic time by which a leaving member should have left: see `overdueLeaves`. */
   leaveDueMs: number;
   /** True once `leaveDueMs` has passed and the member's leave intent was gossiped again. */
@@ -133,6 +135,14 @@ export class SerfMembership implements MemberDelegate {
     return this.members().filter((member) => member.status === status);
   }
 
+  /** @internal The members that have failed, or have left by themselves within the last `leftMsMax`. */
+  expectedBack(leftMsMax: number): SerfMember[] {
+    const sinceMs = this.host.clock.monotonicMs() - leftMsMax;
+    const isExpected = ({ goneAtMs, mayReturn, view }: MemberRecord) =>
+      view.status === "failed" || (view.status === "left" && mayReturn && goneAtMs! >= sinceMs);
+    return [...this.records.values()].filter(isExpected).map(({ view }) => view);
+  }
+
   /** @internal The failed members, the latest failure first. */
   latestFailed(): SerfMember[] {
     return [...this.records.values()]
@@ -208,6 +218,7 @@ export class SerfMembership implements MemberDelegate {
     }
     this.updateView(record, { ...record.view, status });
     record.goneAtMs = this.host.clock.monotonicMs();
+    record.mayReturn = status === "failed" || member.state === "left";
     this.host.metrics.increment(`serf.member.${status}`);
     const event = status === "left" ? "EventMemberLeave" : "EventMemberFailed";
     this.log("INFO", `${event}: ${member.name} ${record.view.address}`);
@@ -225,7 +236,8 @@ export class SerfMembership implements MemberDelegate {
 
   // Intents. Each method returns true if the intent is new and must be passed on.
 
-  receiveLeaveIntent(intent: LeaveIntent): boolean {
+  /** `isInferred`: no node has sent the intent. A push/pull only lists the member as left, and does not say why. */
+  receiveLeaveIntent(intent: LeaveIntent, { isInferred = false } = {}): boolean {
     this.clock.witness(intent.lamportTime);
     const record = this.records.get(intent.node);
     if (record === undefined) return this.keepIntent("leave", intent);
@@ -243,6 +255,8 @@ export class SerfMembership implements MemberDelegate {
       return false;
     }
     record.statusTime = intent.lamportTime;
+    // A member sends its own intent before it goes down. So a new intent about a member that is down is a force-leave.
+    if (record.goneAtMs !== undefined && !isInferred) record.mayReturn = false;
     if (verdict === "leaving") this.beginLeave(record);
     if (verdict === "left") this.applyForcedLeave(record);
     if (intent.prune) this.prune(record);
@@ -305,6 +319,7 @@ export class SerfMembership implements MemberDelegate {
       view: this.viewOf(member, status),
       statusTime: intent?.lamportTime ?? 0,
       goneAtMs: undefined,
+      mayReturn: true,
       leaveDueMs: this.host.clock.monotonicMs() + leaveLimitMs,
       leaveRepeated: false,
     };

@@ -1,3 +1,4 @@
+import { SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import type { QueryEvent } from "../events/events.ts";
 
@@ -9,6 +10,15 @@ export const pingQueryName = `${internalQueryPrefix}ping`;
 
 export function isInternalQuery(name: string): boolean {
   return name.startsWith(internalQueryPrefix);
+}
+
+/**
+ * Throws INVALID_OPTION for an internal query, except the ping of `serf reachability`. Otherwise everyone who may send
+ * a query could list or change the keys.
+ */
+export function expectUsersQuery(name: string, payload: Uint8Array): void {
+  if (isInternalQuery(name) && (name !== pingQueryName || payload.length > 0))
+    throw new SerfError("INVALID_OPTION", `Queries cannot contain the '${internalQueryPrefix}' prefix`);
 }
 
 /** Handles an internal query. Its errors are logged. */

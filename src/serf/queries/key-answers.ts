@@ -9,6 +9,7 @@ import type { SerfDeps } from "../deps.ts";
 import type { QueryEvent } from "../events/events.ts";
 import type { InternalQueryHandler } from "./internal-queries.ts";
 import { encodeKeyResponse, type KeyResponse, keyRequest } from "./key-messages.ts";
+import { whyKeysAreExposed } from "./key-refusals.ts";
 import { RelayTooLargeError } from "./query-answers.ts";
 
 /** The fewest bytes that a key takes in an answer, by HashiCorp Serf's estimate. It bounds how many keys can fit. */
@@ -17,8 +18,6 @@ const keyBytesMin = 25;
 export interface KeyAnswersDeps extends SerfDeps {
   /** Returns the node's function for storing keys, if there is one. That function returns a problem if it fails. */
   keyStore(): ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
-  /** The reason why the node neither changes nor lists its keys now. */
-  keysRefusal(): string | undefined;
 }
 
 interface KeyChange {
@@ -57,7 +56,7 @@ export class KeyAnswers {
   }
 
   private refuse(): KeyResponse | undefined {
-    const reason = this.deps.keysRefusal();
+    const reason = whyKeysAreExposed(this.deps);
     return reason === undefined ? undefined : this.fail(reason);
   }
 

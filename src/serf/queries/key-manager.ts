@@ -15,6 +15,7 @@ import type { SerfMember } from "../members/member.ts";
 import { internalQueryPrefix } from "./internal-queries.ts";
 import type { KeyAnswersDeps } from "./key-answers.ts";
 import { keyMessageTypes, keyRequest, keyResponse } from "./key-messages.ts";
+import { whyKeysAreExposed, whyMembersWouldBeLockedOut } from "./key-refusals.ts";
 import type { OpenQueries } from "./open-queries.ts";
 
 /** The report while answers arrive. */
@@ -76,7 +77,9 @@ export class KeyManager {
 
   private run({ operation, key }: PendingOperation, done: (report: KeyReport) => void): void {
     const decoded = goBase64Decode(key);
-    const refusal = this.isStopped ? "the node is shut down" : this.deps.keysRefusal();
+    const refusal = this.isStopped
+      ? "the node is shut down"
+      : (whyKeysAreExposed(this.deps) ?? whyMembersWouldBeLockedOut(this.deps, operation));
     if ("problem" in decoded) done(toReport(emptyTally(), decoded.problem));
     else if (refusal !== undefined) done(toReport(emptyTally(), refusal));
     else if (operation === "use") this.useIfKnown(decoded.bytes, done);
@@ -133,7 +136,7 @@ export class KeyManager {
       return messageOf(error);
     }
     tally.nodeCount = this.deps.memberlist().aliveCount;
-    if (operation !== "list") this.warnOfAbsent(operation);
+    if (operation === "install") this.warnOfAbsent();
     return undefined;
   }
 
@@ -155,12 +158,12 @@ export class KeyManager {
     if (primaryKey !== "") increment(tally.primaryKeys, primaryKey);
   }
 
-  /** Warns that failed members miss the change, and will return with their old keys. */
-  private warnOfAbsent(operation: KeyOperation): void {
+  /** Warns that failed members miss a new key, and will return without it. */
+  private warnOfAbsent(): void {
     const absent = this.namesWithStatus("failed");
     if (absent.length === 0) return;
     const names = absent.join(", ");
-    this.logger.log("WARN", `serf: ${keyCommands[operation]} does not reach members that are down: ${names}`);
+    this.logger.log("WARN", `serf: ${keyCommands.install} does not reach members that are down: ${names}`);
   }
 
   private namesWithStatus(status: SerfMember["status"]): readonly string[] {

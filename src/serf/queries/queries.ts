@@ -6,6 +6,7 @@ import { NameVote } from "../members/name-vote.ts";
 import { InternalQueries, internalQueryPrefix, isInternalQuery } from "./internal-queries.ts";
 import { KeyAnswers, type KeyAnswersDeps } from "./key-answers.ts";
 import { KeyManager } from "./key-manager.ts";
+import { isKeyQuery, whyKeysAreExposed } from "./key-refusals.ts";
 import { OpenQueries, type QueryParams, type SentQuery } from "./open-queries.ts";
 import type { QueryListener } from "./open-query.ts";
 import { QueryAnswers } from "./query-answers.ts";
@@ -41,6 +42,8 @@ export class Queries {
       acknowledge: (query: QueryMessage) => this.answers.acknowledge(query),
       take: (query: QueryMessage) => this.dispatch(query),
       answerAgain: (query: QueryMessage) => this.answers.answerAgain(query),
+      // This node would encrypt a stranger's key query, and members that demand the key would then obey it.
+      mayPassOn: (query: QueryMessage) => !isKeyQuery(query.name) || whyKeysAreExposed(deps) === undefined,
     };
     this.received = new ReceivedQueries(queryBufferLength, receiver, host);
     this.answers = new QueryAnswers(deps, (response) => this.receiveResponse(response), host);

@@ -15,6 +15,7 @@ export interface QueryReceiver {
   take(query: QueryMessage): void;
   /** Called when the asker asks this node again. */
   answerAgain(query: QueryMessage): void;
+  mayPassOn(query: QueryMessage): boolean;
 }
 
 /**
@@ -58,7 +59,7 @@ export class ReceivedQueries {
       if ((query.flags & queryFlags.ack) !== 0) this.receiver.acknowledge(query);
       this.receiver.take(query);
     }
-    return (query.flags & queryFlags.noBroadcast) === 0;
+    return (query.flags & queryFlags.noBroadcast) === 0 && this.receiver.mayPassOn(query);
   }
 
   /** Continues after the last query that a former process of this node received. */

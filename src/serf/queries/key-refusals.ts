@@ -1,0 +1,40 @@
+/** Decides when a node must not take part in a key operation. */
+
+import { type KeyOperation, keyCommands } from "../../base/cluster/key-report.ts";
+import { isProgram } from "../../base/cluster/services.ts";
+import type { SerfDeps } from "../deps.ts";
+import { internalQueryPrefix } from "./internal-queries.ts";
+
+/** A member that has left by itself may only be rebooting, so it is expected back for this long. */
+const rebootMsMax = 10 * 60_000;
+
+export function isKeyQuery(name: string): boolean {
+  return Object.values(keyCommands).some((command) => name === `${internalQueryPrefix}${command}`);
+}
+
+/**
+ * Returns a reason if the node has a key, but accepts or sends unencrypted messages. Anyone on the network could then
+ * read the key, or install one that stays valid once encryption is enforced.
+ */
+export function whyKeysAreExposed({ memberlist }: Pick<SerfDeps, "memberlist">): string | undefined {
+  const { keyring, options } = memberlist();
+  if (keyring === undefined || (options.verifyIncoming && options.verifyOutgoing)) return undefined;
+  const option = options.verifyIncoming ? "encrypt_verify_outgoing" : "encrypt_verify_incoming";
+  return `keys cannot be listed or changed while ${option} is off. Finish the encryption of the cluster first`;
+}
+
+/**
+ * Returns a reason if the operation could lock out a member that is down. Programs do not count, because a restarted
+ * program gets its keys from its own options.
+ */
+export function whyMembersWouldBeLockedOut(
+  { memberlist, membership }: Pick<SerfDeps, "memberlist" | "membership">,
+  operation: KeyOperation,
+): string | undefined {
+  if (memberlist().keyring === undefined || (operation !== "use" && operation !== "remove")) return undefined;
+  const absent = membership.expectedBack(rebootMsMax).flatMap((member) => (isProgram(member) ? [] : member.name));
+  if (absent.length === 0) return undefined;
+  const advice =
+    "Start each of them, or give it up with serf force-leave. Then repeat the rotation from its first step";
+  return `the change would lock out the members that are down: ${absent.sort().join(", ")}. ${advice}`;
+}

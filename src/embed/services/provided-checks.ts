@@ -1,7 +1,8 @@
 /** The instances that a program provides: reads their options, and runs their checks. */
 
 import { expectRecord, isRecord } from "../../api-helpers/arguments.ts";
-import { SerfError } from "../../base/errors.ts";
+import { describeWithCauses, SerfError } from "../../base/errors.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { ProbeResult } from "../../checks/probes.ts";
 import { instanceKey } from "../../services/instances.ts";
@@ -20,10 +21,12 @@ export class ProvidedChecks {
   private readonly address: () => string;
   /** The health checks that the program has given as functions, by instance key. */
   private readonly checkFunctions = new Map<string, () => unknown>();
+  private readonly errorLog: RateLimitedLog;
 
   constructor(deps: ServiceDeps, address: () => string) {
     this.deps = deps;
     this.address = address;
+    this.errorLog = RateLimitedLog.perMinute(deps.host);
   }
 
   /** Parses a new instance's options. `idSuffix` is added to a default ID. Throws INVALID_OPTION or NOT_SUPPORTED. */
@@ -57,8 +60,11 @@ export class ProvidedChecks {
 
   private async probeNow(one: Declaration, signal: AbortSignal): Promise<ProbeResult> {
     const { host, network } = this.deps;
-    const check = this.checkFunctions.get(instanceKey(one));
-    if (check !== undefined) return probeFunction(check, host.timers);
+    const key = instanceKey(one);
+    const check = this.checkFunctions.get(key);
+    const logError = (error: unknown) =>
+      this.errorLog.log("WARN", key, `serf: the check of ${key} failed: ${describeWithCauses(error)}`);
+    if (check !== undefined) return probeFunction(check, host.timers, logError);
     if (network === "test") return { level: "passed", text: "not run in a test" };
     const { probeInstance } = await import("../../services/own/probe.ts");
     return probeInstance(one, signal, this.address);

@@ -1,6 +1,6 @@
 /** Runs a health check that the embedding program supplies as a JavaScript function. */
 
-import { describeWithCauses } from "../../base/errors.ts";
+import { identifyError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { Timers } from "../../base/host.ts";
 import { resolveOptions } from "../../base/options/options.ts";
@@ -10,8 +10,15 @@ import { toInstanceCheck } from "./declaration.ts";
 
 export const functionCheckOptions = toInstanceCheck(resolveOptions(checkFields, {}), {});
 
-/** Never rejects. */
-export function probeFunction(check: () => unknown, timers: Timers): Promise<ProbeResult> {
+/**
+ * Never rejects. All members can read the result, and the message of an error can contain a password. So the result has
+ * only the error's code or name, and `logError` gets the error.
+ */
+export function probeFunction(
+  check: () => unknown,
+  timers: Timers,
+  logError: (error: unknown) => void,
+): Promise<ProbeResult> {
   const { timeoutMs } = functionCheckOptions;
   return new Promise((resolve) => {
     const fail = (text: string) => resolve({ level: "failed", text });
@@ -25,7 +32,10 @@ export function probeFunction(check: () => unknown, timers: Timers): Promise<Pro
         else if (result === false) fail("the check returned false");
         else resolve({ level: "passed", text: "passed" });
       })
-      .catch((error: unknown) => fail(describeWithCauses(error)))
+      .catch((error: unknown) => {
+        fail(`the check threw ${identifyError(error)}`);
+        logError(error);
+      })
       .finally(() => timer.cancel());
   });
 }

@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Agent, createAgent } from "../../../src/agent/index.ts";
-import { type CreateSerfOptions, createSerf } from "../../../src/index.ts";
+import { type CreateSerfOptions, createLogger, createSerf } from "../../../src/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
 import { useSandbox } from "../../support/sandbox.ts";
@@ -52,17 +52,25 @@ test("calls go straight to the program, and its tags keep the mark of a program"
   expect(server.tags).toEqual({ role: "api", "serf.program": "" });
 });
 
-test("a deploy waits for a new result of the program's check, and names a failure", async () => {
+test("a deploy waits for a new result of the program's check, and names only its error's code", async () => {
   const { agents, client, path } = await start('read -r v; rm -f bad; [ "$v" != bad ] || touch bad', [{}]);
-  const check = () => !existsSync(path("bad")) || Promise.reject(new Error("no database"));
-  await attach(agents[0]!, { services: [{ name: "api", port: 80, check }] });
+  const error = new Error("no database", { cause: Object.assign(new Error("--password=secret"), { code: "EDOWN" }) });
+  const check = () => !existsSync(path("bad")) || Promise.reject(error);
+  const lines: string[] = [];
+  const logger = createLogger("WARN", (_, line) => lines.push(line));
+  await attach(agents[0]!, { logger, services: [{ name: "api", port: 80, check }] });
   await expect.poll(() => shown(agents[0]!)).toEqual(["up -"]);
   const options = { handler: "job", drainMs: 0, healthTimeoutMs: 2_000 };
   expect(statuses(await client.deploy("api", "1", options))).toBe("ok");
   expect(shown(agents[0]!)).toEqual(["up 1"]);
   const { results } = await client.deploy("api", "bad", options);
-  expect(results).toMatchObject([{ status: "failed", reason: expect.stringContaining("no database") }]);
-  expect(await agents[0]!.health.checks()).toMatchObject([{ service: "api", state: "down", result: "no database" }]);
+  expect(results).toMatchObject([
+    { status: "failed", reason: expect.stringContaining("is down: the check threw EDOWN") },
+  ]);
+  expect(await agents[0]!.health.checks()).toMatchObject([
+    { service: "api", state: "down", result: "the check threw EDOWN" },
+  ]);
+  expect(lines).toContainEqual(expect.stringMatching(/the check of api.* failed: no database: --password=secret$/));
 });
 
 test("a deploy drains the program's instance, and its successor gets the version", async () => {

@@ -34,6 +34,7 @@ export function createSerfOptions(
     );
   return {
     nodeName: config.nodeName,
+    allowUnencryptedCalls: config.allowUnencryptedCalls,
     validateNodeNames: config.validateNodeNames,
     tags,
     protocolVersion: config.protocolVersion,

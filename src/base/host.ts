@@ -61,6 +61,8 @@ export interface Transport {
   readonly isCongested?: boolean;
   /** @internal Whether the address is that of a container on this machine, so that its packets avoid the link. */
   isOwnContainer?(address: string): boolean;
+  /** @internal Whether the address is this machine's. A simulated network omits it, because no stranger reaches that. */
+  isOwnAddress?(address: string): boolean;
   /** Starts delivery. Call it once. Nothing is delivered before this call. */
   listen(receiver: TransportReceiver): void;
   /**

@@ -36,3 +36,8 @@ export function readChecks(json: string): readonly CheckView[] | undefined {
   const read = v.safeParse(v.pipe(v.string(), v.parseJson(), v.array(check)), json, { abortEarly: true });
   return read.success ? read.output : undefined;
 }
+
+/** Removes the command's output or the HTTP body, which can contain secrets. */
+export function withoutOutput({ output: _, ...check }: CheckView): CheckView {
+  return check;
+}

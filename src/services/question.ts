@@ -22,10 +22,11 @@ export interface Question {
  */
 export type Reply = { readonly answer: Uint8Array } | { readonly problem: string; readonly isUnknown: boolean };
 
+/** `answer` must leave out everything that can contain a secret if the asker `mayBeStranger`. */
 export function answerQuestion(
   serf: Serf,
   question: Question,
-  answer: (details: Uint8Array) => Uint8Array | Promise<Uint8Array>,
+  answer: (details: Uint8Array, mayBeStranger: boolean) => Uint8Array | Promise<Uint8Array>,
 ): void {
   const { channelsMax, detailsBytesMax, name } = question;
   const respond = (channel: Channel, details: Uint8Array): void => {
@@ -33,7 +34,7 @@ export function answerQuestion(
       channel.send(bytes);
       channel.end();
     };
-    const answered = answer(details);
+    const answered = answer(details, serf.mayBeStranger(channel));
     if (answered instanceof Uint8Array) send(answered);
     else answered.then(send, (error: unknown) => channel.abort(messageOf(error)));
   };

@@ -174,6 +174,7 @@ describe("configuration", () => {
     expect(unchanged.map(([name]) => name)).toEqual([
       "services",
       "restartOnTerminate",
+      "allowUnencryptedCalls",
       "allowUnencryptedRuns",
       "label",
       "verifyIncoming",

@@ -6,7 +6,7 @@ import { isSeekingCluster, notJoinedText } from "../../base/cluster/join-state.t
 import { messageOf } from "../../base/errors.ts";
 import { explainResult } from "../../base/text/check-result.ts";
 import { version } from "../../base/version.ts";
-import type { CheckView } from "../../rpc/checks.ts";
+import { type CheckView, withoutOutput } from "../../rpc/checks.ts";
 import type { Fault, SelfReport } from "../../rpc/examination.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instanceKey } from "../../services/instances.ts";
@@ -26,7 +26,7 @@ const flapWindowMs = 600_000;
 /** The most instances that a report names for each check state. The rest are counted, to keep reports small. */
 const namedInstancesMax = 32;
 
-/** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
+/** Messages of plugins and the output of checks can contain secrets, so only an asker that `isTrusted` gets them. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
   const { serf, rpcAddress } = parts.agent;
   const { memberlist, membership } = serf;
@@ -120,7 +120,7 @@ async function findCheckAndPluginFaults(
   isTrusted: boolean,
 ): Promise<Fault[]> {
   const kind = "check-failed";
-  const all = await health.checks();
+  const all = (await health.checks()).map((check) => (isTrusted ? check : withoutOutput(check)));
   const down = all.filter(({ state }) => state === "down");
   const warning = all.filter(({ state }) => state === "warning");
   const checks = [

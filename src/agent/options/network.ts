@@ -33,10 +33,15 @@ export const networkOptions = {
     valueName: "address",
     key: "advertise",
   },
+  allowUnencryptedCalls: {
+    ...serfOptions.allowUnencryptedCalls,
+    doc: `Only for a program that uses \`createAgent\`. ${serfOptions.allowUnencryptedCalls.doc}`,
+    key: "allow_unencrypted_calls",
+  },
   allowUnencryptedRuns: {
     type: boolean(),
     default: false,
-    doc: "Accept `serf run` without an encryption key, even if the agent is not bound to loopback. Anyone who reaches the gossip port can then start the handlers `run:NAME`.",
+    doc: "Accept `serf run` without an encryption key, from other machines and from other users. Anyone who reaches the gossip port can then start the handlers `run:NAME`.",
     flag: "allow-unencrypted-runs",
     key: "allow_unencrypted_runs",
     reloads: true,

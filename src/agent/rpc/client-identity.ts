@@ -5,7 +5,7 @@ import { networkInterfaces } from "node:os";
 import { canonicalIp, type Endpoint } from "../../base/address.ts";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { isLoopback } from "../../host/network/advertised-address.ts";
-import { findSocketUser } from "../../host/network/socket-user.ts";
+import { countsAsOwner, findSocketUser } from "../../host/network/socket-user.ts";
 import type { AgentConfig } from "../config/config.ts";
 
 /** Whether every client counts as the agent's owner, because it needs `rpc_auth` or access to the Unix socket. */
@@ -33,7 +33,7 @@ export async function whyNotOwner(socket: Socket, findUser = findSocketUser): Pr
     // If the connection was reset meanwhile, its addresses may belong to another user's connection by now.
     if (!(await isConnected(socket))) return gone;
     if (user === "not-listed") return "its user is unknown";
-    return user === "unsupported" || user === 0 || user === process.geteuid?.() ? undefined : `it runs as user ${user}`;
+    return countsAsOwner(user) ? undefined : `it runs as user ${user}`;
   } catch (error) {
     return `its user is unknown: ${describeFileFailure(error)}`;
   }

@@ -1,7 +1,6 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import type { Logger } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { isLoopback } from "../../host/network/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { startAsRun } from "../../host/processes/process-origin.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
@@ -22,9 +21,10 @@ import { ClientReservations } from "./client-reservations.ts";
 import { DeployUrls } from "./deploy-urls.ts";
 import { scopeOfCutover } from "./local-cutover.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
+import { whyNoRuns } from "./run-guard.ts";
 import { runService, signedRunService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
-import { RunServer } from "./run-server.ts";
+import { type RunGuard, RunServer } from "./run-server.ts";
 import { RunTarget, type RunTargetDeps } from "./run-target.ts";
 import { acceptsToken } from "./run-token.ts";
 
@@ -68,13 +68,9 @@ export function serveRuns(
     markReady = resolve;
   });
   const target = new RunTarget(createTargetDeps(agent, records, host, config), isReady);
-  const whyNoRuns = () => {
-    if (serf.demandsKey || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns) return undefined;
-    const condition = serf.encrypted ? "when encrypt_verify_incoming is on" : "with an encryption key";
-    return `this agent accepts runs only ${condition}, when bound to loopback, or with -allow-unencrypted-runs`;
-  };
-  serf.memberlist.channels.serve(runService, new RunServer(target, whyNoRuns));
-  serf.memberlist.channels.serve(signedRunService, new RunServer(target, whyNoRuns, { needsSigner: true }));
+  const guard: RunGuard = (channel) => whyNoRuns(serf, host.transport.bound, config(), channel);
+  serf.memberlist.channels.serve(runService, new RunServer(target, guard));
+  serf.memberlist.channels.serve(signedRunService, new RunServer(target, guard, { needsSigner: true }));
   const channels = new CachedChannels(serf, runService);
   const signedChannels = new CachedChannels(serf, signedRunService);
   const handleChange = createChangeNotifier(serf);

@@ -3,7 +3,7 @@
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { noProblem, SerfError } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
-import { type CheckView, readChecks } from "../../rpc/checks.ts";
+import { type CheckView, readChecks, withoutOutput } from "../../rpc/checks.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { answerQuestion, askQuestion, type Question, type Reply } from "../../services/question.ts";
 
@@ -15,7 +15,10 @@ const checksQuestion: Question = {
 };
 
 export function serveChecks(serf: Serf, checks: () => Promise<readonly CheckView[]>): void {
-  answerQuestion(serf, checksQuestion, async () => utf8Encode(JSON.stringify(await checks())));
+  answerQuestion(serf, checksQuestion, async (_, mayBeStranger) => {
+    const all = await checks();
+    return utf8Encode(JSON.stringify(mayBeStranger ? all.map(withoutOutput) : all));
+  });
 }
 
 export async function askForChecks(serf: Serf, timers: Timers, node: string): Promise<readonly CheckView[]> {

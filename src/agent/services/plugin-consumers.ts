@@ -6,7 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import { areOwnPortsClosed, ownAddresses } from "../../host/network/own-ports.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
 import { type AnnouncedBalancer, mayHaveService } from "../../services/consumers/balancer-tag.ts";
-import { problemTexts } from "../../services/consumers/problem-codes.ts";
+import { codeOfProblem, problemTexts } from "../../services/consumers/problem-codes.ts";
 import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
 import {
   allServersArgument,
@@ -21,6 +21,8 @@ import { isLocalAddress } from "../../services/instance-list.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
 
+const withheld = "without encryption, only serf plugin list on that machine shows the problem";
+
 interface OwnBalancers {
   readonly self: Endpoint;
   /** The balancers that this node announces, by the name of their plugin instance. */
@@ -34,6 +36,7 @@ export async function findPluginConsumers(
   plugins: AgentPlugins | undefined,
   given: Omit<OwnBalancers, "running">,
   question: RouteQuestion,
+  mayBeStranger = false,
 ) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
   const all = listed?.plugins.filter(isConsumerPlugin) ?? [];
@@ -44,7 +47,7 @@ export async function findPluginConsumers(
     if (one.state !== "disabled" || (await mayStillServe(own, one.instance, question))) consumers.push(one);
   if (consumers.length === 0) return undefined;
   const ask = async (one: PluginInstanceView): Promise<Consumer[]> => {
-    const { staleFile, ...answer } = await askPlugin(plugins!, own, one, question);
+    const { staleFile, ...answer } = await askPlugin(plugins!, own, one, question, mayBeStranger);
     const { frontend = "" } = own.balancers.get(one.instance) ?? {};
     const identity = { name: one.instance, isBalancer: one.consumer === "balancer" };
     const consumer = { ...answer, ...identity, ...(isOnOtherMachine(frontend) && { standbyAt: frontend }) };
@@ -98,8 +101,12 @@ async function askPlugin(
   own: OwnBalancers,
   view: PluginInstanceView,
   question: RouteQuestion,
+  mayBeStranger: boolean,
 ): Promise<PluginRoutes> {
   const { instance: name } = view;
+  // The message of a plugin's fault can quote its files or a command's output. Members act on texts that have a code.
+  const shown = (message: string) =>
+    mayBeStranger && view.problem !== "" && message !== "" && codeOfProblem(message) === undefined ? withheld : message;
   const without = (state: Consumer["state"], problem: string) => ({
     state,
     problem: truncateMiddle(problem),
@@ -118,20 +125,20 @@ async function askPlugin(
   if (view.state === "failed")
     return without(
       (await mayStillServe(own, name, question)) ? "silent" : "blind",
-      `${problemTexts.failed}: ${view.problem}`,
+      `${problemTexts.failed}: ${shown(view.problem)}`,
     );
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(consumerAnswerMsMax);
   try {
     const { result } = (await untilAborted(limit, call)) as { result: { json: PluginRoutes } };
-    const answer = { ...result.json, problem: truncateMiddle(result.json.problem) };
+    const answer = { ...result.json, problem: truncateMiddle(shown(result.json.problem)) };
     // One invalid answer would make other members discard the answers of all consumers on this node.
     if (!isConsumer({ ...answer, name })) throw new Error("its answer is invalid");
     return answer;
   } catch (error) {
     return without(
       mayServeAskedServices ? "silent" : "blind",
-      limit.aborted ? "the plugin is busy or blocked" : messageOf(error),
+      limit.aborted ? "the plugin is busy or blocked" : shown(messageOf(error)),
     );
   }
 }

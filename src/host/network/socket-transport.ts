@@ -15,6 +15,7 @@ import type {
 } from "../../base/host.ts";
 import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { BoundSockets } from "./bind-sockets.ts";
+import { isOwnAddress } from "./machine-addresses.ts";
 import { PacketGate } from "./packet-gate.ts";
 import { PacketOutlet } from "./packet-outlet.ts";
 import { sendAgainIfRefused } from "./send-again.ts";
@@ -152,6 +153,10 @@ export class SocketTransport implements Transport {
 
   get isCongested(): boolean {
     return this.outlet.isCongested;
+  }
+
+  isOwnAddress(address: string): boolean {
+    return isOwnAddress(address);
   }
 
   isOwnContainer(address: string): boolean {

@@ -26,6 +26,11 @@ export async function findSocketUser(client: Endpoint, server: Endpoint): Promis
   return (await isOverflowUser(row.user)) && !(await isSocketHeldByThisUser(row.inode)) ? "not-listed" : row.user;
 }
 
+/** Whether this is root or the user of this process. If the system cannot identify users, every local user counts. */
+export function countsAsOwner(user: SocketUser): boolean {
+  return user === "unsupported" || user === 0 || user === process.geteuid?.();
+}
+
 /** Whether the socket that accepts connections to `server` belongs to the user of this process. */
 export async function isOwnListener({ address, port }: Endpoint): Promise<boolean> {
   const tables = await readSocketTables();

@@ -1,3 +1,4 @@
+import type { Endpoint } from "../../base/address.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode, viewBytes } from "../../base/bytes.ts";
 import type { Host, Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
@@ -42,6 +43,8 @@ export interface ChannelOwner {
 export class ChannelEnd implements Channel, StreamHandler {
   readonly peer: ChannelPeer;
   pendingBytes = 0;
+  /** @internal */
+  isFromSelf = false;
   private readonly deps: ChannelEndDeps;
   private readonly owner: ChannelOwner;
   private handler: ChannelHandler | undefined;
@@ -77,8 +80,8 @@ export class ChannelEnd implements Channel, StreamHandler {
   }
 
   /** @internal */
-  get remoteAddress(): string | undefined {
-    return this.stream?.remote.address;
+  get remote(): Endpoint | undefined {
+    return this.stream?.remote;
   }
 
   /** Takes ownership of `stream`: this end closes it when the channel is over. */

@@ -11,8 +11,10 @@ export interface ChannelPeer extends Endpoint {
 export interface Channel {
   /** For an accepted channel: the name and the advertised address that the opener claims. */
   readonly peer: ChannelPeer;
-  /** @internal The address at the other end of the connection. Behind NAT, it differs from `peer.address`. */
-  readonly remoteAddress?: string | undefined;
+  /** @internal The other end of the connection. Behind NAT, its address differs from `peer.address`. */
+  readonly remote?: Endpoint | undefined;
+  /** @internal For an accepted channel: whether this node itself has opened it. */
+  readonly isFromSelf?: boolean;
   /**
    * Sends one message. Messages are queued until the channel is open and the peer can take more data. Returns false if
    * this message was queued. In that case, do not change its bytes, and wait for `drained` before you send again.

@@ -109,6 +109,7 @@ export class Channels {
     const { label } = envelopes.opening();
     const salt = random.fill(new Uint8Array(saltBytes));
     const acceptor = this.createAcceptor(peer, { isAllowed: true, isNamed: true }, () => undefined);
+    acceptor.isFromSelf = true;
     acceptor.own(loopbackTo(opener, peer, timers));
     opener.own(loopbackTo(acceptor, peer, timers));
     acceptor.begin(new FrameCodec("acceptor", salt, salt, label));

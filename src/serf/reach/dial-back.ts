@@ -64,7 +64,7 @@ export class DialBack {
     const member = this.deps.membership.member(channel.peer.name);
     if (member === undefined || !isSameEndpoint(member, channel.peer)) return "no member has this name and address";
     channel.stayIdle();
-    this.dial(member, channel.remoteAddress === member.address, (answer) => {
+    this.dial(member, channel.remote?.address === member.address, (answer) => {
       channel.send(Uint8Array.of(sentAnswers.indexOf(answer)));
       channel.end();
     });

@@ -41,14 +41,14 @@ export interface OwnConsumers {
    */
   catalog(): Catalog;
   /** Returns a function that asks this node's consumers, or undefined if it has none. The function must not reject. */
-  find(question: RouteQuestion): Promise<(() => Promise<readonly Consumer[]>) | undefined>;
+  find(question: RouteQuestion, mayBeStranger: boolean): Promise<(() => Promise<readonly Consumer[]>) | undefined>;
 }
 
 export function serveRoutes(serf: Serf, own: OwnConsumers): void {
-  answerQuestion(serf, routesQuestion, async (details) => {
+  answerQuestion(serf, routesQuestion, async (details, mayBeStranger) => {
     const question = decodeQuestion(details);
     if (question === undefined) throw new Error("invalid question");
-    const ask = await own.find(question);
+    const ask = await own.find(question, mayBeStranger);
     // The catalog must be read before the consumers are asked. Otherwise a consumer could report that it has no route,
     // add the instance from the old catalog, and the catalog could receive the drain only after that. The caller would
     // take the drain for complete while requests still arrive.

@@ -151,7 +151,7 @@ export class AttachedPrograms {
     const { name } = channel.peer;
     const refusal = this.findRefusal(channel);
     if (refusal !== undefined) {
-      this.warn(`Refused the program ${name} at ${channel.remoteAddress}: ${refusal}`);
+      this.warn(`Refused the program ${name} at ${channel.remote?.address}: ${refusal}`);
       return refusal;
     }
     const program = this.addProgram(name, channel);
@@ -174,9 +174,9 @@ export class AttachedPrograms {
     };
   }
 
-  private findRefusal({ peer, remoteAddress = "" }: Channel): string | undefined {
+  private findRefusal({ peer, remote }: Channel): string | undefined {
     if (this.serf?.state !== "alive") return "the agent is stopping";
-    if (!this.deps.isOwnAddress(remoteAddress))
+    if (!this.deps.isOwnAddress(remote?.address ?? ""))
       return "only a program on the agent's own machine can attach, and in a container only with the host's network";
     if (!isProgramName(peer.name)) return "its nodeName is too long";
     const isTaken = peer.name === this.serf.localMember.name || this.programs.get(peer.name)?.channel !== undefined;

@@ -14,6 +14,7 @@ const names = ["debian-1", "ours-1", "debian-2", "ours-2"] as const;
 type Name = (typeof names)[number];
 const allAlive = Object.fromEntries(names.map((name) => [name, "alive"]));
 const twoDown = { ...allAlive, "debian-2": "failed", "ours-2": "failed" };
+const twoLeft = { ...allAlive, "debian-2": "left", "ours-2": "left" };
 const noteOfTwo = "Not updated, because they are down: debian-2, ours-2. They still have the old keys.\n";
 
 describe.skipIf(requirePeer("serf") === undefined)("key changes while members are down", () => {
@@ -37,6 +38,10 @@ describe.skipIf(requirePeer("serf") === undefined)("key changes while members ar
   const kept = async (name: Name) => JSON.parse(await readFile(files.get(name)!, "utf8"));
   const up = () => [agents.get("debian-1")!, agents.get("ours-1")!];
   const stopTwo = () => Promise.all([agents.get("debian-2")!.kill(), agents.get("ours-2")!.kill()]);
+  const giveUpTwo = async () => {
+    for (const name of ["debian-2", "ours-2"]) await agents.get("debian-1")!.command(["force-leave", name]);
+    await waitForView(up(), twoLeft);
+  };
   const listed = async () => {
     const { stdout } = await keys("-list");
     return [...stdout.matchAll(/(\S+) +(\[\d\/\d\])/g)].map(([, key, count]) => `${key} ${count}`).sort();
@@ -114,10 +119,17 @@ describe.skipIf(requirePeer("serf") === undefined)("key changes while members ar
     await waitForView([...agents.values()], allAlive);
   });
 
-  test("members that missed a key removal rejoin with both keys, and a second removal reaches them", async () => {
+  test("a key is removed only once the members that are down are given up, and they rejoin with both keys", async () => {
     await stopTwo();
     await waitForView(up(), twoDown);
-    expect(await keys(`-remove=${oldKey}`)).toMatchObject({ code: 0, stderr: noteOfTwo });
+    expect(await keys(`-remove=${oldKey}`)).toEqual({
+      code: 1,
+      stdout: expect.stringMatching(/Error removing key: .* are down: debian-2, ours-2\. .*serf force-leave/),
+      stderr: "",
+    });
+    expect(await kept("debian-1")).toEqual([newKey, oldKey]);
+    await giveUpTwo();
+    expect(await keys(`-remove=${oldKey}`)).toMatchObject({ code: 0, stderr: "" });
     await untilGossipIsOver();
     await Promise.all([start("debian-2"), start("ours-2")]);
     await waitForView([...agents.values()], allAlive);
@@ -129,8 +141,9 @@ describe.skipIf(requirePeer("serf") === undefined)("key changes while members ar
   test("members that missed a whole key rotation log errors, and rejoin once their file has the new key", async () => {
     await stopTwo();
     await waitForView(up(), twoDown);
+    await giveUpTwo();
     for (const change of [`-install=${oldKey}`, `-use=${oldKey}`, `-remove=${newKey}`])
-      expect(await keys(change)).toMatchObject({ code: 0, stderr: noteOfTwo });
+      expect(await keys(change)).toMatchObject({ code: 0, stderr: "" });
     await untilGossipIsOver();
     await Promise.all([start("debian-2"), start("ours-2")]);
     const outside = [agents.get("debian-2")!, agents.get("ours-2")!];
@@ -141,7 +154,7 @@ describe.skipIf(requirePeer("serf") === undefined)("key changes while members ar
         witnesses: [agent],
       });
     for (const agent of outside) expect(await agent.view()).toBe(`${agent.name}=alive`);
-    await waitForView(up(), twoDown);
+    await waitForView(up(), twoLeft);
     for (const name of ["debian-2", "ours-2"] as const) {
       await agents.get(name)!.kill();
       await writeFile(files.get(name)!, JSON.stringify([oldKey]), { mode: 0o600 });

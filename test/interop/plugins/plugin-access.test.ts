@@ -83,6 +83,18 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
     expect(agent.output).toMatch(/\[WARN\] agent.ipc: Refused ipc.client: 127\.0\.0\.1:\d+: .*"plugin install"/);
   });
 
+  test("an agent on loopback without a key accepts runs only from agents of its own user and of root", async () => {
+    const bind = `127.0.0.1:${await sandbox.port()}`;
+    await startAgent(() => ["-node=target", `-bind=${bind}`, "-event-handler=run:job=echo done"]);
+    const runAs = async (user: number) => {
+      const { serf } = await startAgent(() => [`-node=of-${user}`, `-join=${bind}`], { user });
+      return (await serf({ user }, "run", "-node=target", "job")).output;
+    };
+    const [ofOwner, ofRoot, ofStranger] = await Promise.all([owner, root, stranger].map(runAs));
+    for (const output of [ofOwner, ofRoot]) expect(output).toContain("1 ok");
+    expect(ofStranger).toMatch(/1 refused: .*another user's agent only with an encryption key/);
+  });
+
   test("only a deploy's script, as any user, and the agent's owner can cut over, also after a restart", async () => {
     const folder = await sandbox.folder();
     chownSync(folder, owner, owner);

@@ -47,7 +47,11 @@ describe("providing", () => {
   test.each([
     ["throws", () => JSON.parse("no database"), "no database"],
     ["rejects", () => Promise.reject(new Error("no database")), "no database"],
-    ["rejects without a message", () => Promise.reject(new AggregateError([new Error("refused")])), "down: refused"],
+    [
+      "rejects without a message",
+      () => Promise.reject(new AggregateError([new Error("refused")])),
+      "users failed: refused",
+    ],
     ["rejects with a cause", () => Promise.reject(new Error("fetch failed", { cause: "refused" })), "failed: refused"],
     ["returns false", async () => false, "returned false"],
     ["returns the response of an error", () => new Response(null, { status: 500 }), "HTTP 500"],
@@ -60,7 +64,8 @@ describe("providing", () => {
     await a.service("users").ready();
     check = fail;
     await cluster.until(() => a.services()[0]?.health === "down");
-    expect(lines).toEqual([expect.stringContaining(reason)]);
+    expect(lines[0]).toContain(reason);
+    expect(lines.at(-1)).toContain("users is down");
     check = () => 0;
     await a.service("users").ready();
   });

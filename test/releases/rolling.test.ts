@@ -114,7 +114,7 @@ describe.skipIf(haproxyProgram === undefined)(`a rolling upgrade from ${version}
     await startHaproxy();
     await waitFor(() => ask(front), { what: "the first answer", witnesses: [balancer] });
     const [released, current] = [await startProgram(release, "released"), await startProgram(today, "current")];
-    await waitFor(() => released.member("current"), { what: "the programs to know each other" });
+    await waitFor(() => released.member("current") !== undefined, { what: "the programs to know each other" });
     void keepCalling(released, "current");
     void keepCalling(current, "released");
     load = new Load(front, 2);
@@ -131,7 +131,7 @@ describe.skipIf(haproxyProgram === undefined)(`a rolling upgrade from ${version}
     // Until the end, the first machine has today's command and agent, and the last one has those of the release.
     for (const caller of [machines[0]!, machines[2]!]) {
       deployed += 1;
-      expect(await caller.run("deploy", "shop", `${deployed}`)).toContain(`3 ok: ${names.join(", ")}\n`);
+      expect(await caller.run("deploy", "-drain=1s", "shop", `${deployed}`)).toContain(`3 ok: ${names.join(", ")}\n`);
       for (const one of machines) expect(one.linesOf("versions").at(-1)).toBe(`${deployed}`);
       await expectServing();
     }

@@ -186,7 +186,7 @@ describe.concurrent("the operator's mistakes", () => {
   test.each([
     ["20000-20099", "ok", [expect.stringMatching(/of shop overlap with those of blog.* free range 20100-20199 /)]],
     ["20100-20199", "ok", []],
-    ["80", expect.stringContaining('Write ports: ["20100-20199:8000"]'), []],
+    ["80", expect.stringContaining(':20100-20199:8000"]'), []],
   ])("beside a site with the first range, the ports %s get the right advice", async (published, result, warnings) => {
     const site = (name: string, ports: string) => ({
       shop: { ...shop, labels: { "serf.service": `${name}:8000/health` }, ports: [{ target: 8000, published: ports }] },

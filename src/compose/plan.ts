@@ -11,6 +11,7 @@ import {
   serviceNamesInLabels,
 } from "./config.ts";
 import type { Container } from "./container.ts";
+import { hostAddressInPorts } from "./host-address.ts";
 
 /** The exit codes after SIGKILL and SIGTERM. */
 const stopCodes = [137, 143];
@@ -197,10 +198,10 @@ export function whyCannotRunTwice(composeService: ComposeService, range: string)
   if (network_mode && !isWorker && !["bridge", "default", "none"].includes(network_mode))
     return `has the network_mode ${network_mode}, where two containers would need the same port. Remove that, and publish the port`;
   const fixed = ports.find(({ published }) => isFixedPort(published));
-  if (fixed?.["host_ip"] && fixed["host_ip"] !== "0.0.0.0")
-    return `has the fixed host port ${fixed.published}. Write ports: ["ADDRESS:${range}:${fixed.target}"] with the agent's private address, and let a balancer listen on port ${fixed.published} of ${fixed["host_ip"]}`;
-  if (fixed)
-    return `has the fixed host port ${fixed.published}. Write ports: ["${range}:${fixed.target}"], and let a balancer listen on ${fixed.published}. If the machine has a public address, put the agent's private address before the range`;
+  if (fixed) {
+    const ofAddress = fixed["host_ip"] && fixed["host_ip"] !== "0.0.0.0" ? ` of ${fixed["host_ip"]}` : "";
+    return `has the fixed host port ${fixed.published}. Write ports: ["${hostAddressInPorts}:${range}:${fixed.target}"], and let a balancer listen on port ${fixed.published}${ofAddress}`;
+  }
   if (mac_address || Object.values(networks).some((one) => one?.["mac_address"]))
     return "has a mac_address. Remove that";
   const hasAddress = Object.values(networks).some((one) => one?.["ipv4_address"] ?? one?.["ipv6_address"]);

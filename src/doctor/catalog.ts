@@ -219,7 +219,7 @@ export const findingCatalog = {
   ),
   "ports-shared": note(
     "After a power cut, a load balancer can send one site's visitors to another",
-    'Give each service its own range of ports below 32768, as in ports: ["20000-20099:8000"], and deploy it with -force.',
+    "Give each service its own range of host ports below 32768, such as 20000-20099, and deploy it with -force.",
   ),
   "weight-zero": note(
     "A service gets no requests from load balancers",

@@ -80,7 +80,8 @@ test(
         [serving],
         `version=${serving}`,
       ]);
-      expect([readFileSync(`${projects}/shop/.env`, "utf8"), failures]).toEqual([`VERSION=${serving}\n`, []]);
+      const variables = `SERF_HOST_ADDRESS=10.0.0.1\nVERSION=${serving}\n`;
+      expect([readFileSync(`${projects}/shop/.env`, "utf8"), failures]).toEqual([variables, []]);
     }
     await build("next");
     expect(await deploy("shop next")).toMatch(ok);

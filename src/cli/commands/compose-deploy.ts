@@ -4,7 +4,7 @@ import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { findOwnMember } from "../../client/own-member.ts";
 import { deployProject } from "../../compose/deploy-project.ts";
 import { realEngine } from "../../compose/engine.ts";
-import { saveHostAddress } from "../../compose/host-address.ts";
+import { readWithHostAddress } from "../../compose/host-address.ts";
 import { readProject } from "../../compose/project.ts";
 import { defineCommand, misused } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -17,7 +17,7 @@ export const composeDeployCommand = defineCommand({
   description: [
     "Deploy the Compose project in DIRECTORY/SERVICE. Use this command as the script of the event handler run:deploy, which `serf deploy` runs on each member.",
     'It pulls or builds the image, starts the containers with the variable VERSION, and saves that in .env. For a service in "start_first", the new containers start beside the old ones, which are removed after the cutover.',
-    "If .env has the variable SERF_HOST_ADDRESS, it first saves the agent's address there, unless the value is another address of this machine than loopback.",
+    "If the project uses the variable SERF_HOST_ADDRESS, it first saves the agent's address in .env, unless the value there is another address of this machine than loopback.",
   ],
   example: "compose-deploy /srv",
   options: rpcOptions,
@@ -30,8 +30,9 @@ export const composeDeployCommand = defineCommand({
         throw new Error("standard input does not have the version. Let no other command of the script read it");
       const machine = { engine: realEngine, variables: terminal.environment };
       const folder = join(args[0]!, script.service);
-      await saveHostAddress(folder, async () => (await findOwnMember(client)).address, script.say);
-      await deployProject(await readProject(folder, version, script, machine));
+      const findAgentAddress = async () => (await findOwnMember(client)).address;
+      const read = () => readProject(folder, version, script, machine);
+      await deployProject(await readWithHostAddress({ folder, findAgentAddress, say: script.say }, read));
       return 0;
     });
   },

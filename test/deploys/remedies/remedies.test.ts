@@ -43,13 +43,13 @@ const refusals: Record<string, Refusal> = {
   scale: { files: project({ web: web({ scale: 0 }) }), message: /has the scale 0/, remedy: plain },
   port: {
     ...running({ ports: ["9000:8000"] }),
-    message: /Write ports: \["20000-20099:8000"\]/,
-    remedy: project({ web: web({ ports: ["20000-20099:8000"] }) }),
+    message: /Write ports: \["\$\{SERF_HOST_ADDRESS:\?\}:20000-20099:8000"\]/,
+    remedy: project({ web: web({ ports: [`\${SERF_HOST_ADDRESS:?}:20000-20099:8000`] }) }),
   },
   address: {
     ...running({ ports: ["10.0.0.1:9001:8000"] }),
-    message: /Write ports: \["ADDRESS:20000-20099:8000"\]/,
-    remedy: project({ web: web({ ports: ["10.0.0.1:20000-20099:8000"] }) }),
+    message: /let a balancer listen on port 9001 of 10.0.0.1/,
+    remedy: project({ web: web({ ports: [`\${SERF_HOST_ADDRESS:?}:20000-20099:8000`] }) }),
   },
   mac: { ...running({ mac_address: "02:00:00:00:00:07" }), message: /mac_address. Remove that/ },
   ip: {

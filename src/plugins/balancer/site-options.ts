@@ -43,7 +43,7 @@ export const siteOptions = {
   forwarded: option<boolean | undefined>(
     boolean(),
     undefined,
-    "Send the client's address and scheme in `X-Forwarded-For` and `X-Forwarded-Proto`, replacing any values that the client has sent. Default: true if an HTTP pool sets `host`, `path`, `certificate`, a redirect or `trusted_proxies`.",
+    "Send the client's address and scheme in `X-Forwarded-For` and `X-Forwarded-Proto`, replacing any values that the client has sent. Default: true if an HTTP pool sets `host`, `path`, `certificate`, a redirect or `trusted_proxies`. Other HTTP pools replace only the address.",
   ),
   trustedProxies: option(
     stringList(networkType()),
@@ -72,11 +72,22 @@ export function isForwarded(pool: Site): boolean {
   return pool.forwarded ?? (isSite(pool) && pool.mode !== "tcp");
 }
 
+/**
+ * Whether the pool replaces the headers with the client's address. Unless it is also `isForwarded`, it leaves those
+ * with the scheme and the host alone. Such a pool may be behind a proxy that ends TLS, and without that proxy's
+ * headers, the application would redirect to HTTPS forever.
+ */
+export function replacesAddress(pool: Site): boolean {
+  return pool.forwarded ?? pool.mode !== "tcp";
+}
+
+/** Further headers from which frameworks take a client's address. */
+export const forgeableAddressHeaders = ["Forwarded", "Client-IP", "X-Client-IP", "True-Client-IP"];
+
 /** Further headers from which frameworks take a client's address, scheme or host. */
 export const forgeableHeaders = [
-  "Forwarded",
+  ...forgeableAddressHeaders,
   ...["Host", "Port", "Prefix", "Protocol", "Scheme", "Server", "Ssl"].map((name) => `X-Forwarded-${name}`),
-  ...["Client-IP", "X-Client-IP", "True-Client-IP"],
 ];
 
 function matchingString(form: RegExp, what: string): OptionType<string> {

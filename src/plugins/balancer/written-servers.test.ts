@@ -88,6 +88,7 @@ test("the servers are read back from what the built-in templates write, and an e
     redirects: [],
     canonicals: [],
     ownBinds: {},
+    forgeableAddress: "^forwarded$",
     timeouts: { web: [], empty: [] },
   };
   for (const [template, model] of models) {

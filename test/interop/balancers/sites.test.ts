@@ -74,10 +74,26 @@ function describeSites(plugin: string, program: string, run: "child" | "service"
     ];
   });
 
-  test("a pool without the options of sites passes on what a client claims", async () => {
+  test("a pool without the options of sites replaces the client's address, and keeps a proxy's scheme and host", async () => {
     expect(await machine.install("service=shop", `bind=127.0.0.1:${http}`)).toMatch(/^0 .* is running/);
-    const { headers } = await visit(http, "any/", { "x-forwarded-for": "6.6.6.6" }, getPlain);
-    expect(JSON.parse(headers.seen)["x-forwarded-for"]).toBe(plugin === "nginx" ? "6.6.6.6, 127.0.0.1" : "6.6.6.6");
+    const names = ["X-Forwarded-For", "X_Forwarded_For", "X-Real-IP", "Forwarded", "Client-IP", "True-Client-IP"];
+    const forged = Object.fromEntries(names.map((name) => [name, ["forged", "forged"]]));
+    const ofProxy = { "x-forwarded-proto": "https", "x-forwarded-host": "shop.example", "x-forwarded-ssl": "on" };
+    const { seen } = (await visit(http, "any/", { ...forged, ...ofProxy }, getPlain)).headers;
+    expect(seen).not.toContain("forged");
+    expect(JSON.parse(seen)).toMatchObject({
+      ...ofProxy,
+      ...(plugin === "nginx" && { "x-forwarded-proto": "http" }),
+      "x-forwarded-for": "127.0.0.1",
+      "x-real-ip": "127.0.0.1",
+    });
+  });
+
+  test("a pool with forwarded=false passes on the address that a client claims", async () => {
+    expect(await machine.command("plugin", "configure", plugin, "forwarded=false")).toMatch(/^0 /);
+    const { headers } = await visit(http, "any/", { "x-forwarded-for": "192.0.2.66" }, getPlain);
+    const appended = plugin === "nginx" ? ", 127.0.0.1" : "";
+    expect(JSON.parse(headers.seen)["x-forwarded-for"]).toBe(`192.0.2.66${appended}`);
   });
 
   test("one command turns that pool into sites, which get their requests by host and path", async () => {

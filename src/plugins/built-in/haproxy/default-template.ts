@@ -122,6 +122,10 @@ backend {{name}}
     http-request set-header X-Forwarded-For %[src]
     http-request set-header X-Real-IP %[src]
     http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
+{{else if replacesAddress}}
+    http-request del-header {{{@root.forgeableAddress}}} -m reg
+    http-request set-header X-Forwarded-For %[src]
+    http-request set-header X-Real-IP %[src]
 {{/if}}
 {{#each servers}}
     server {{name}} {{endpoint}} {{{settings}}}

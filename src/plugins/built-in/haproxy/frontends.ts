@@ -4,7 +4,7 @@ import { readlinkSync } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { quoteForHaproxy } from "../../balancer/quote.ts";
-import { forgeableHeaders, type Site } from "../../balancer/site-options.ts";
+import { forgeableAddressHeaders, forgeableHeaders, type Site } from "../../balancer/site-options.ts";
 import {
   buildFrontends,
   type Frontend,
@@ -40,8 +40,6 @@ export async function buildSiteVariables(pools: readonly Site[], config: string)
     })),
     hasDefault: frontend.routes.some(({ host, path }) => host + path === ""),
   }));
-  // The headers that a client could forge. The pattern below also matches `_` for `-`: CGI and WSGI treat them alike.
-  const forgeable = ["X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", ...forgeableHeaders].join("|");
   return {
     frontends: await Promise.all(described),
     redirects: pools.flatMap((pool) =>
@@ -53,8 +51,14 @@ export async function buildSiteVariables(pools: readonly Site[], config: string)
         : [],
     ),
     ownBinds: listUnsharedBinds(pools, frontends),
-    forgeable: `^(${forgeable.toLowerCase().replaceAll("-", "[-_]")})$`,
+    forgeable: headersPattern(["X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", ...forgeableHeaders]),
+    forgeableAddress: headersPattern(["X-Forwarded-For", "X-Real-IP", ...forgeableAddressHeaders]),
   };
+}
+
+/** The pattern also matches `_` for `-`, because CGI and WSGI treat them alike. */
+function headersPattern(names: readonly string[]): string {
+  return `^(${names.join("|").toLowerCase().replaceAll("-", "[-_]")})$`;
 }
 
 function conditionOf({ host, path }: SiteRoute): string {

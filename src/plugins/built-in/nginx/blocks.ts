@@ -52,7 +52,7 @@ export function buildServerBlocks(
       ...locations.flatMap(({ isWebSocket, match, pool, redirect }) => {
         if (redirect) return { match, lines: [`return 308 ${redirect};`] };
         return isWebSocket
-          ? locationsOf.get(pool)!.buildNamedLocations(true)
+          ? locationsOf.get(pool)!.buildNamedLocations()
           : locationsOf.get(pool)!.buildSiteLocation(match);
       }),
       ...(hasDefault ? [] : [{ match: "/", lines: ["return 404;"] }]),

@@ -17,7 +17,12 @@
  * twice. A dead machine delays a request by one connect timeout.
  */
 
-import { forgeableHeaders, isForwarded } from "../../balancer/site-options.ts";
+import {
+  forgeableAddressHeaders,
+  forgeableHeaders,
+  isForwarded,
+  replacesAddress,
+} from "../../balancer/site-options.ts";
 import { completeDirective, type Directive, directivesIn, outerDirectivesIn, parseTimeMs } from "./config-text.ts";
 import { worksWithRetryChain } from "./neutral-directives.ts";
 import { type NginxOptions, type TemplatePool, timeoutDefaults } from "./options.ts";
@@ -79,17 +84,17 @@ export class PoolLocations {
 
   /** Returns the locations for a pool that is not a site. */
   buildPlainLocations(): Location[] {
-    return [{ match: "/", lines: this.buildEntryLines(false, this.poolLines) }, ...this.buildNamedLocations(false)];
+    return [{ match: "/", lines: this.buildEntryLines(this.poolLines) }, ...this.buildNamedLocations()];
   }
 
   buildSiteLocation(match: string): Location {
     // An exact location (`=`) cannot contain nested locations, so leave out the operator's nested locations.
     const own = match.startsWith("=") ? this.poolLinesWithout("location") : this.poolLines;
-    return { match, lines: this.buildEntryLines(true, own) };
+    return { match, lines: this.buildEntryLines(own) };
   }
 
   /** Returns the named locations: one for WebSockets, which need a longer time limit, and those for retries. */
-  buildNamedLocations(isSite: boolean): Location[] {
+  buildNamedLocations(): Location[] {
     const upgrade = [
       "proxy_read_timeout 1h;",
       "proxy_set_header Upgrade websocket;",
@@ -97,10 +102,10 @@ export class PoolLocations {
     ];
     const lines = this.buildProxyLines(
       [...upgrade, ...this.timeoutLines("connect")],
-      isSite,
+
       this.poolLinesForNamedLocation(),
     );
-    return [{ match: `@${this.pool.name}`, lines }, ...this.buildRetryLocations(isSite)];
+    return [{ match: `@${this.pool.name}`, lines }, ...this.buildRetryLocations()];
   }
 
   /**
@@ -119,15 +124,15 @@ export class PoolLocations {
     ];
   }
 
-  private buildEntryLines(isSite: boolean, own: readonly string[]): string[] {
+  private buildEntryLines(own: readonly string[]): string[] {
     // Send a WebSocket to its named location by way of the unused status 418. Outside the `if`, this `error_page` would
     // replace the error pages that the location inherits, and could catch a real 418 from the application.
     const toWebSocket = `if ($http_upgrade ~* ^websocket$) { error_page 418 = @${this.pool.name}; return 418; }`;
-    if (!this.usesRetryChain) return [toWebSocket, ...this.buildProxyLines(this.nginxRetryLines(), isSite, own)];
+    if (!this.usesRetryChain) return [toWebSocket, ...this.buildProxyLines(this.nginxRetryLines(), own)];
     return [
       toWebSocket,
       ...this.handOverToRetryLines(),
-      ...this.buildProxyLines(this.singleAttemptLines(this.timeoutLines("connect")), isSite, own),
+      ...this.buildProxyLines(this.singleAttemptLines(this.timeoutLines("connect")), own),
     ];
   }
 
@@ -182,7 +187,7 @@ export class PoolLocations {
    * Returns the locations `@POOL:again` and `@POOL:retry`. In them, `break` keeps a `rewrite` of the operator from
    * changing the path a second time.
    */
-  private buildRetryLocations(isSite: boolean): Location[] {
+  private buildRetryLocations(): Location[] {
     if (!this.usesRetryChain) return [];
     // These attempts get a short connect timeout. They can choose the same dead machine for which the request has
     // waited already, and would multiply that wait.
@@ -193,7 +198,7 @@ export class PoolLocations {
       "break;",
       ...this.buildProxyLines(
         this.singleAttemptLines([shortConnectLimit]),
-        isSite,
+
         this.poolLinesWithout("proxy_connect_timeout"),
       ),
     ];
@@ -202,7 +207,7 @@ export class PoolLocations {
       'if ($serf_attempts ~ "504/.*[1-9]") { return 504; }',
       'if ($serf_attempts ~ "/.*[1-9]") { return 502; }',
       "if ($upstream_addr) { break; }",
-      ...this.buildProxyLines(this.nginxRetryLines(), isSite, this.poolLines),
+      ...this.buildProxyLines(this.nginxRetryLines(), this.poolLines),
     ];
     return Object.entries({ again, retry }).map(([name, lines]) => ({ match: `@${this.pool.name}:${name}`, lines }));
   }
@@ -237,7 +242,7 @@ export class PoolLocations {
   }
 
   /** Returns the directives of a proxying location. The operator's directives (`own`) override the plugin's. */
-  private buildProxyLines(first: readonly string[], isSite: boolean, own: readonly string[]): string[] {
+  private buildProxyLines(first: readonly string[], own: readonly string[]): string[] {
     const lines = [
       ...first,
       `proxy_pass http://${this.pool.name};`,
@@ -245,7 +250,7 @@ export class PoolLocations {
       ...(this.turnsBufferingOff ? ["proxy_buffering off;"] : []),
       ...(this.isSet(...bufferSizes) ? [] : ["proxy_buffer_size 32k;", "proxy_buffers 8 16k;"]),
       "proxy_set_header Host $serf_host;",
-      ...this.clientHeaders(isSite && isForwarded(this.pool)),
+      ...this.clientHeaders(),
     ];
     // A location with its own `proxy_set_header` inherits none from `http`, so repeat the operator's headers here.
     const taken = new Set(lines.map((line) => directiveKey(directivesIn(line)[0]!)));
@@ -255,10 +260,10 @@ export class PoolLocations {
     return [...lines.filter((line) => !replaced.has(directiveKey(directivesIn(line)[0]!))), ...own];
   }
 
-  private clientHeaders(isForwarding: boolean): string[] {
+  private clientHeaders(): string[] {
     const { trustedProxies } = this.pool;
     const header = (name: string, value: string) => `proxy_set_header ${name} ${value};`;
-    if (!isForwarding)
+    if (!replacesAddress(this.pool))
       return [header("X-Forwarded-Proto", "$scheme"), header("X-Forwarded-For", "$proxy_add_x_forwarded_for")];
     const trust = [
       ...trustedProxies.map((one) => `set_real_ip_from ${one};`),
@@ -270,7 +275,7 @@ export class PoolLocations {
       header("X-Forwarded-Proto", trustedProxies.length > 0 ? this.scheme : "$scheme"),
       header("X-Forwarded-For", "$remote_addr"),
       header("X-Real-IP", "$remote_addr"),
-      ...forgeableHeaders.map((name) => header(name, '""')),
+      ...(isForwarded(this.pool) ? forgeableHeaders : forgeableAddressHeaders).map((name) => header(name, '""')),
     ];
   }
 

@@ -67,7 +67,7 @@ export class PluginCommands {
       search: ({ word, npm }) => this.search(word, npm),
       info: async (input, caller) => {
         const { description, instance } = await admin.describe(input.name);
-        const { name: plugin, ignored: _, ...rest } = description;
+        const { name: plugin, notes: _, ...rest } = description;
         if (instance === undefined) return { plugin, ...rest };
         const view = host.view(instance);
         if (await this.isTrusted(caller)) return { plugin, ...rest, instance: view };
@@ -144,10 +144,10 @@ export class PluginCommands {
   }
 
   private describeChange(instance: PluginInstance | undefined): PluginChange {
-    // Name ignored options only for an enabled plugin. A disabled one has not been loaded with its new options, so its
+    // Add notes only for an enabled plugin. A disabled one has not been loaded with its new options, so its
     // description can be about earlier ones.
-    const ignored = (instance?.config.enabled && instance.description?.ignored) || [];
-    const notice = [...ignored, this.notice].filter((sentence) => sentence !== "").join(". ");
+    const notes = (instance?.config.enabled && instance.description?.notes) || [];
+    const notice = [...notes, this.notice].filter((sentence) => sentence !== "").join(". ");
     return { instance: instance && this.host.view(instance), notice };
   }
 

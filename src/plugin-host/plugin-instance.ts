@@ -213,7 +213,7 @@ export class PluginInstance {
         this.runningSinceMs = this.deps.timers.nowMs();
         this.enterState("running");
         this.log("INFO", "running");
-        for (const sentence of this.description?.ignored ?? []) this.log("WARN", sentence);
+        for (const sentence of this.description?.notes ?? []) this.log("WARN", sentence);
         for (const resolve of this.startWaiters.splice(0)) resolve(undefined);
       },
       notice: (notice) => this.receiveNotice(notice),

@@ -22,6 +22,7 @@
 
 import type { OptionDeclarations, ResolvedOptions } from "../base/options/options.ts";
 import type { PluginApi, PluginContext } from "./context/context.ts";
+import type { OptionFlaw } from "./text/option-flaws.ts";
 
 export type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
 export type { BalancerServer, PluginBalancer, PoolInstance, WatchedService } from "./context/balancing.ts";
@@ -58,10 +59,10 @@ export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
    */
   checkOptions?(options: ResolvedOptions<D>): string | undefined;
   /**
-   * @internal Returns a sentence for each group of valid options that other options leave without an effect. The agent
-   * accepts such options, and shows the sentences in its answer to the command and in the plugin's log.
+   * @internal Finds valid options that a command must not set, such as those without an effect. If a saved file has
+   * them, the agent names them in its answer to a command and in the plugin's log.
    */
-  describeIgnored?(options: ResolvedOptions<D>): readonly string[];
+  findFlaws?(options: ResolvedOptions<D>): readonly OptionFlaw[];
   /** Starts the plugin. If it throws or rejects, the plugin has failed and is retried with increasing delays. */
   start(context: PluginContext<ResolvedOptions<D>>): RunningPlugin | Promise<RunningPlugin>;
 }

@@ -51,6 +51,10 @@ const cases: Readonly<Record<string, readonly Case[]>> = {
       "timeout_server has no effect without bind",
       "directives, forwarded have no effect without bind",
     ],
+    [
+      { ...external, pools: [{ name: "web" }], directives: ["deny all"] },
+      "directives has no effect beside pools. Use the entries of pools instead",
+    ],
     [{ ...external, timeout_server: "2m", template: "/own.hbs" }],
     [
       { pools: [pool], timeout_server: "2m", timeout_connect: "1s", directives: ["gzip on", slow] },
@@ -107,6 +111,7 @@ describe.each(Object.entries(cases))("the %s plugin", (name, ownCases) => {
 
   test.each(rows)("accepts %j, and names exactly the options that have no effect", async (given, remarks) => {
     const { plugin } = await builtInPlugins[name]!.load();
-    expect(plugin.describeIgnored?.(resolvePluginOptions(plugin, { fileOptions: given }))).toEqual(remarks);
+    const flaws = plugin.findFlaws!(resolvePluginOptions(plugin, { fileOptions: given }));
+    expect(flaws.map(({ sentence }) => sentence)).toEqual(remarks);
   });
 });

@@ -1,7 +1,8 @@
-/** Describes options that an operator has set, but that other options leave without an effect. */
+/** Finds options that an operator has set, but that other options leave without an effect. */
 
 import { differsFromDefault, keyOf } from "../../base/options/keyed-options.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
+import type { OptionFlaw } from "../text/option-flaws.ts";
 
 /** A situation in which some options have no effect. */
 export interface IgnoreRule<D extends OptionDeclarations> {
@@ -11,27 +12,35 @@ export interface IgnoreRule<D extends OptionDeclarations> {
   readonly when: string;
 }
 
-/** Returns a sentence for each rule that applies to an option with another value than its default. */
-export function describeIgnored<D extends OptionDeclarations>(
+/** Returns a flaw for each rule that applies to an option with another value than its default. */
+export function findIgnored<D extends OptionDeclarations>(
   declarations: D,
   options: NoInfer<ResolvedOptions<D>>,
   rules: readonly NoInfer<IgnoreRule<D>>[],
-): string[] {
+): OptionFlaw[] {
   return rules.flatMap(({ applies, names, when }) => {
     const set = names.filter((name) => applies && differsFromDefault(declarations[name]!, options[name]));
     const keys = set.map((name) => keyOf(name, declarations[name]!));
-    return keys.length === 0 ? [] : `${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect ${when}`;
+    if (keys.length === 0) return [];
+    return {
+      sentence: `${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect ${when}`,
+      settings: set.map((name) => JSON.stringify([name, options[name]])),
+    };
   });
 }
 
-/** Like `describeIgnored`, for each object of the list option `key`. */
-export function describeIgnoredInList<D extends OptionDeclarations>(
+/** Like `findIgnored`, for each object of the list option `key`. */
+export function findIgnoredInList<D extends OptionDeclarations>(
   key: string,
   fields: D,
   entries: readonly NoInfer<ResolvedOptions<D>>[],
   rulesFor: (entry: ResolvedOptions<D>) => readonly NoInfer<IgnoreRule<D>>[],
-): string[] {
+): OptionFlaw[] {
   return entries.flatMap((entry, index) =>
-    describeIgnored(fields, entry, rulesFor(entry)).map((sentence) => `${key}, entry ${index + 1}: ${sentence}`),
+    findIgnored(fields, entry, rulesFor(entry)).map(({ sentence, settings }) => ({
+      sentence: `${key}, entry ${index + 1}: ${sentence}`,
+      // The entry's number would change if the operator removes an entry before it.
+      settings: settings.map((setting) => JSON.stringify([key, entry["name"], setting])),
+    })),
   );
 }

@@ -33,8 +33,8 @@ export interface PluginDescription {
   readonly actions: Readonly<Record<string, PluginAction>>;
   /** The plugin's options with their configured values. Secrets are masked. */
   readonly options: readonly OptionView[];
-  /** The sentences about options that are set but have no effect. */
-  readonly ignored?: readonly string[];
+  /** A sentence for each flaw in the options, such as an option without an effect. */
+  readonly notes?: readonly string[];
 }
 
 export interface PlainError {

@@ -1,10 +1,16 @@
 import { describeWithCauses, SerfError, unreachable } from "../../base/errors.ts";
-import { applyKeyValueArguments, readByKeys, viewOptions } from "../../base/options/keyed-options.ts";
+import {
+  applyKeyValueArguments,
+  type KeyedOptions,
+  readByKeys,
+  viewOptions,
+} from "../../base/options/keyed-options.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import { routeActions } from "../balancer/routes.ts";
 import type { Plugin, PluginEnding } from "../plugin.ts";
 import { PluginRuntime } from "../runtime/runtime.ts";
 import type { TimerSource } from "../runtime/scheduler.ts";
+import { findNewFlaws, type OptionFlaw } from "../text/option-flaws.ts";
 import { AgentLink } from "./agent-link.ts";
 import { describeWithPlace } from "./error-place.ts";
 import { loadPlugin } from "./load-plugin.ts";
@@ -35,10 +41,12 @@ export class PluginThread {
       const balancer = plugin.balancer === true || undefined;
       const actions = { ...plugin.actions, ...(balancer && routeActions) };
       const views = viewOptions(plugin.options, options);
-      const ignored = this.loaded && plugin.describeIgnored?.(this.loaded.options);
+      const flaws = (this.loaded && plugin.findFlaws?.(this.loaded.options)) ?? [];
+      if (this.setup.texts !== undefined) refuseNewFlaws(plugin, this.setup.options, flaws);
+      const notes = flaws.map(({ sentence }) => sentence);
       // Remove undeclared fields and values that cannot be cloned.
       const shown = JSON.parse(
-        JSON.stringify({ name, description, balancer, buildsOn, actions, options: views, ignored }),
+        JSON.stringify({ name, description, balancer, buildsOn, actions, options: views, notes }),
       );
       this.post({ kind: "loaded", description: shown, options });
     } catch (error) {
@@ -146,6 +154,16 @@ function resolveCheckedOptions(
   const problem = plugin.checkOptions?.(resolved);
   if (problem !== undefined) throw new SerfError("PLUGIN_INVALID", problem);
   return resolved;
+}
+
+function refuseNewFlaws(plugin: Plugin, saved: KeyedOptions, flaws: readonly OptionFlaw[]): void {
+  if (flaws.length === 0) return;
+  const before = readByKeys(plugin.options, saved);
+  const oldFlaws = "value" in before ? plugin.findFlaws!(before.value as ResolvedOptions<OptionDeclarations>) : [];
+  const sentences = findNewFlaws(oldFlaws, flaws).map(({ sentence }) => sentence);
+  if (sentences.length === 0) return;
+  const advice = "Nothing was changed. To remove a saved option, give KEY= without a value, or null inside JSON";
+  throw new SerfError("PLUGIN_INVALID", [...sentences, advice].join(". "));
 }
 
 /**

@@ -243,7 +243,8 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
       "proxy_buffers 4 4k; proxy_busy_buffers_size 8k; proxy_buffering on; error_page 413 /large; proxy_set_header X-Own yes; proxy_set_header X-Forwarded-For forged; proxy_connect_timeout 9s;";
     writeFileSync(main, readFileSync(main, "utf8").replace("access_log off;", `access_log off; ${own}`));
     const directives = ["proxy_read_timeout 100ms", 'proxy_set_header Host "inner";'];
-    expect(await machine.setPools([{ ...pools[0], directives }])).toMatch(/^0 .* is running/);
+    // Without the second pool, the option timeout_server would have no effect.
+    expect(await machine.setPools([{ ...pools[0], directives }, pools[1]!])).toMatch(/^0 .* is running/);
     await machine.until("the directives", async () => (await visit(ports.plain, "/")).headers.host === "inner");
     expect([(await visit(ports.plain, "/slow")).status, (await visit(ports.plain, "/login")).status]).toEqual([
       504, 502,

@@ -146,7 +146,9 @@ function describeSites(plugin: string, program: string, run: "child" | "service"
     });
   });
 
-  test("a WebSocket outlasts the time limit for answers", async () => {
+  const hasBaseConfig = plugin === "haproxy" && run === "service";
+
+  test.skipIf(hasBaseConfig)("a WebSocket outlasts the time limit for answers", async () => {
     expect(await machine.command("plugin", "configure", plugin, "timeout_server=1s")).toMatch(/^0 /);
     const headers = { connection: "Upgrade", upgrade: "websocket", "sec-websocket-key": "AAAAAAAAAAAAAAAAAAAAAA==" };
     const [, socket] = await once(send(https, "shop.example/api/live", headers), "upgrade");

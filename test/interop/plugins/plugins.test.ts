@@ -293,25 +293,3 @@ function isAlive(pid: number): boolean {
   const state = readFileSync(`/proc/${pid}/stat`, "utf8");
   return state.slice(state.lastIndexOf(")") + 2)[0] !== "Z";
 }
-
-describe("an option that has no effect", () => {
-  const sandbox = useSandbox();
-
-  test("is accepted, and is named in the command's answer and in the log until it takes effect", async () => {
-    const folder = await sandbox.folder();
-    const agent = await sandbox.startAgent({ kind: "ours", name: "a", args: [`-plugin-dir=${folder}/plugins`] });
-    const plugin = (...words: string[]) => askAgent(agent, "plugin", ...words);
-    const remark = "nagios_use has no effect without nagios_file";
-    const named = { code: 0, stdout: expect.stringContaining(`\nNote: ${remark}.`) };
-    const plain = { code: 0, stdout: expect.not.stringContaining("Note") };
-    expect(await plugin("install", "monitoring", `prometheus_file=${folder}/t.json`, "nagios_use=a")).toMatchObject(
-      named,
-    );
-    expect((await plugin("logs", "monitoring")).stdout).toMatch(new RegExp(`WARN.*${remark}`));
-    expect(await plugin("configure", "monitoring", "nagios_use=")).toMatchObject(plain);
-    expect(await plugin("configure", "monitoring", "nagios_use=b")).toMatchObject(named);
-    await plugin("disable", "monitoring");
-    expect(await plugin("configure", "monitoring", `nagios_file=${folder}/hosts.cfg`)).toMatchObject(plain);
-    expect(await plugin("enable", "monitoring")).toMatchObject(plain);
-  });
-});

@@ -12,7 +12,7 @@ import {
   type CheckPluginOptions,
   checkCheckOptions,
   checkPluginOptions,
-  describeIgnoredOfCheck,
+  findIgnoredOfCheck,
   type TaggedCheckOptions,
 } from "./options.ts";
 import { ServiceTag } from "./service-tag.ts";
@@ -23,7 +23,7 @@ export const plugin = definePlugin({
   description: "Checks services by HTTP, TCP or command. Load balancers and DNS leave out nodes that fail",
   options: checkPluginOptions,
   checkOptions: checkCheckOptions,
-  describeIgnored: describeIgnoredOfCheck,
+  findFlaws: findIgnoredOfCheck,
   actions: {
     status: {
       usage: "",

@@ -2,7 +2,8 @@ import { healthTag } from "../../../base/cluster/services.ts";
 import { records } from "../../../base/options/option-types.ts";
 import { type ResolvedOptions, text } from "../../../base/options/options.ts";
 import { checkFields, findCheckProblem } from "../../../checks/options.ts";
-import { describeIgnoredInList } from "../../text/ignored-options.ts";
+import { findIgnoredInList } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import { readServiceTag } from "./service-tag.ts";
 
 export const taggedCheckFields = {
@@ -31,8 +32,8 @@ export function checkCheckOptions({ checks }: CheckPluginOptions): string | unde
   return findTagConflict(checks);
 }
 
-export function describeIgnoredOfCheck({ checks }: CheckPluginOptions): string[] {
-  return describeIgnoredInList("checks", taggedCheckFields, checks, ({ http }) => [
+export function findIgnoredOfCheck({ checks }: CheckPluginOptions): OptionFlaw[] {
+  return findIgnoredInList("checks", taggedCheckFields, checks, ({ http }) => [
     { applies: !/^https:/i.test(http), names: ["ca", "verify"], when: "without https" },
   ]);
 }

@@ -12,7 +12,7 @@ import { startWaitOption } from "../../files/file-options.ts";
 import { KnownMembers, saveTimes } from "../../members/known-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../../plugin.ts";
 import { shareOpenFiles } from "../../system.ts";
-import { describeIgnored } from "../../text/ignored-options.ts";
+import { findIgnored } from "../../text/ignored-options.ts";
 import { Forwarder } from "./forwarder.ts";
 import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
@@ -118,8 +118,8 @@ export const plugin = definePlugin({
   options,
   actions: { zone: { usage: "", doc: "Prints all names and their records as a zone file.", open: true } },
   checkOptions,
-  describeIgnored: (given) =>
-    describeIgnored(options, given, [
+  findFlaws: (given) =>
+    findIgnored(options, given, [
       { applies: !given.forward, names: ["resolvers", "forwardTimeoutMs"], when: "without forward=true" },
     ]),
   async start(context) {

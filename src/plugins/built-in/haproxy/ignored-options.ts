@@ -1,5 +1,6 @@
-import { describeIgnoredInPools } from "../../balancer/ignored-in-pools.ts";
-import { describeIgnored } from "../../text/ignored-options.ts";
+import { findIgnoredInPools } from "../../balancer/ignored-in-pools.ts";
+import { findIgnored } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import { type HaproxyOptions, type HaproxyPool, haproxyOptions, poolFields } from "./options.ts";
 
 /**
@@ -20,8 +21,8 @@ const replacedByBase = [
   "statsAuth",
 ] as const;
 
-/** Describes the options that have no effect. An operator's template can use any option, so it gets no such remarks. */
-export function describeIgnoredOfHaproxy(options: HaproxyOptions): string[] {
+/** Finds the options that have no effect. An operator's template can use any option, so it has none. */
+export function findIgnoredOfHaproxy(options: HaproxyOptions): OptionFlaw[] {
   const { baseConfig, masterSocket, run, socket, stats, template } = options;
   if (template !== "") return [];
   const hasBase = baseConfig.length > 0;
@@ -29,12 +30,12 @@ export function describeIgnoredOfHaproxy(options: HaproxyOptions): string[] {
   // A `check` in the settings of the servers, or in a `default-server` line of `base_config`, turns the checks on too.
   const mayCheck = ({ check, serverOptions }: HaproxyPool) => check || hasBase || /\bcheck\b/.test(serverOptions);
   return [
-    ...describeIgnored(haproxyOptions, options, [
+    ...findIgnored(haproxyOptions, options, [
       { applies: hasBase, names: replacedByBase, when: `with base_config. Edit ${baseConfig.join(" or ")} instead` },
       { applies: !hasBase && stats === "", names: ["statsPath", "statsAuth"], when: "without stats" },
       { applies: !hasSocket, names: ["drainMs"], when: "without socket or master_socket" },
     ]),
-    ...describeIgnoredInPools(poolFields, options, (pool) => [
+    ...findIgnoredInPools(poolFields, options, (pool) => [
       { applies: !pool.check, names: ["checkIntervalMs"], when: "with check=false" },
       { applies: !mayCheck(pool), names: ["checkPath"], when: "with check=false" },
     ]),

@@ -12,7 +12,8 @@ import { KnownMembers } from "../../members/known-members.ts";
 import { compileMemberChoice, serviceOption, statusOption, tagOption } from "../../members/member-choice.ts";
 import { oncePerMachine } from "../../members/once-per-machine.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../../plugin.ts";
-import { describeIgnored } from "../../text/ignored-options.ts";
+import { findIgnored } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import { nagiosFile } from "./nagios.ts";
 import { prometheusFile } from "./prometheus.ts";
 import { withTagsOf } from "./targets.ts";
@@ -88,7 +89,7 @@ export const plugin = definePlugin({
   options,
   actions: { render: previewAction },
   checkOptions,
-  describeIgnored: describeIgnoredOfMonitoring,
+  findFlaws: findIgnoredOfMonitoring,
   start: async (context) => {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
     const { options } = context;
@@ -171,10 +172,10 @@ function checkOptions(given: Options): string | undefined {
   return nagiosProblem(given);
 }
 
-function describeIgnoredOfMonitoring(given: Options): string[] {
+function findIgnoredOfMonitoring(given: Options): OptionFlaw[] {
   const forNagios = ["nagiosUse", "nagiosGroupPrefix", "nagiosServices", "nagiosCheck", "nagiosReload"] as const;
   const hasTargets = given.prometheusFile !== "";
-  return describeIgnored(options, given, [
+  return findIgnored(options, given, [
     { applies: given.nagiosFile === "", names: forNagios, when: "without nagios_file" },
     { applies: !hasTargets, names: ["port", "portTag"], when: "without prometheus_file" },
     { applies: hasTargets && given.service !== "", names: ["port", "portTag"], when: "with service" },

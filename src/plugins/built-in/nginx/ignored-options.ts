@@ -1,10 +1,11 @@
-import { describeIgnoredInPools } from "../../balancer/ignored-in-pools.ts";
-import { describeIgnored, type IgnoreRule } from "../../text/ignored-options.ts";
+import { findIgnoredInPools } from "../../balancer/ignored-in-pools.ts";
+import { findIgnored, type IgnoreRule } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import { completeDirective, outerDirectivesIn } from "./config-text.ts";
 import { buildTemplatePools, type NginxOptions, type NginxPool, nginxOptions, poolFields } from "./options.ts";
 
-/** Describes the options that have no effect. An operator's template can use any option, so it gets no such remarks. */
-export function describeIgnoredOfNginx(options: NginxOptions): string[] {
+/** Finds the options that have no effect. An operator's template can use any option, so it has none. */
+export function findIgnoredOfNginx(options: NginxOptions): OptionFlaw[] {
   if (options.template !== "") return [];
   // The time limits stand in the locations of a pool, and a pool without `bind` is only an upstream.
   const bound = buildTemplatePools(options, "").filter(({ bind }) => bind.length > 0);
@@ -12,16 +13,16 @@ export function describeIgnoredOfNginx(options: NginxOptions): string[] {
     applies: bound.length > 0 && bound.every((pool) => hasDirective(pool, directive)),
     when: `with ${directive} in directives`,
   });
-  const inheritsDirectives = options.pools.some(({ directives }) => directives.length === 0);
+  const inheritsDirectives = options.pools.some(({ bind, directives }) => bind.length > 0 && directives.length === 0);
   return [
-    ...describeIgnored(nginxOptions, options, [
+    ...findIgnored(nginxOptions, options, [
       { applies: options.run === "service", names: ["user"], when: "with run=service" },
       { applies: options.run === "child", names: ["reload"], when: "with run=child" },
       { applies: bound.length === 0, names: ["timeoutConnectMs", "timeoutServerMs"], when: "without bind" },
       { names: ["timeoutConnectMs"], ...replacedBy("proxy_connect_timeout") },
       { names: ["timeoutServerMs"], ...replacedBy("proxy_read_timeout") },
     ]),
-    ...describeIgnoredInPools(poolFields, options, findPoolRules, inheritsDirectives ? ["directives"] : []),
+    ...findIgnoredInPools(poolFields, options, findPoolRules, inheritsDirectives ? ["directives"] : []),
   ];
 }
 

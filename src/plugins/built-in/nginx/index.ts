@@ -11,7 +11,7 @@ import { buildServerBlocks } from "./blocks.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { buildSiteVariables } from "./frontends.ts";
-import { describeIgnoredOfNginx } from "./ignored-options.ts";
+import { findIgnoredOfNginx } from "./ignored-options.ts";
 import { KeepAliveSupport } from "./keep-alive.ts";
 import { Nginx, type NginxProcess } from "./nginx.ts";
 import {
@@ -36,7 +36,7 @@ export const plugin = definePlugin({
     template: { usage: "", doc: "Prints the built-in template, which you can copy and edit.", open: true },
   },
   checkOptions: checkNginxOptions,
-  describeIgnored: describeIgnoredOfNginx,
+  findFlaws: findIgnoredOfNginx,
   start: async (context) => {
     const { instance } = context;
     const { config, process, removeTemporaryFiles } = await createProcess(context, (why) =>

@@ -100,11 +100,7 @@ export class PoolLocations {
       "proxy_set_header Upgrade websocket;",
       "proxy_set_header Connection upgrade;",
     ];
-    const lines = this.buildProxyLines(
-      [...upgrade, ...this.timeoutLines("connect")],
-
-      this.poolLinesForNamedLocation(),
-    );
+    const lines = this.buildProxyLines([...upgrade, ...this.timeoutLines("connect")], this.poolLinesForNamedLocation());
     return [{ match: `@${this.pool.name}`, lines }, ...this.buildRetryLocations()];
   }
 
@@ -198,7 +194,6 @@ export class PoolLocations {
       "break;",
       ...this.buildProxyLines(
         this.singleAttemptLines([shortConnectLimit]),
-
         this.poolLinesWithout("proxy_connect_timeout"),
       ),
     ];

@@ -4,7 +4,7 @@ import { crashingTagPrefix } from "../../../base/cluster/services.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { definePlugin, type PluginContext, type RunningPlugin } from "../../plugin.ts";
 import { SerialQueue, waitAtMost } from "../../system.ts";
-import { checkProcessOptions, describeIgnoredOfProcess, type ProcessOptions, processOptions } from "./options.ts";
+import { checkProcessOptions, findIgnoredOfProcess, type ProcessOptions, processOptions } from "./options.ts";
 import { endOrphans, recordProcesses } from "./orphans.ts";
 import { SupervisedProgram } from "./supervised-program.ts";
 
@@ -18,7 +18,7 @@ export const plugin = definePlugin({
   description: "Runs, checks and restarts programs next to the agent",
   options: processOptions,
   checkOptions: checkProcessOptions,
-  describeIgnored: describeIgnoredOfProcess,
+  findFlaws: findIgnoredOfProcess,
   actions: {
     status: {
       usage: "",

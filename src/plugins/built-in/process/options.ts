@@ -9,7 +9,8 @@ import {
   texts,
 } from "../../../base/options/options.ts";
 import { readEndpoint } from "../../text/endpoint.ts";
-import { describeIgnoredInList } from "../../text/ignored-options.ts";
+import { findIgnoredInList } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 
 const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;
 /** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */
@@ -113,8 +114,8 @@ export function checkProcessOptions({ programs }: ProcessOptions): string | unde
   return undefined;
 }
 
-export function describeIgnoredOfProcess({ programs }: ProcessOptions): string[] {
-  return describeIgnoredInList("programs", programOptions, programs, ({ check, checkHttp, checkTcp, onExit }) => [
+export function findIgnoredOfProcess({ programs }: ProcessOptions): OptionFlaw[] {
+  return findIgnoredInList("programs", programOptions, programs, ({ check, checkHttp, checkTcp, onExit }) => [
     {
       applies: check === "" && checkTcp === "" && checkHttp === "",
       names: ["checkEveryMs", "checkTimeoutMs", "checkFailures"],

@@ -16,7 +16,8 @@ import { fileRoutes } from "../../files/file-routes.ts";
 import { readText } from "../../files/read-text.ts";
 import { KnownMembers } from "../../members/known-members.ts";
 import { definePlugin, type PluginContext } from "../../plugin.ts";
-import { ownPortsMax } from "../../system.ts";
+import { ownPortsMax, system } from "../../system.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
 import { describeRenderError } from "./render-error.ts";
@@ -42,7 +43,7 @@ const options = {
   env: option(
     texts(),
     [],
-    "Environment variables of the agent that templates can use as `{{env.NAME}}`. All other variables are hidden, because they can contain secrets.",
+    "Environment variables of the agent that templates can use as `{{env.NAME}}`. All other variables are hidden, because they can contain secrets. With `env`, each template needs a `mode`.",
   ),
   keepSilent: keepSilentOption,
   ...paceOptions,
@@ -71,6 +72,7 @@ export const plugin = definePlugin({
     const twice = templates.find(({ destination }, at) => templates.findIndex(hasDestination(destination)) !== at);
     return twice && `two templates have the destination ${twice.destination}`;
   },
+  findFlaws: findTemplatesWithoutMode,
   start: async (context) => {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
     const templates = new Templates(context, known);
@@ -250,6 +252,17 @@ function templateProblem({ source, text: given, ...file }: ResolvedOptions<typeo
   } catch (error) {
     return `${file.destination}: ${messageOf(error)}`;
   }
+}
+
+/** A new file is readable by all users. Only the operator knows which users must read a file with secrets. */
+function findTemplatesWithoutMode({ env, templates }: Options): OptionFlaw[] {
+  if (env.length === 0 || !system.isUnix) return [];
+  return templates
+    .filter(({ mode }) => mode === "")
+    .map(({ destination, source, text: given }) => ({
+      sentence: `${destination} needs a mode, because its template can write the variables of env. Add "mode": "0640", or "0644" if every user may read the file`,
+      settings: env.map((variable) => JSON.stringify([destination, source, given, variable])),
+    }));
 }
 
 /** Checks a file that another plugin has passed. */

@@ -7,7 +7,7 @@ import type { Delivery } from "./delivery.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { type HttpListener, listenByHttp } from "./listener.ts";
 import type { Notice } from "./notices.ts";
-import { checkWebhookOptions, describeIgnoredOfWebhook, type WebhookOptions, webhookOptions } from "./options.ts";
+import { checkWebhookOptions, findIgnoredOfWebhook, type WebhookOptions, webhookOptions } from "./options.ts";
 import { OutageWatch } from "./outage-watch.ts";
 import { Receiver } from "./receiver.ts";
 import { closeMsMax, WebhookTarget } from "./target.ts";
@@ -17,7 +17,7 @@ export const plugin = definePlugin({
   description: "Posts events to URLs and chats, and receives events and queries by HTTP",
   options: webhookOptions,
   checkOptions: checkWebhookOptions,
-  describeIgnored: describeIgnoredOfWebhook,
+  findFlaws: findIgnoredOfWebhook,
   actions: {
     test: { usage: "", doc: "Posts a test to each URL now, and fails if one does not accept it." },
   },

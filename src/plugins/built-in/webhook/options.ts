@@ -14,7 +14,8 @@ import {
   texts,
 } from "../../../base/options/options.ts";
 import { readEndpoint } from "../../text/endpoint.ts";
-import { describeIgnored } from "../../text/ignored-options.ts";
+import { findIgnored } from "../../text/ignored-options.ts";
+import type { OptionFlaw } from "../../text/option-flaws.ts";
 import { chatFormats } from "./chat-message.ts";
 import { parseEventFilter, selectsOutages } from "./event-choice.ts";
 
@@ -157,9 +158,9 @@ const listenerOptions = [
   "trace",
 ] as const;
 
-export function describeIgnoredOfWebhook(options: WebhookOptions): string[] {
+export function findIgnoredOfWebhook(options: WebhookOptions): OptionFlaw[] {
   const postsOutages = options.urls.some(({ events }) => selectsOutages(events));
-  return describeIgnored(webhookOptions, options, [
+  return findIgnored(webhookOptions, options, [
     { applies: options.listen === "", names: listenerOptions, when: "without listen" },
     { applies: !postsOutages, names: ["repeatMs"], when: "without a URL whose events include outage" },
   ]);

@@ -45,7 +45,7 @@ const parentScript = [
  * The agent sends the keeper a line after reading all of the script's output. If the keeper's input ends without that
  * line, the keeper saves the end of the remaining output in the file $1. If saving fails, it discards the output.
  */
-const keeperScript = `exec 4</dev/fd/3 3>&-; read -r _ || tail -c ${lastingOutputBytesMax} <&4 >"$1" || cat <&4`;
+const keeperScript = `umask 077; exec 4</dev/fd/3 3>&-; read -r _ || tail -c ${lastingOutputBytesMax} <&4 >"$1" || cat <&4`;
 
 /** Returns the arguments of /bin/sh. */
 export function lastingArguments(command: string, { notes }: LastingFiles): string[] {

@@ -126,15 +126,16 @@ async function writeSite(folder: string, { address, composeFile, variables }: Ne
 
 /** Returns the path of the copy if the file had other content, which can be an edit of the operator. */
 function replaceKeepingOld(path: string, text: string, mode: number): string[] {
-  const write = (target: string, content: string) => {
-    const problem = writeFileWhole(target, content, mode);
+  const write = (target: string, content: string, targetMode: number) => {
+    const problem = writeFileWhole(target, content, targetMode);
     if (problem !== undefined) throw new Error(problem);
   };
   const old = existsSync(path) ? readFileSync(path, "utf8") : "";
   let copy = `${path}.old`;
   for (let number = 2; existsSync(copy); number++) copy = `${path}.old${number}`;
   const differs = old !== "" && old !== text;
-  if (differs) write(copy, old);
-  write(path, text);
+  // The operator may have written a password into the old file.
+  if (differs) write(copy, old, 0o600);
+  write(path, text, mode);
   return differs ? [copy] : [];
 }

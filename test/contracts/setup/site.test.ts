@@ -128,6 +128,7 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     server.write(`${srvOfAgentUser}/web/.env`, "ADDED=1\n");
     expect(await server.addSite(shop)).toEqual({ code: 0, output: expect.stringContaining("web/compose.yaml.old") });
     expect(server.read(`${srvOfAgentUser}/web/compose.yaml.old`)).toContain("/healthz");
+    expect(statSync(server.path(`${srvOfAgentUser}/web/compose.yaml.old`)).mode & 0o777).toBe(0o600);
     expect(server.read(`${srvOfAgentUser}/web/.env`)).toContain("ADDED=1\n");
     expect(commandsOf(server).filter((command) => command.startsWith("certbot"))).toHaveLength(1);
   });

@@ -1,7 +1,7 @@
 /** What an agent was told in confidence, looked for in all that it says; and who may read what it writes. */
 
-import { statSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { commandHere } from "../../support/agents/command-here.ts";
@@ -138,5 +138,47 @@ describe.concurrent("files of an agent", () => {
       ...["keyring.json 600", "tags.json 600", "serf.sock 600", "plugins/webhook.json 600"],
       "snapshot 644",
     ]);
+  });
+
+  test("in a folder that all users can enter, they find no key, secret or output of a run", async () => {
+    const folder = await sandbox.folder();
+    await chmod(folder, 0o755);
+    const signals = await sandbox.folder();
+    const rpcAddress = `${loopback}:${await sandbox.port()}`;
+    const outlastsAgent = `touch ${signals}/started; until [ -e ${signals}/killed ]; do sleep 0.1; done; echo hush-late`;
+    const agent = await startAgent(
+      [
+        `-bind=${loopback}:${await sandbox.port()}`,
+        `-rpc-addr=${rpcAddress}`,
+        `-data-dir=${folder}`,
+        "-event-handler=run:quick=echo hush-output",
+        `-event-handler=run:slow=${outlastsAgent}`,
+      ],
+      { SERF_ENCRYPT_KEY: key },
+      "000",
+    );
+    const urls = [{ url: "http://127.0.0.1:9/hush-url", events: ["user"] }];
+    for (const [name, ...rest] of [
+      ["keys", "-install", "HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="],
+      ["plugin", "install", "webhook", `urls=${JSON.stringify(urls)}`],
+      ["plugin", "install", "dashboard", `listen=${loopback}:${await sandbox.port()}`],
+      ["event", "-coalesce=false", "deploy", "hush-payload"],
+      ["register", "shop:8000"],
+      ["run", "quick"],
+    ])
+      expect(await commandHere([name!, `-rpc-addr=${rpcAddress}`, ...rest])).toMatchObject({ code: 0 });
+    sandbox.startCommand("ours", ["run", `-rpc-addr=${rpcAddress}`, "slow"]);
+    await waitFor(() => readdirSync(signals).includes("started"), { what: "the slow run", witnesses: [agent] });
+    process.kill(agent.pid, "SIGKILL");
+    await writeFile(join(signals, "killed"), "");
+    const listFiles = () =>
+      readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
+        statSync(join(folder, name)).isFile(),
+      );
+    const isWritten = (text: string) => listFiles().some((name) => readFileSync(join(folder, name)).includes(text));
+    await waitFor(() => [key, "hush-url", "hush-output", "hush-late"].every(isWritten), { what: "all files" });
+    const shared = listFiles().filter((name) => (statSync(join(folder, name)).mode & 0o077) !== 0);
+    expect(shared.sort()).toEqual(["paths", "rpc-address"]);
+    for (const name of shared) expectSilence(readFileSync(join(folder, name), "utf8"));
   });
 });

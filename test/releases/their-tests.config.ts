@@ -80,6 +80,8 @@ const exclude = [
   `test/interop/**/{${ofTheRepository}}.test.ts`,
   // Its agents run on a copy of this system, where they cannot note that they are today's build.
   "test/interop/**/docker-plugin.test.ts",
+  // It tests a downgrade, which needs a copy of the data directory.
+  "test/interop/agent/later-fields.test.ts",
   // It tests a private function of the release.
   "test/interop/balancers/haproxy-socket.test.ts",
   // The pages use the default ports.

@@ -94,7 +94,7 @@ const alone = "test/interop/**/{demo,deploy-faults,nginx-routes}.test.ts";
 /** Titles of tests that say nothing about today's build. */
 const leftOut = [
   // It compares the hash of every simulated packet.
-  "prints what docs/SIMULATE.md shows",
+  "prints the output that docs/guides/SIMULATE.md shows",
 ];
 
 /** Tests and built-in plugins import SerfError from its source. `instanceof` needs the class of today's build. */

@@ -70,6 +70,15 @@ export const differences: readonly Difference[] = [
   },
   {
     versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "A stopping `haproxy` plugin does not prepare its leaving servers for a downgrade.",
+    failures: [
+      ["test/interop/balancers/haproxy-routes.test.ts > haproxy, installed > a plugin that stops leaves", "'DOWN'"],
+      ["test/interop/balancers/haproxy-routes.test.ts > haproxy, newest > a plugin that stops leaves", "'DOWN'"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
     reason: "wording",
     what: "Messages name no release before 1.1.0.",
     failures: [

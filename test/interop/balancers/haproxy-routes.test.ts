@@ -63,14 +63,16 @@ async function startPool(
     tags: { role: "web", port: `${port}`, ...tags },
   });
   const templates = await createPluginBench(template).start();
-  const bench = createPluginBench(haproxy, {
-    fileOptions: { program, bind: [`127.0.0.1:${port}`], tag: "role=web", quiet: "20ms", ...own, ...options },
-    instance: "web",
-    time: "real",
-    members: [memberOf(blue)],
-    connect: (address) => (address === "127.0.0.1" ? probe : "silent"),
-    uses: { template: { render: (given: unknown) => templates.call("render", given) } },
-  });
+  const createBench = () =>
+    createPluginBench(haproxy, {
+      fileOptions: { program, bind: [`127.0.0.1:${port}`], tag: "role=web", quiet: "20ms", ...own, ...options },
+      instance: "web",
+      time: "real",
+      members: [memberOf(blue)],
+      connect: (address) => (address === "127.0.0.1" ? probe : "silent"),
+      uses: { template: { render: (given: unknown) => templates.call("render", given) } },
+    });
+  const bench = createBench();
   onTestFinished(async () => {
     await Promise.all([blue.close(), green.close()]);
     await Promise.all([bench.stop(), templates.stop()]);
@@ -86,7 +88,7 @@ async function startPool(
   };
   const states = async () => readServersState(await askSocket(socket, "show servers state"));
   return {
-    ...{ bench, blue, green, port, socket, master, processes, stopService, routes },
+    ...{ bench, createBench, blue, green, port, socket, master, processes, stopService, routes },
     /** Returns what a deploy makes of blue. */
     async use() {
       const { json } = (await bench.action("reach", `127.0.0.1:${blue.port}`)) as { json: Consumer };
@@ -345,15 +347,17 @@ describeBalancer("haproxy", ({ program }) => {
     await pool.untilAnswer("blue");
   });
 
-  test("a plugin that stops leaves a sticky server as earlier versions do: drained, up and checked", async () => {
+  test("a sticky server that was leaving when the plugin stopped returns after the next start", async () => {
     const pool = await startPool(program, { defaults: cookies });
     await pool.hold();
     pool.takeOut(pool.blue);
     await pool.until("out 1");
     await pool.bench.stop();
     expect(await pool.stateOfBlue()).toBe("drain");
-    await askSocket(pool.socket, "set server web/blue weight 1; set server web/blue state ready");
-    expect(await pool.statusOfBlue()).toMatch(/^UP/);
+    const next = await pool.createBench().start();
+    onTestFinished(() => next.stop());
+    await pool.untilAnswer("blue");
+    expect([await pool.stateOfBlue(), await pool.statusOfBlue()]).toEqual(["ready", expect.stringMatching(/^UP/)]);
   });
 
   test.each([

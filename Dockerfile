@@ -1,7 +1,7 @@
 # An agent in a container. Build it in the root of the clone:
-#   docker build -t serf-ts:1.1.0 .
+#   docker build -t serf-ts:2.0.0 .
 # The same agent as one executable on Bun, without Node:
-#   docker build -t serf-ts:1.1.0-standalone --target standalone .
+#   docker build -t serf-ts:2.0.0-standalone --target standalone .
 # Without BuildKit, that one also needs --build-arg BUILDPLATFORM=linux.
 
 FROM node:22-bookworm-slim AS build

@@ -1,2 +1,2 @@
 /** The version of serf-ts. A test keeps it equal to the version in package.json. */
-export const version = "1.1.0";
+export const version = "2.0.0";

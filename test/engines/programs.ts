@@ -9,7 +9,7 @@ import { RunningProcess } from "../support/system/processes.ts";
 import { type Witness, waitFor } from "../support/wait-for.ts";
 
 /** The name that the files of deploy/ use. */
-export const image = "serf-ts:1.1.0";
+export const image = "serf-ts:2.0.0";
 export const oldKey = Buffer.alloc(32, 1).toString("base64");
 export const newKey = Buffer.alloc(32, 2).toString("base64");
 /** The flags of `serf keys`, and of `consul keyring`, that replace the old key. */

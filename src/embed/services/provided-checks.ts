@@ -9,6 +9,7 @@ import { instanceKey } from "../../services/instances.ts";
 import { type Declaration, readDeclaration } from "../../services/own/declaration.ts";
 import { functionCheckOptions, probeFunction } from "../../services/own/function-check.ts";
 import { type RequestUrl, requestUrl } from "../../services/own/own-urls.ts";
+import { warningLogger } from "../typed/warnings.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvideOptions } from "./types.ts";
 
@@ -26,7 +27,10 @@ export class ProvidedChecks {
   constructor(deps: ServiceDeps, address: () => string) {
     this.deps = deps;
     this.address = address;
-    this.errorLog = RateLimitedLog.perMinute(deps.host);
+    // Only this log has the message of a check's error. So a program without a logger gets a process warning.
+    const { clock, logger } = deps.host;
+    const isSilent = deps.network === "sockets" && !logger.enabled("ERR");
+    this.errorLog = RateLimitedLog.perMinute({ clock, logger: isSilent ? warningLogger : logger });
   }
 
   /** Parses a new instance's options. `idSuffix` is added to a default ID. Throws INVALID_OPTION or NOT_SUPPORTED. */

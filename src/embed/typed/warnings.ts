@@ -14,15 +14,15 @@ export interface InvalidOptions {
 const lineLengthMax = 2_000;
 
 /** Emits process warnings, because a client has no logger, and most nodes have none. */
-const logger: Logger = {
+export const warningLogger: Logger = {
   enabled: () => true,
   log: (_level, line) => process.emitWarning(escapeUnprintable(line.slice(0, lineLengthMax))),
 };
 
 /** Returns the warnings about one event or query. Each is emitted at most once a minute. */
 export function createWarnings(subject: string) {
-  const log = RateLimitedLog.perMinute({ logger, clock });
-  const logHandlerError = createHandlerLog({ logger, clock });
+  const log = RateLimitedLog.perMinute({ logger: warningLogger, clock });
+  const logHandlerError = createHandlerLog({ logger: warningLogger, clock });
   return {
     invalid: ({ message }: InvalidDataError) => log.log("WARN", "invalid", `serf: ${message}`),
     dropped: () =>

@@ -8,6 +8,7 @@ import { type Agent, createAgent } from "../../../src/agent/index.ts";
 import { type CreateSerfOptions, createLogger, createSerf } from "../../../src/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
+import { recordWarnings } from "../../support/runner/process-warnings.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { gate, start, statuses } from "../runs/run-cluster.ts";
 
@@ -71,6 +72,13 @@ test("a deploy waits for a new result of the program's check, and names only its
     { service: "api", state: "down", result: "the check threw EDOWN" },
   ]);
   expect(lines).toContainEqual(expect.stringMatching(/the check of api.* failed: no database: --password=secret$/));
+});
+
+test("a program without a logger prints the error of its check", async () => {
+  const warnings = recordWarnings();
+  const { agents } = await start("true", [{}]);
+  await attach(agents[0]!, { services: [{ name: "api", port: 80, check: () => Promise.reject(new Error("no db")) }] });
+  await expect.poll(() => warnings).toEqual([expect.stringMatching(/the check of api.* failed: no db$/)]);
 });
 
 test("a deploy drains the program's instance, and its successor gets the version", async () => {

@@ -2,8 +2,6 @@
 
 import { programName } from "../../base/text/program-name.ts";
 import type { AgentStats } from "../../rpc/views.ts";
-import { codeOfProblem, problemTexts } from "../../services/consumers/problem-codes.ts";
-import type { MemberRoutes } from "../../services/consumers/routes.ts";
 import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
 
 interface Client extends PluginCaller {
@@ -36,13 +34,4 @@ export function publicStats(agent: ServedAgent, stats: AgentStats): AgentStats {
     ...(handlers.length > 0 && { event_handlers: Object.fromEntries(handlers) }),
     ...(stats["plugins"] && agent.plugins && { plugins: agent.plugins.summary("public") }),
   };
-}
-
-/** Returns a member's routes without the messages of its failed plugins. */
-export function publicRoutes(routes: MemberRoutes): MemberRoutes {
-  if (!("readers" in routes)) return routes;
-  const readers = routes.readers.map((one) =>
-    codeOfProblem(one.problem) === "plugin-failed" ? { ...one, problem: problemTexts.failed } : one,
-  );
-  return { ...routes, readers };
 }

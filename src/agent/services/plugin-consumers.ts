@@ -21,7 +21,7 @@ import { isLocalAddress } from "../../services/instance-list.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
 
-const withheld = "without encryption, only serf plugin list on that machine shows the problem";
+const withheld = "to see the problem, run sudo serf plugin list on that machine";
 
 interface OwnBalancers {
   readonly self: Endpoint;

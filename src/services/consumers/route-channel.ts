@@ -48,7 +48,7 @@ export function serveRoutes(serf: Serf, own: OwnConsumers): void {
   answerQuestion(serf, routesQuestion, async (details, mayBeStranger) => {
     const question = decodeQuestion(details);
     if (question === undefined) throw new Error("invalid question");
-    const ask = await own.find(question, mayBeStranger);
+    const ask = await own.find(question, mayBeStranger || question.isPublic === true);
     // The catalog must be read before the consumers are asked. Otherwise a consumer could report that it has no route,
     // add the instance from the old catalog, and the catalog could receive the drain only after that. The caller would
     // take the drain for complete while requests still arrive.

@@ -36,6 +36,8 @@ export interface RouteQuestion {
    * no test connections to servers that the balancer checks with its own health check.
    */
   readonly isSurvey?: boolean;
+  /** The answer goes to a client that is not its agent's owner, so it must not have the messages of plugins. */
+  readonly isPublic?: boolean;
 }
 
 /**
@@ -165,14 +167,15 @@ export function decodeQuestion(bytes: Uint8Array): RouteQuestion | undefined {
 }
 
 export function readQuestion(json: unknown): RouteQuestion | undefined {
-  const { endpoints, services, draining, owner = "", isSurvey } = Object(json);
+  const { endpoints, services, draining, owner = "", isSurvey, isPublic } = Object(json);
   const isValid =
     isListOf(endpoints, endpointsMax, isEndpoint) &&
     isListOf(services, endpointsMax, isText) &&
     isListOf(draining, endpointsMax, isText) &&
     isText(owner);
   if (!isValid) return undefined;
-  return { endpoints, services, draining, ...(owner !== "" && { owner }), ...(isSurvey === true && { isSurvey }) };
+  const flags = { ...(isSurvey === true && { isSurvey }), ...(isPublic === true && { isPublic }) };
+  return { endpoints, services, draining, ...(owner !== "" && { owner }), ...flags };
 }
 
 /** Returns undefined if the message is invalid. Drops the fields of later versions. */

@@ -58,16 +58,17 @@ test("every RPC command is listed", () => {
 const restricted = [...rpc["the owner"], ...rpc["the owner, and signers"], ...rpc["the deploy's script and the owner"]];
 
 test.each([
-  ["the owner", [], ["stats"]],
+  ["the owner", [], ["stats", "checks", "examine"]],
   ["another client", restricted, []],
 ])("the agent refuses %s exactly the RPC commands that the list says", async (who, expected, expectedTelling) => {
   const eventHandlers = ["user=false hush"];
-  const services = [JSON.stringify({ name: "db", port: 1, check: { command: "PASSWORD=hush false" } })];
+  const services = [JSON.stringify({ name: "db", port: 1, check: { command: "echo first; echo hush; false" } })];
   const common = { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" };
   const agent = await createAgent({ ...common, eventHandlers, services });
   onTestFinished(() => agent.shutdown());
   await agent.userEvent("a", "", { coalesce: false });
   await expect.poll(() => JSON.stringify(agent.metrics())).toContain("agent.invoke.");
+  await expect.poll(() => agent.health.checks()).toMatchObject([{ output: "first\nhush" }]);
   if (who !== "the owner") treatClientsAsStrangers(agent.rpcAddress);
   const requests: Record<string, object> = {
     cutover: { ID: "a", Step: "look" },

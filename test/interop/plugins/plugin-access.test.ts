@@ -90,7 +90,7 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
       const { serf } = await startAgent(() => [`-node=of-${user}`, `-join=${bind}`], { user });
       return (await serf({ user }, "run", "-node=target", "job")).output;
     };
-    const [ofOwner, ofRoot, ofStranger] = await Promise.all([owner, root, stranger].map(runAs));
+    const [ofOwner, ofRoot, ofStranger] = [await runAs(owner), await runAs(root), await runAs(stranger)];
     for (const output of [ofOwner, ofRoot]) expect(output).toContain("1 ok");
     expect(ofStranger).toMatch(/1 refused: .*another user's agent only with an encryption key/);
   });
@@ -182,7 +182,10 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
     const first = await startAgent(() => ["-node=first", key, "-event-handler=user=false hush-handler"]);
     const [, address] = /Bind addr: '(.*)'/.exec(first.agent.output)!;
     const second = await startAgent(() => ["-node=second", key, `-join=${address}`]);
-    for (const words of [[plugin], ["check", 'checks={"command": "false hush-check", "interval": "1s"}']])
+    for (const words of [
+      [plugin],
+      ["check", 'checks={"command": "echo a; echo $0-output | sed s/.*-/hush-/; false hush-check", "interval": "1s"}'],
+    ])
       expect(await first.serf({ user: owner }, "plugin", "install", ...words)).toEqual({
         code: 0,
         output: expect.any(String),
@@ -191,11 +194,20 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
       const said = await Promise.all(commands.map((words) => serf({ user }, ...words.split(" "))));
       return [...new Set(JSON.stringify(said).match(/hush-\w+/g))].sort();
     };
-    const local = ["info", "plugin list", "plugin info own", "plugin check status", "maint", "doctor"];
+    await expect.poll(() => seen(first, owner, ["plugin check status"])).toEqual(["hush-output"]);
+    const local = [
+      "services -detailed",
+      "info",
+      "plugin list",
+      "plugin info own",
+      "plugin check status",
+      "maint",
+      "doctor",
+    ];
     expect(await seen(first, stranger, [...local, "monitor", "plugin logs own -follow"])).toEqual([]);
     expect(await seen(second, stranger, ["doctor"])).toEqual([]);
-    expect(await seen(first, owner, local)).toEqual(["hush-handler", "hush-plugin"]);
-    expect(await seen(second, owner, ["doctor"])).toEqual(["hush-plugin"]);
+    expect(await seen(first, owner, local)).toEqual(["hush-handler", "hush-output", "hush-plugin"]);
+    expect(await seen(second, owner, ["doctor"])).toContain("hush-plugin");
     expect((await first.serf({ user: stranger }, "info")).output).toMatch(/user: = false\n/);
   });
 

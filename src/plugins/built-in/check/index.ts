@@ -28,7 +28,6 @@ export const plugin = definePlugin({
     status: {
       usage: "",
       doc: "Shows the state of each check, how long it has been in that state, and its last result.",
-      open: true,
     },
     run: { usage: "", doc: "Runs all health checks now, and then shows them." },
   },

@@ -72,5 +72,5 @@ test.each([true, false])("an agent joins the members that it discovers with repl
   const { agent } = await start("new", { discover: "test", replay });
   const join = vi.spyOn(agent, "join").mockResolvedValue({ joined: 1, failures: [] });
   await (started.mock.contexts[0] as Discovery)["deps"].join(["found"]);
-  expect(join).toHaveBeenCalledWith(["found"], replay);
+  expect(join).toHaveBeenCalledWith(["found"], { replay });
 });

@@ -251,7 +251,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     expect(key).not.toBe(before);
     expect(await readKey()).toBe(key);
     expect(commandLines).toContain("serf keys -use=-");
-    for (const secret of [before, key, await read("/etc/prometheus/serf.token")])
+    for (const secret of [before, key, (await run("lb-1", "serf plugin dashboard token")).trim()])
       expect(commandLines).not.toContain(secret);
     await expectNoFailure();
   });

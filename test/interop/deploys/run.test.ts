@@ -143,7 +143,9 @@ describe("serf run", () => {
       await waitForView([a], { a: "alive", go: "alive" });
       expect(await run(a, "true")).toMatchObject(failure(/1 ok: a\n1 refused: go \(not supported/));
       expect(go.log).not.toContain("[ERR]");
-      expect(await run(go, "true")).toMatchObject(failure(/^Nothing was run: the local agent does not support runs/));
+      expect(await run(go, "true")).toMatchObject(
+        failure(/^Nothing was run: the local agent is HashiCorp Serf, which has no runs/),
+      );
     },
   );
 

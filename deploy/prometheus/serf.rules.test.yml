@@ -51,8 +51,8 @@ tests:
       - { series: 'serf_member_unhealthy{member="web-3"}', values: "1x10" }
       - { series: 'serf_member_unhealthy{member="web-4"}', values: "1x10" }
       - { series: 'serf_service_down{member="web-4",service="api"}', values: "1x10" }
-      - { series: 'serf_service_available{service="api"}', values: "0x10" }
-      - { series: 'serf_service_available{service="db"}', values: "1x10" }
+      - { series: 'serf_instances_serving{service="api"}', values: "0x10" }
+      - { series: 'serf_instances_serving{service="db"}', values: "1x10" }
       - { series: 'serf_member_recent_failures{member="web-3"}', values: "3x10" }
       - { series: 'serf_history_unsaved', values: "1x10" }
       - { series: 'serf_check_warning{member="web-3",check="certificate"}', values: "1x10" }

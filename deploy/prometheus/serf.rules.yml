@@ -69,9 +69,8 @@ groups:
         annotations:
           summary: "{{ $labels.program }} crashes again and again on {{ $labels.member }}"
           description: "`serf plugin logs {{ $labels.plugin }}` on that member shows why."
-      # Dashboards before 0.7.0 have only the second metric.
       - alert: SerfServiceUnavailable
-        expr: (serf_instances_serving or serf_service_available) == 0 unless ignoring (status) serf_service_status{status="maintenance"}
+        expr: serf_instances_serving == 0 unless ignoring (status) serf_service_status{status="maintenance"}
         for: 30s
         labels:
           severity: critical

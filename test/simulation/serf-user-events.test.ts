@@ -113,7 +113,7 @@ describe("user events", () => {
 describe("messages from other nodes", () => {
   const relayTo = (address: string) =>
     `0982a8446573744164647283a24950a4${address}a4506f7274cd1f0aa45a6f6e65a0a8446573744e616d65a3647374`;
-  const userEvent = "0384a24343c2a54c54696d6501a44e616d65a178a75061796c6f6164c0";
+  const response = "0585a5466c61677300a446726f6da162a2494401a54c54696d6507a75061796c6f6164c0";
   const query = (flags: string) => `0484a5466c616773${flags}a24944ce0001e240a54c54696d6504a44e616d65a46c6f6164`;
   const send = (to: SimulatedNode, from: SimulatedNode, hex: string) =>
     from.serf.memberlist.sendBestEffort(to.host, hexDecode(hex)!);
@@ -121,11 +121,12 @@ describe("messages from other nodes", () => {
   test("a relay message is forwarded to its destination, and not delivered on the relaying node", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { memberlist: { dissemination: "timer" } });
-    // The relayed message is a query response, which is not gossiped; here a user event, to see it arrive.
-    send(b!, a!, relayTo("0a000003") + userEvent);
+    send(b!, a!, relayTo("0a000003") + response);
     cluster.network.run(10);
-    expect(told(c!)).toContain("user x");
-    expect(told(b!)).not.toContain("user x");
+    // No node has asked, so the one that gets the response logs it.
+    const hasGotIt = ({ host }: SimulatedNode) =>
+      host.logger.lines.some(({ message }) => message.includes("non-running"));
+    expect([hasGotIt(b!), hasGotIt(c!)]).toEqual([false, true]);
   });
 
   test("a query from another node is gossiped on, and each node handles it once", () => {

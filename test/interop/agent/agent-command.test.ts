@@ -160,9 +160,9 @@ describe("signals", () => {
     await logged(agent, "==> Failed to reload configs\n");
     expect(agent.log).toContain(`==> Error decoding '${path}': not JSON at line 1, column 2: unexpected end\n`);
 
-    await writeFile(path, JSON.stringify({ retry_join: [seed.address], label: "blue", rpc_auth: "secret" }));
+    await writeFile(path, JSON.stringify({ retry_join: [seed.address], label: "blue", rpc_auth_timeout: "1s" }));
     agent.process.signal("SIGHUP");
-    await logged(agent, "==> Warning: Restart the agent to apply changes of -label, rpc_auth\n");
+    await logged(agent, "==> Warning: Restart the agent to apply changes of -label, rpc_auth_timeout\n");
     await waitFor(async () => (await agent.statusOf("seed")) === "alive", { what: "the seed to be joined" });
     expect((await agent.members()).find(({ name }) => name === "web")?.tags).toEqual({ at: "runtime" });
 

@@ -20,7 +20,7 @@ import type { CheckedAddress } from "./targets.ts";
 /** The result of one check. A warning counts as passed. */
 export interface ProbeResult {
   readonly level: "passed" | "warning" | "failed";
-  /** The result in one line, such as "HTTP 200". */
+  /** The result in one line, such as "HTTP 200". Every member and client can read it. */
   readonly text: string;
   /** The end of the command's output or of the HTTP body, if the check did not pass and the output adds to `text`. */
   readonly output?: string;
@@ -128,11 +128,10 @@ export async function probeCommand(
   });
   const output = [stdout.trimEnd(), stderr].join("\n");
   if (timedOut) return withOutput(failed(`no result in ${options.timeoutMs} ms`), output);
-  // Nagios plugins report on standard output.
-  const [first, second] = nagios ? [stdout, stderr] : [stderr, stdout];
-  const [firstLine = ""] = (first.trim() || second.trim()).split("\n");
-  // Nagios plugins append performance data after a "|". It is meant for programs, so it is removed.
-  const said = (nagios ? firstLine.replace(/\s*\|.*/, "") : firstLine).trim();
+  // The result is public, and the output is not: it can have a password, as after `set -x`. But a Nagios plugin writes
+  // its first line for everyone. After a "|", that line has performance data for programs.
+  const [firstLine = ""] = nagios ? stdout.trim().split("\n") : [];
+  const said = firstLine.replace(/\s*\|.*/, "").trim();
   const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;
   const text = said === "" ? how : `${how}: ${said}`;
   if (exitCode === 0) return passed(text);

@@ -30,9 +30,7 @@ test.each([
     );
     const answers: string[] = [];
     const request = requestFor("list", { Node: "web-1" });
-    runs.call({ client: {}, request, payload: emptyBytes, needsSigner: false }, (record) =>
-      answers.push(verdictOf(record)),
-    );
+    runs.call({ client: {}, request, payload: emptyBytes, isOwner: true }, (record) => answers.push(verdictOf(record)));
     for (let turn = 0; turn < 5; turn++) await setImmediate(cluster.network.run(10));
     expect(answers).toEqual([expect.stringMatching(verdict)]);
   },

@@ -76,11 +76,13 @@ export function serveRuns(
   const handleChange = createChangeNotifier(serf);
   const reservations = new ClientReservations(channels);
   return {
-    call: ({ client, request, payload, needsSigner }, receive) =>
-      callRun(needsSigner ? signedChannels : channels, request, payload, (record) => {
+    call: ({ client, request, payload, isOwner }, receive) =>
+      // Everyone may list runs, because that shows no output of scripts, and changes nothing.
+      callRun(isOwner || request.Action === "list" ? channels : signedChannels, request, payload, (record) => {
         if (record.Type === "result") reservations.recordResult(client, request, record);
         if (stateChangingActions.includes(request.Action) && record.Type !== "output") handleChange();
-        receive(record);
+        // The reason of a failure can quote the output of a health check.
+        receive(!isOwner && record.Type === "entry" && record.Status === "failed" ? { ...record, Reason: "" } : record);
       }),
     isFromScript: ({ ID, Token }) => {
       const record = records.get(ID);

@@ -62,13 +62,14 @@ test.each([
   ["another client", restricted, []],
 ])("the agent refuses %s exactly the RPC commands that the list says", async (who, expected, expectedTelling) => {
   const eventHandlers = ["user=false hush"];
-  const services = [JSON.stringify({ name: "db", port: 1, check: { command: "echo first; echo hush; false" } })];
+  const services = [JSON.stringify({ name: "db", port: 1, check: { command: "echo hush; false" } })];
   const common = { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" };
-  const agent = await createAgent({ ...common, eventHandlers, services });
+  const agent = await createAgent({ ...common, eventHandlers, retryJoin: ["exec=echo hush >&2; false"], services });
   onTestFinished(() => agent.shutdown());
   await agent.userEvent("a", "", { coalesce: false });
   await expect.poll(() => JSON.stringify(agent.metrics())).toContain("agent.invoke.");
-  await expect.poll(() => agent.health.checks()).toMatchObject([{ output: "first\nhush" }]);
+  await expect.poll(() => agent.health.checks()).toMatchObject([{ output: "hush" }]);
+  await expect.poll(() => agent.joinStatus.lastFailure).toContain("exited with code 1");
   if (who !== "the owner") treatClientsAsStrangers(agent.rpcAddress);
   const requests: Record<string, object> = {
     cutover: { ID: "a", Step: "look" },

@@ -15,7 +15,7 @@ import { gate, start, statuses } from "./run-cluster.ts";
 
 const hasOpenSsh = process.platform !== "win32" && spawnSync("ssh-keygen", ["-Y", "sign"]).error === undefined;
 
-const orderOf = (request: RunRequest, payload: Uint8Array) => ({ client: {}, request, payload, needsSigner: false });
+const orderOf = (request: RunRequest, payload: Uint8Array) => ({ client: {}, request, payload, isOwner: true });
 
 async function setUp(script = 'echo "$SERF_RUN_SIGNER/$SERF_RUN_CLAIMED_USER" | tee -a ran', size = 2) {
   const cluster = await start(script, Array(size).fill({}), { signers: "FOLDER/signers" });
@@ -90,6 +90,19 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     onTestFinished(() => link.close());
     const asked = runRequest("result", id, { Name: "job", Node: "web-1", Signs: true, Nonce: "guess" });
     expect(await askMember(link.agentLink, asked)).toMatchObject({ Status: "refused", Output: { length: 0 } });
+  });
+
+  test("only the owner's list of runs has the reason of a failure, which can quote a check's output", async () => {
+    const services = [
+      JSON.stringify({ name: "db", port: 1, check: { command: "echo hush; false", interval: "100ms" } }),
+    ];
+    const { agents, client } = await start("true", [{ services }]);
+    await client.run("job", "", { healthTimeoutMs: 1_000 });
+    expect(JSON.stringify(await client.listRuns())).toContain("hush");
+    treatClientsAsStrangers(agents[0]!.rpcAddress);
+    const list = await client.listRuns();
+    expect(list.runs).toMatchObject([{ state: "failed" }]);
+    expect(JSON.stringify(list)).not.toContain("hush");
   });
 
   test("a client that is not the owner gets no step of a handler without signers, even with a signature", async () => {

@@ -20,7 +20,7 @@ test("a check command can write to /dev/stderr, and the end of its long output i
   const { health } = await agentWith("a", {
     command: "set -e; seq 100000 >/dev/stdout; echo the cause >/dev/stderr; exit 3",
   });
-  await expect.poll(() => health.checks(), soon).toMatchObject([{ state: "down", result: "exit code 3: the cause" }]);
+  await expect.poll(() => health.checks(), soon).toMatchObject([{ state: "down", result: "exit code 3" }]);
   const [{ output = "" } = {}] = await health.checks();
   expect(output).toMatch(/99999\n100000\nthe cause$/);
   expect(output.length).toBeLessThanOrEqual(4_096);

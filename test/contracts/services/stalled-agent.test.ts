@@ -68,7 +68,7 @@ test("the command check of a starved agent passes if the command ends in time", 
   const shell = (line: string, options = {}) => new ChildProcesses().run(system.shell(line), options);
   expect(await starved(() => probeCommand({ shell }, "sleep 0.1; echo fine", { timeoutMs }))).toEqual({
     level: "passed",
-    text: "exit code 0: fine",
+    text: "exit code 0",
   });
 });
 

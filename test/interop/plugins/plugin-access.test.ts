@@ -156,14 +156,21 @@ describe.skipIf(process.platform !== "linux" || !canChangeUser())("plugins over 
     expect(await serf({ user: owner }, "plugin", "install", "template", templates)).toMatchObject({ code: 0 });
 
     const open = ["members", "event deploy", "tags -set a=b", "run -list", "maint -enable", "plugin list"];
-    const ofPlugins = ["search", "info process", "info template", "process status"];
+    const ofPlugins = ["search", "info process", "info template"];
     for (const words of [...open, ...ofPlugins.map((it) => `plugin ${it}`)]) {
       const { code, output } = await serf({ user: stranger }, ...words.split(" "));
       expect(code, `${words}: ${output}`).toBe(0);
       expect(output, words).not.toContain("hush");
     }
     const closed = ["configure template wait=1s", "template render", `template render ${folder}/secret`];
-    const changes = ["logs process", "disable process", "enable process", "remove process", "process restart p"];
+    const changes = [
+      "logs process",
+      "disable process",
+      "enable process",
+      "remove process",
+      "process restart p",
+      "process status",
+    ];
     for (const words of [...closed, ...changes, `install ${folder}`, "install npm:x"]) {
       const result = await serf({ user: stranger }, "plugin", ...words.split(" "));
       expect(result, words).toEqual({ code: 1, output: expect.stringMatching(refusal) });

@@ -35,7 +35,7 @@ describe("the check plugin's tag", () => {
     results["web"] = { exitCode: 2, stderr: "no answer\nat all" };
     await bench.start();
     expect([bench.tags, bench.status]).toEqual([{ role: "web", check: "down" }, "0 of 1 up"]);
-    expect(bench.problem).toBe("web is down: exit code 2: no answer");
+    expect(bench.problem).toBe("web is down: exit code 2 (output: no answer)");
     results["web"] = {};
     expect(await tagsAfter(bench, 2000)).toMatchObject({ check: "down" });
     expect(await tagsAfter(bench, 1000)).toMatchObject({ check: "up" });
@@ -179,5 +179,5 @@ test("the check status shows the end of a failed command's output", async () => 
   await bench.start();
   const { text, json } = (await bench.action("status")) as { text: string; json: { output: string }[] };
   expect(json[0]!.output.length).toBeLessThanOrEqual(4_096);
-  expect(text).toMatch(/exit code 1: Traceback\n\nOutput of web:\n.*\n {2}KeyError: \P{Cc}+$/su);
+  expect(text).toMatch(/exit code 1\n\nOutput of web:\n.*\n {2}KeyError: \P{Cc}+$/su);
 });

@@ -23,7 +23,6 @@ export const plugin = definePlugin({
     status: {
       usage: "",
       doc: "Shows each program's state, process id and number of starts, and any problem.",
-      open: true,
     },
     restart: { usage: "NAME", doc: "Restarts a program." },
   },

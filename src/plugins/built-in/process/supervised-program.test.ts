@@ -167,7 +167,7 @@ describe("supervised programs", () => {
     world.isWell = false;
     await program.start();
     await advance(0);
-    expect(states.at(-1)).toBe("starting: the check failed: exit code 1: no answer");
+    expect(states.at(-1)).toBe("starting: the check failed: exit code 1 (output: no answer)");
     world.isWell = true;
     await advance(1000);
     expect(states.at(-1)).toBe("ready");
@@ -175,7 +175,7 @@ describe("supervised programs", () => {
     await advance(5000);
     expect(states.at(-1)).toBe("ready");
     await advance(5000);
-    expect(states.at(-1)).toBe("unwell: the check failed: exit code 1: no answer");
+    expect(states.at(-1)).toBe("unwell: the check failed: exit code 1 (output: no answer)");
     world.isWell = true;
     await advance(1000);
     expect(states.at(-1)).toBe("ready");

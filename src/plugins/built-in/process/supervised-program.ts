@@ -4,6 +4,7 @@ import { closeSync, constants, openSync } from "node:fs";
 import { messageOf } from "../../../base/errors.ts";
 import { formatDuration } from "../../../base/go/duration.ts";
 import { Backoff } from "../../../base/limits/backoff.ts";
+import { explainResult } from "../../../base/text/check-result.ts";
 import { catchAsFailure, type Probe, probeCommand, probeHttp, probeTcp } from "../../../checks/probes.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../../plugin.ts";
 import { waitAtMost } from "../../system.ts";
@@ -208,7 +209,10 @@ export class SupervisedProgram {
 
   private async runCheck(process: StartedProcess): Promise<void> {
     const finding = await this.check?.();
-    const problem = finding?.level === "failed" ? `the check failed: ${finding.text}` : undefined;
+    const problem =
+      finding?.level === "failed"
+        ? `the check failed: ${explainResult({ result: finding.text, output: finding.output })}`
+        : undefined;
     // The program may have ended during the check.
     if (!this.isCurrentProcess(process)) return;
     this.failures = problem === undefined ? 0 : this.failures + 1;

@@ -1,5 +1,6 @@
 import { availableParallelism, cpus } from "node:os";
 import type { JoinStatus } from "../base/cluster/join-state.ts";
+import { publicSeed } from "../memberlist/sync/join-address.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { SerfMember } from "../serf/members/member.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
@@ -64,7 +65,13 @@ export function collectAgentStats({
 
 function joinStats({ state, sinceMs, seeds, attempts, lastFailure }: JoinStatus): Readonly<Record<string, string>> {
   const since = new Date(sinceMs).toISOString();
-  return { state, since, seeds: seeds.join(" "), attempts: String(attempts), last_failure: lastFailure };
+  return {
+    state,
+    since,
+    seeds: seeds.map(publicSeed).join(" "),
+    attempts: String(attempts),
+    last_failure: lastFailure,
+  };
 }
 
 /** Go's names for platforms and architectures, because scripts compare them. */

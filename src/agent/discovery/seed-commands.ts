@@ -3,7 +3,7 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
-import type { Resolver } from "../../base/host.ts";
+import type { Logger, Resolver } from "../../base/host.ts";
 import type { ProcessResult } from "../../base/program-options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { NodeHost } from "../../host/node-host.ts";
@@ -35,7 +35,7 @@ export function withSeedCommands(
   const start = (seed: string) => {
     const found = childProcesses
       .run(system.shell(seed.slice(commandPrefix.length)), { timeoutMs })
-      .then((result) => lookUpAll(readAddresses(result, timeoutMs), host))
+      .then((result) => lookUpAll(readAddresses(result, timeoutMs, host.logger), host))
       .catch((error: unknown) => ({ error: messageOf(error) }));
     const begun: { readonly found: Promise<SeedLookupResult>; endedMs?: number } = { found };
     void found.then(() => (begun.endedMs = host.clock.monotonicMs()));
@@ -63,13 +63,15 @@ export function withSeedCommands(
  * Returns the addresses that the command printed. Throws if it failed, or printed nothing or too much, because an
  * incomplete list may lack the addresses that lead to the cluster.
  */
-function readAddresses(result: ProcessResult, timeoutMs: number): string[] {
+function readAddresses(result: ProcessResult, timeoutMs: number, logger: Logger): string[] {
   const { exitCode, signal, stderr, stdout, timedOut } = result;
   if (timedOut) throw new Error(`the command did not end in ${formatDuration(timeoutMs)}`);
   if (exitCode !== 0) {
     const how = exitCode === null ? `ended by ${signal}` : `exited with code ${exitCode}`;
     const reason = stderr.trim().split("\n").at(-1);
-    throw new Error(`the command ${how}${reason ? `: ${shorten(reason)}` : ""}`);
+    // Members and clients can read the thrown message, and the command's error can quote its credentials.
+    if (reason) logger.log("WARN", `agent: The seed command ${how}: ${shorten(reason)}`);
+    throw new Error(`the command ${how}${reason ? ". The agent's log has its error" : ""}`);
   }
   if (Buffer.byteLength(stdout) >= outputBytesMax)
     throw new Error(`the command printed ${outputBytesMax / 1024} KiB or more. Let it list fewer members`);

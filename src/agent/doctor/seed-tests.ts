@@ -1,7 +1,7 @@
 /** Tests an agent's seeds without joining them. Seeds that are live members are skipped: they are tested as members. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
-import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
+import { isSeedCommand, publicSeed } from "../../memberlist/sync/join-address.ts";
 import { type JoinTargets, lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import type { Fault, SeedList, Surroundings, TcpResult } from "../../rpc/examination.ts";
 import { namesMax, seedsMax } from "../../rpc/member-reports.ts";
@@ -36,7 +36,7 @@ export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
     if (--left < 0)
       return left === -1 ? [{ kind: "seeds-skipped", detail: `only ${seedsMax} addresses were tested` }] : [];
     const { tcp, detail } = await pingAnyNode(memberlist, endpoint);
-    const shown = address.startsWith(seed) ? address : `${seed} (${address})`;
+    const shown = address.startsWith(seed) ? address : `${publicSeed(seed)} (${address})`;
     if (tcp === "closed" && (await closesIdleConnection(memberlist, parts.host, endpoint)))
       return [{ kind: "seed-silent", detail: `${shown}: ${closedAtOnceText}` }];
     if (tcp !== "ok") return [{ kind: seedFaults[tcp] ?? "seed-silent", detail: `${shown}: ${detail}` }];
@@ -49,7 +49,7 @@ export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
       return [
         {
           kind: found.problem === commandStillRunsText ? "seeds-skipped" : "seed-silent",
-          detail: `${seed}: ${found.problem}`,
+          detail: `${publicSeed(seed)}: ${found.problem}`,
         },
       ];
     return (await Promise.all(found.endpoints.map((endpoint) => testEndpoint(seed, endpoint)))).flat();

@@ -1,4 +1,5 @@
 import { canonicalIp } from "../../base/address.ts";
+import { programName } from "../../base/text/program-name.ts";
 
 export interface JoinAddress {
   /** The `name` of a join address `name/host`. Empty if the address has none. */
@@ -22,6 +23,11 @@ const providerAdvice =
 /** Whether a seed names a command that prints addresses. */
 export function isSeedCommand(seed: string): boolean {
   return seed.startsWith(commandPrefix);
+}
+
+/** Returns a seed as members and clients may see it. The arguments of a command can have credentials. */
+export function publicSeed(seed: string): string {
+  return isSeedCommand(seed) ? commandPrefix + programName(seed.slice(commandPrefix.length)) : seed;
 }
 
 /**

@@ -41,7 +41,7 @@ test("an agent runs its command at each attempt, and joins when it prints a memb
   const file = join(await sandbox.folder(), "seeds");
   const agent = await start("b", { retryJoin: [`exec=cat ${file}`] });
   await expect.poll(() => agent.joinStatus.state, { timeout: 10_000 }).toBe("searching");
-  expect(agent.joinStatus.lastFailure).toMatch(/exited with code 1: cat: .*No such file/);
+  expect(agent.joinStatus.lastFailure).toMatch(/^exec=cat: .*exited with code 1. The agent's log has its error$/);
   writeFileSync(file, addressOf(await start("a")));
   await expect.poll(() => agent.members().length, { timeout: 10_000 }).toBe(2);
 });
@@ -105,7 +105,7 @@ test.each([
 
 test.each([
   ["true", "printed no address"],
-  ["echo 10.0.0.1; echo 'token expired' >&2; exit 3", "exited with code 3: token expired"],
+  ["echo 10.0.0.1; echo 'token expired' >&2; exit 3", "exited with code 3. The agent's log has its error"],
   [`echo '["10.0.0.1"]'`, `printed "["10.0.0.1"]". Let it print only HOST or HOST:PORT`],
   ["echo exec=true", 'printed "exec=true"'],
   ["yes 10.0.0.12 | head -c 100000", "printed 64 KiB or more"],

@@ -15,7 +15,11 @@ export interface SerfDeps {
   /** Called only after `start`. */
   memberlist(): Memberlist;
   /** Whether the node is part of its cluster yet: see `Joining`. */
-  joining(): { readonly hasJoined: boolean; readonly isSeekingCluster: boolean };
+  joining(): {
+    readonly hasJoined: boolean;
+    readonly isSeekingCluster: boolean;
+    readonly missingFormerMembers: readonly { readonly name: string }[];
+  };
   report(event: SerfEvent): void;
 }
 

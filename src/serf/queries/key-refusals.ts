@@ -28,11 +28,13 @@ export function whyKeysAreExposed({ memberlist }: Pick<SerfDeps, "memberlist">):
  * program gets its keys from its own options.
  */
 export function whyMembersWouldBeLockedOut(
-  { memberlist, membership }: Pick<SerfDeps, "memberlist" | "membership">,
+  { joining, memberlist, membership }: Pick<SerfDeps, "joining" | "memberlist" | "membership">,
   operation: KeyOperation,
 ): string | undefined {
   if (memberlist().keyring === undefined || (operation !== "use" && operation !== "remove")) return undefined;
-  const absent = membership.expectedBack(rebootMsMax).flatMap((member) => (isProgram(member) ? [] : member.name));
+  const known = membership.expectedBack(rebootMsMax).filter((member) => !isProgram(member));
+  // After a restart, only the snapshot has the members that were down.
+  const absent = [...known, ...joining().missingFormerMembers].map(({ name }) => name);
   if (absent.length === 0) return undefined;
   const advice =
     "Start each of them, or give it up with serf force-leave. Then repeat the rotation from its first step";

@@ -28,7 +28,7 @@ logIn();
 
 /** Returns the link that logs a browser in to the dashboard at `url`. */
 export function loginLink(url: string, token: string): string {
-  return `${url.replace(/\/$/, "")}/login#token=${encodeURIComponent(token)}`;
+  return `${url.replace(/\/$/, "")}/login#token=${encodeURI(token)}`;
 }
 
 /** Returns the login page. Its form has no `action`, so the browser keeps the URL's "#" part, which names the view. */

@@ -122,7 +122,12 @@ test("serf dashboard keeps its own token out of its output and of the browser's 
   expect(link).toBe(`${url}/login#token=${token}`);
   expect(readFileSync(join(folder, "xdg-open.page"), "utf8")).toContain(link);
   expect(statSync(dirname(opened())).mode & 0o777).toBe(0o700);
-  expect((await askJson(`${url}/v1/keys`, { headers: anonymous }, 401)).detail).toContain("serf dashboard -login");
+  // With another home, only the command that the refusal names finds the token, and none makes a new one.
+  const otherHome = { XDG_STATE_HOME: await sandbox.folder() };
+  const { detail } = await askJson(`${url}/v1/keys`, { headers: anonymous }, 401);
+  const named = /"sudo serf (.*?)"/.exec(detail)![1]!.split(" ");
+  expect((await serfCommand("ours", named, otherHome)).stdout.trim()).toBe(link);
+  expect(await serfCommand("ours", [...args, "-login"], otherHome)).toMatchObject({ code: 1 });
   await EventStream.open(`${url}/v1/events`, { Authorization: `Bearer ${token}` });
   command.signal("SIGINT");
   expect(await command.exited).toBe(0);

@@ -3,6 +3,7 @@ import { assert } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { StateExchange } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
+import { publicSeed } from "./join-address.ts";
 import { joinFailureText } from "./join-failure-text.ts";
 import { lookUpJoinAddress } from "./join-lookup.ts";
 import type { JoinSync } from "./join-sync.ts";
@@ -210,7 +211,8 @@ class JoinAttempt {
     this.deps.search?.trying(step.index);
     lookUpJoinAddress(step.address, this.deps, (result) => {
       if (!this.running.has(step)) return;
-      if ("problem" in result) return this.fail(step, "WARN", `Failed to resolve ${step.address}: ${result.problem}`);
+      if ("problem" in result)
+        return this.fail(step, "WARN", `Failed to resolve ${publicSeed(step.address)}: ${result.problem}`);
       const { endpoints, nodeName } = result;
       this.replace(
         step,

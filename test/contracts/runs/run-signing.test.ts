@@ -97,7 +97,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
       JSON.stringify({ name: "db", port: 1, check: { command: "echo hush; false", interval: "100ms" } }),
     ];
     const { agents, client } = await start("true", [{ services }]);
-    await client.run("job", "", { healthTimeoutMs: 1_000 });
+    await client.run("job", "", { waitHealthy: true, healthTimeoutMs: 1_000 });
     expect(JSON.stringify(await client.listRuns())).toContain("hush");
     treatClientsAsStrangers(agents[0]!.rpcAddress);
     const list = await client.listRuns();

@@ -7,7 +7,7 @@ import type { AxeResults } from "axe-core";
 import { chromium, type Page } from "playwright-core";
 import { beforeAll, describe, expect, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
-import { ask, askJson, loggedIn, serveDashboardOf } from "../../support/fakes/dashboard.ts";
+import { ask, askJson, loggedIn, serveDashboardOf, testToken } from "../../support/fakes/dashboard.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -51,7 +51,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
       sandbox.onClose(server.close);
       return server.url;
     };
-    [url, loginUrl] = [await serve(""), await serve("s3cret")];
+    [url, loginUrl] = [await serve(testToken), await serve("s3cret")];
     const seen = (member: string, text: string) =>
       waitFor(async () => expect((await ask(`${url}/v1/history?member=${member}`)).text).toContain(text), {
         what: `${text} in the history of ${member}`,

@@ -35,7 +35,7 @@ describe("the check plugin's tag", () => {
     results["web"] = { exitCode: 2, stderr: "no answer\nat all" };
     await bench.start();
     expect([bench.tags, bench.status]).toEqual([{ role: "web", check: "down" }, "0 of 1 up"]);
-    expect(bench.problem).toBe("web is down: exit code 2 (output: no answer)");
+    expect(bench.problem).toBe("web is down: exit code 2");
     results["web"] = {};
     expect(await tagsAfter(bench, 2000)).toMatchObject({ check: "down" });
     expect(await tagsAfter(bench, 1000)).toMatchObject({ check: "up" });

@@ -47,7 +47,7 @@ function setUp(seed: number) {
   const ask = (Node: string, Action: "run" | "dry-run") =>
     new Promise<RunResult>((resolve) =>
       callRun(
-        new CachedChannels(nodes[0]!.serf),
+        new CachedChannels(nodes[0]!.serf, runService),
         runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
         emptyBytes,
         ({ Type, Status, Reason }) => {

@@ -160,8 +160,9 @@ describe("HTTP requests through a proxy", () => {
     const { port, asked } = await startProxy();
     vi.stubEnv("HTTPS_PROXY", `127.0.0.1:${port}`);
 
-    const ask = (host: string) =>
+    const ask = (host: string, headers = {}) =>
       requestHttp({
+        headers,
         url: `https://${host}:${securePort}/hook`,
         timeoutMs,
         route,
@@ -171,6 +172,7 @@ describe("HTTP requests through a proxy", () => {
     const answer = await ask("ci.example");
     expect([answer.status, answer.body.toString()]).toEqual([200, "for /hook"]);
     expect(asked).toEqual([`CONNECT ci.example:${securePort} ci.example:${securePort} undefined`]);
+    expect((await ask("ci.example", { Host: "inner.example" })).status).toBe(200);
     await expect(ask("other.example")).rejects.toThrow("other.example. is not in the cert's altnames");
     await expect(ask("forbidden.example")).rejects.toThrow(
       `the proxy 127.0.0.1:${port} does not connect to forbidden.example:${securePort}: HTTP 403`,

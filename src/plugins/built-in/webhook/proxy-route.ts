@@ -1,4 +1,6 @@
-import type { ClientRequest, RequestOptions } from "node:http";
+import type { ClientRequest } from "node:http";
+import type { RequestOptions } from "node:https";
+import { isIP } from "node:net";
 import { lookup } from "../../system.ts";
 import { chooseProxy } from "./proxy-choice.ts";
 
@@ -18,5 +20,6 @@ export async function routeByProxy(url: URL, signal: AbortSignal): Promise<Reque
     if (statusCode !== 200)
       request.destroy(new Error(`the proxy ${proxy.host} does not connect to ${url.host}: HTTP ${statusCode}`));
   });
-  return { agent };
+  // Node would check the certificate against the header Host. TLS does not allow an address as a server name.
+  return { agent, servername: isIP(url.hostname.replace(/^\[|\]$/g, "")) === 0 ? url.hostname : "" };
 }

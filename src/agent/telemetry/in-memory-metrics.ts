@@ -14,6 +14,8 @@ export interface InMemoryMetricsOptions {
   readonly namesMax?: number;
   /** Returns the key under which a name is printed. */
   readonly keyOf?: (kind: MetricKind, name: string) => string;
+  /** Returns the name under which `totals` has a metric. */
+  readonly totalNameOf?: (name: string) => string;
 }
 
 /** The number of measurements that are added up at once. */
@@ -44,6 +46,7 @@ export class InMemoryMetrics implements Metrics {
   private readonly intervalsMax: number;
   private readonly namesMax: number;
   private readonly keyOf: (kind: MetricKind, name: string) => string;
+  private readonly totalNameOf: (name: string) => string;
   /** The measurements that were not added up yet. They are stored in columns, so that a new one allocates nothing. */
   private readonly kinds: MetricKind[] = new Array<MetricKind>(pendingMax).fill("gauge");
   private readonly names: string[] = new Array<string>(pendingMax).fill("");
@@ -65,6 +68,7 @@ export class InMemoryMetrics implements Metrics {
     this.intervalsMax = intervalsMax;
     this.namesMax = namesMax;
     this.keyOf = keyOf;
+    this.totalNameOf = options.totalNameOf ?? ((name) => name);
   }
 
   increment(name: string, by = 1): void {
@@ -117,7 +121,7 @@ export class InMemoryMetrics implements Metrics {
   private addUp(): void {
     for (let at = 0; at < this.pendingCount; at++) {
       const kind = this.kinds[at]!;
-      this.addToTotal(kind, this.names[at]!, this.values[at]!);
+      this.addToTotal(kind, this.totalNameOf(this.names[at]!), this.values[at]!);
       const { gauges, counters, samples } = this.intervalAt(this.times[at]!);
       const key = this.keyOf(kind, this.names[at]!);
       if (kind !== "gauge")

@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import type { Logger, Metrics } from "../../base/host.ts";
+import { programName } from "../../base/text/program-name.ts";
 import type { AgentMetric, MetricKind } from "../../rpc/views.ts";
 import { InMemoryMetrics } from "./in-memory-metrics.ts";
 import { measureRuntime } from "./runtime-metrics.ts";
@@ -60,7 +61,14 @@ export function startTelemetry({ statsdAddress, statsiteAddress }: TelemetryOpti
 }
 
 export function createMemoryMetrics(keys: MetricKeys): InMemoryMetrics {
-  return new InMemoryMetrics({ wallMs: () => Date.now(), keyOf: (kind, name) => keys.of(kind, name) });
+  const printedKey = (kind: MetricKind, name: string) => keys.of(kind, name);
+  return new InMemoryMetrics({ wallMs: () => Date.now(), keyOf: printedKey, totalNameOf: withoutArguments });
+}
+
+/** A handler's metric is named after its command line. Every client can read the totals, so they name only the program. */
+function withoutArguments(name: string): string {
+  const prefix = "agent.invoke.";
+  return name.startsWith(prefix) ? prefix + programName(name.slice(prefix.length)) : name;
 }
 
 /** Builds a metric's key: "SERVICE.NAME", or "SERVICE.HOST.NAME" for a gauge if `host` is not empty. */

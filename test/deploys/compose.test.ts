@@ -37,7 +37,8 @@ async function deployHere(
   kind: CutoverResult["kind"],
   deployStatus: object = { plan: {} },
 ) {
-  const cutover = () => ({ readStatus: async () => deployStatus, perform: async () => ({ kind, reason: kind }) });
+  const status = { down: [], ...deployStatus };
+  const cutover = () => ({ readStatus: async () => status, perform: async () => ({ kind, reason: kind }) });
   const script = { service, signal: new AbortController().signal, say() {}, cutover } as unknown as DeployScript;
   await deployProject(
     await readProject(`${projects}/${service}`, version, script, { engine: realEngine, variables: process.env }),

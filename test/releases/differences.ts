@@ -15,11 +15,65 @@ interface Difference {
   readonly failures: readonly Failure[];
 }
 
+const token = "token-of-tests";
+const bearer = `Authorization: "Bearer ${token}"`;
+
+/** The dashboard needs a token. So these tests set one, and send it unless they send their own header. */
+const tokenChanges: readonly (readonly [file: string, released: string | RegExp, mended: string])[] = [
+  ["support/fakes/dashboard.ts", "const common = {", `const common = { token: "${token}",`],
+  [
+    "support/fakes/dashboard.ts",
+    "...length, ...headers",
+    `...length, ...(!headers.Cookie && { ${bearer} }), ...headers`,
+  ],
+  ["support/fakes/dashboard.ts", "fetch(url, { headers,", `fetch(url, { headers: { ${bearer}, ...headers },`],
+  ...[
+    "contracts/commands/daily-operation.test.ts",
+    "contracts/dashboard/dashboard-health.test.ts",
+    "contracts/dashboard/dashboard-instances.test.ts",
+    "contracts/dashboard/dashboard-plugin.test.ts",
+    "contracts/library/library-services.test.ts",
+    "contracts/runs/run-records.test.ts",
+    "contracts/services/check-results.test.ts",
+    "interop/dashboard/dashboard-deploy.test.ts",
+    "interop/dashboard/dashboard-instances.test.ts",
+    "support/agents/outage-signals.ts",
+  ].map((file) => [file, /\{ (?=listen: ("127.0.0.1:0"|bind))/g, `{ token: "${token}", `] as const),
+  ["interop/dashboard/dashboard-readable.test.ts", 'serve("")', `serve("${token}")`],
+  ["interop/dashboard/dashboard-readable.test.ts", "newPage({", `newPage({ extraHTTPHeaders: { ${bearer} },`],
+  ...["deploy", "instances"].map(
+    (name) =>
+      [
+        `interop/dashboard/dashboard-${name}.test.ts`,
+        /newPage\(\)/g,
+        `newPage({ extraHTTPHeaders: { ${bearer} } })`,
+      ] as const,
+  ),
+  [
+    "interop/dashboard/dashboard.test.ts",
+    '"dashboard", "-http-addr=127.0.0.1:0", ...',
+    `"dashboard", "-token=${token}", "-http-addr=127.0.0.1:0", ...`,
+  ],
+  ["interop/dashboard/dashboard-plugin.test.ts", /(?<="dashboard", `listen=\$\{listen\}`)\)/, `, "token=${token}")`],
+  ["contracts/dashboard/dashboard-http.test.ts", "body, headers });", `body, headers: { ${bearer}, ...headers } });`],
+  ["contracts/dashboard/dashboard-sending.test.ts", '...post("", {', `...post("", { ${bearer},`],
+  ["contracts/dashboard/dashboard-access.test.ts", /(?<=await fetch\(`.*events`)\)/, `, { headers: { ${bearer} } })`],
+  ["contracts/dashboard/dashboard-access.test.ts", "GET /v1/events HTTP/1.1", `$&\\r\\nAuthorization: Bearer ${token}`],
+];
+
 /**
  * These tests pass or fail by chance, or one announced change would fail many of them. So they are edited, and not
  * listed as failures. An edit takes the step that UPGRADING.md gives to users, or mends a race in the test.
  */
 export const adaptations: readonly Change[] = [
+  ...tokenChanges.map((change): Change => [["1.1.0"], ...change]),
+  // These tests call an internal method, which takes its arguments as one object.
+  [
+    ["1.1.0"],
+    "contracts/runs/run-signing.test.ts",
+    /runs\.call\(\{\}, request, (bytes|payload|Buffer\.of\(\)),/g,
+    "runs.call({ client: {}, request, payload: $1, isOwner: true },",
+  ],
   // `ask` has replaced a node's `query`.
   ...[
     "contracts/library/embed.test.ts",
@@ -87,6 +141,132 @@ export const differences: readonly Difference[] = [
         "it is HashiCorp Serf",
       ],
       ["test/contracts/library/programs.test.ts > a program says why it is not attached", "is not a serf-ts agent"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "The dashboard always has a token, so it neither warns nor checks the host's name. The cookie of 0.3.0 is gone.",
+    failures: [
+      [
+        "test/contracts/dashboard/dashboard-access.test.ts > dashboard without a token > a dashboard without a token answers only",
+        "status 200, not 403",
+      ],
+      [
+        "test/contracts/dashboard/dashboard-access.test.ts > dashboard without a token > the dashboard refuses cross-site requests",
+        "expected 200 to be 403",
+      ],
+      [
+        "test/contracts/dashboard/dashboard-access.test.ts > dashboard with a token > the cookie of version 0.3.0",
+        "status 401",
+      ],
+      [
+        "test/contracts/dashboard/dashboard-http.test.ts > the dashboard accepts the host, origin and path",
+        "status 200, not 403",
+      ],
+      [
+        "test/contracts/dashboard/dashboard-plugin.test.ts > the dashboard plugin uses the agent's RPC key",
+        "Everyone on this machine",
+      ],
+      ["test/interop/dashboard/dashboard.test.ts > serf dashboard warns if it exposes", "in vain for the warning"],
+      ["test/interop/dashboard/dashboard-nginx.test.ts > the dashboard works behind nginx", "getByLabel('Name'"],
+      [
+        "test/interop/dashboard/dashboard-nginx.test.ts > the dashboard shows a failed deploy",
+        "All 3 members are alive",
+      ],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "Runs need the agent's owner, and a reload applies `rpc_auth`.",
+    failures: [
+      ["test/interop/plugins/plugin-access.test.ts > plugins over RPC > only a deploy's script", "Only the agent"],
+      [
+        "test/interop/plugins/plugin-access.test.ts > plugins over RPC > another local user can use only",
+        "Only the agent",
+      ],
+      [
+        "test/interop/plugins/plugin-access.test.ts > plugins over RPC > a handler of the agent can install",
+        "Only the agent",
+      ],
+      ["test/interop/agent/agent-command.test.ts > signals > SIGHUP makes an agent join", "-label, rpc_auth"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "The public result of a check or a seed command has nothing of its output or error.",
+    failures: [
+      ["test/simulation/library-services.test.ts > providing > an instance is down while its check", "the check threw"],
+      ["test/contracts/library/programs.test.ts > a deploy waits for a new result", "the check threw"],
+      ["test/contracts/services/check-results.test.ts > a check command can write", "exit code 3"],
+      ["test/contracts/agent/seed-commands.test.ts > an agent runs its command at each attempt", "log has its error"],
+      [
+        "src/plugins/built-in/check/check.test.ts > the check plugin's tag > the check tag follows",
+        "exit code 2: no answer",
+      ],
+      ["src/plugins/built-in/check/check.test.ts > the check status shows the end", "exit code 1: Traceback"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "A key is not used or removed while a member is down.",
+    failures: [
+      [
+        "test/interop/encryption/keys-while-down.test.ts > key changes while members are down > members that missed a",
+        '"code": 1',
+      ],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "Every HTTP pool replaces the client's address, and an option without effect is refused.",
+    failures: [
+      [
+        "test/interop/balancers/sites.test.ts > haproxy, installed > sites with run=service > a pool without the options",
+        "6.6.6.6",
+      ],
+      [
+        "test/interop/balancers/sites.test.ts > haproxy, newest > sites with run=service > a pool without the options",
+        "6.6.6.6",
+      ],
+      [
+        "test/interop/balancers/sites.test.ts > nginx, installed > sites with run=service > a pool without the options",
+        "6.6.6.6",
+      ],
+      [
+        "test/interop/balancers/sites.test.ts > nginx, newest > sites with run=service > a pool without the options",
+        "6.6.6.6",
+      ],
+      [
+        "test/interop/balancers/sites.test.ts > haproxy, installed > sites with run=service > a WebSocket outlasts",
+        "timeout_server has no effect",
+      ],
+      [
+        "test/interop/balancers/sites.test.ts > haproxy, newest > sites with run=service > a WebSocket outlasts",
+        "timeout_server has no effect",
+      ],
+      ["test/interop/plugins/plugins.test.ts > an option that has no effect > is accepted", '"code": 1'],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "wording",
+    what: "Durations have units such as 8m, and three messages name other things.",
+    failures: [
+      ["test/interop/dashboard/dashboard-deploy.test.ts > each page shows an outage", "not watched for"],
+      [
+        "test/interop/dashboard/dashboard-page.test.ts > the dashboard page > the dashboard asks for the token",
+        "This is not the token.",
+      ],
+      [
+        "test/interop/dashboard/dashboard-plugin.test.ts > the dashboard plugin serves after its install",
+        "already runs at",
+      ],
+      ["test/interop/deploys/run.test.ts > serf run > serf run reports that HashiCorp Serf", "which has no runs"],
     ],
   },
 ];

@@ -5,34 +5,22 @@
  */
 
 import { messageOf } from "../base/errors.ts";
-import { listAbridged } from "../base/text/abridge.ts";
 import type { CutoverResult } from "../client/runs/cutover-coordinator.ts";
-import { findFreeRange, findOverlapping } from "../platform/host-ports.ts";
 import { type Container, describeExit } from "./container.ts";
-import { refuseEmptyDataMounts, warnOfEmptyHome } from "./data-paths.ts";
 import { cleanUpFailedDeploy } from "./failure.ts";
 import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
-import { describeLosses } from "./losses.ts";
 import { reportOtherProjects } from "./neighbours.ts";
-import { refuseIfStartedDifferently } from "./origin.ts";
-import { whyCannotRunTwice } from "./plan.ts";
 import type { Project } from "./project.ts";
-import { findBehindProxy, findUnreachableContainer, runsProxy } from "./proxies.ts";
+import { checkAfterPull, checkBeforePull, networkRemedy } from "./refusals.ts";
 import { startBeside, startInPlace } from "./start.ts";
 import { listNew, remove, reportInherited, stop } from "./steps.ts";
 import { findOrphanedVolumes } from "./volumes.ts";
 
-const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
-
 /** Performs the whole deploy. If it fails, rejects with a message for the operator. */
 export async function deployProject(project: Project): Promise<void> {
   const { envFile, startsFirst, version } = project;
-  await refuseIfStartedDifferently(project);
-  await refuseEmptyDataMounts(project);
-  refuseUnsupportedProject(project);
-  warnOfRisks(project);
-  await warnOfEmptyHome(project);
+  await checkBeforePull(project);
   const images = new Images(project);
   const canKeepOldRunning = await fetchImagesAndCheckNetworks(project, images).catch(async (error: unknown) => {
     await images.restoreTags();
@@ -50,76 +38,12 @@ export async function deployProject(project: Project): Promise<void> {
   await reportOutdated(project);
 }
 
-function refuseUnsupportedProject(project: Project): void {
-  const { config, plan, script, startsFirst } = project;
-  const inPlace = `Or take ${script.service} out of start_first`;
-  for (const [composeService, count] of plan.own) {
-    if (count === 0)
-      throw new Error(`${composeService} has the scale 0 in the Compose file, so no container would run`);
-    const why = startsFirst
-      ? whyCannotRunTwice(config.services[composeService]!, findFreeRange(project.takenPorts))
-      : undefined;
-    if (why !== undefined) throw new Error(`${composeService} cannot run twice, because it ${why}. ${inPlace}`);
-    if (startsFirst && config.services[composeService]!["pre_start"] && plan.old.length > 0)
-      throw new Error(
-        `Compose skips the pre_start of ${composeService} while an old container runs. Make it a service, and depend on that with service_completed_successfully. ${inPlace}`,
-      );
-  }
-  const [behindProxy] = startsFirst ? findBehindProxy(project) : [];
-  const proxy = [...plan.own.keys()].join(", ");
-  if (behindProxy)
-    throw new Error(
-      `${behindProxy} gets the version behind ${proxy}, so it would be replaced without a check. Move the label serf.service to ${behindProxy}, and publish its port. Visitors still need ${proxy}, so let that keep the public port, or give it back. ${inPlace}`,
-    );
-  const unreachable = findUnreachableContainer(project);
-  if (unreachable)
-    throw new Error(
-      `the networks of the Compose file have changed, so the new containers would not reach ${unreachable.name}. ${networkRemedy}`,
-    );
-}
-
-function warnOfRisks(project: Project): void {
-  const { config, plan, script, startsFirst, version } = project;
-  const hasTag = [...plan.own.keys()].some((composeService) =>
-    config.services[composeService]!.image.endsWith(`:${version}`),
-  );
-  if (plan.ignoresVersion && !hasTag && findBehindProxy(project).length === 0)
-    script.say(
-      `Warning: the Compose file does not use \${VERSION} for ${script.service}, so ${version} is only a name.`,
-    );
-  // The warning below advises giving a Compose service the version. If the deployed service is a proxy in front of it,
-  // `refuseUnsupportedProject` would then refuse a start-first deploy. So the advice must mention that too.
-  const inPlace = startsFirst && plan.old.some(runsProxy) ? `, and take ${script.service} out of start_first` : "";
-  for (const composeService of plan.notRebuilt)
-    script.say(
-      `Warning: ${composeService} is not built again, because it has a Dockerfile of its own, as a database can. If it runs the code of ${script.service}, give it image: ${config.name}-${composeService}:\${VERSION}${inPlace}.`,
-    );
-  for (const loss of new Set(describeLosses(project))) script.say(`Warning: ${loss}.`);
-}
-
-/**
- * Warns if the service's host ports overlap with those of another service. This must wait for the new containers,
- * because the label that names a service's port can come from the new image.
- */
-function warnOfSharedPorts({ script, takenPorts }: Project, added: readonly Container[]): void {
-  const others = findOverlapping(
-    takenPorts,
-    added.flatMap(({ servicePorts }) => servicePorts),
-  );
-  if (others.length > 0)
-    script.say(
-      `Warning: the host ports of ${script.service} overlap with those of ${listAbridged(others, 5)}, so a power cut can send one site's visitors to another. Write the free range ${findFreeRange(takenPorts)} in its ports, and deploy with -force.`,
-    );
-}
-
 /**
  * Pulls or builds the images. Resolves to whether the old containers can keep running while the new ones are created.
  * They cannot if their network has changed: Compose then stops them, even with `--no-recreate`.
  */
-async function fetchImagesAndCheckNetworks(
-  { compose, containers, plan, startsFirst }: Project,
-  images: Images,
-): Promise<boolean> {
+async function fetchImagesAndCheckNetworks(project: Project, images: Images): Promise<boolean> {
+  const { compose, containers, docker, plan, startsFirst } = project;
   const serving = containers.filter(
     ({ isStopped, composeService }) =>
       !isStopped && (plan.ofOtherServices.includes(composeService) || plan.own.has(composeService)),
@@ -135,6 +59,7 @@ async function fetchImagesAndCheckNetworks(
   // This first dry run can fail if an image is not pulled or built yet.
   const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
   const [early] = await Promise.all([earlyTry, images.fetch()]);
+  await checkAfterPull(project, (image) => docker.findImage(image));
   // If the deploy has drained all serving containers, Compose may stop them without harm. The dry run then decides only
   // the order of steps, so its failure is ignored.
   const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));
@@ -150,7 +75,6 @@ async function cutOver(project: Project): Promise<CutoverResult> {
   const { docker, plan, script, startsFirst } = project;
   const added = await listNew(project);
   reportInherited(project, added);
-  warnOfSharedPorts(project, added);
   const newIds = added.map(({ name }) => name);
   const exit = new AbortController();
   const stopWaiting = new AbortController();

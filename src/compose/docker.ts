@@ -4,6 +4,13 @@ import * as v from "valibot";
 import { type Container, readContainers } from "./container.ts";
 import type { Engine, Environment } from "./engine.ts";
 
+/**
+ * The warnings of Docker and Compose are left out. They can quote a part of a password, and can have the same words as
+ * an error, such as "permission denied".
+ */
+const warning = /^(warning\b|WARN\[|time=\S+ level=warning)/i;
+const progress = /^ +(Image|Container|Network|Volume) /;
+
 const listSchema = v.pipe(v.string(), v.parseJson(), v.array(v.unknown()));
 const imagesSchema = v.array(
   v.object({
@@ -34,31 +41,45 @@ export interface Image {
   readonly content: string;
 }
 
+/** All text of Docker that can reach the deploy's output passes through this. */
+interface Output {
+  say(line: string): void;
+  /** Returns the text without the values of the project's variables. */
+  hide(text: string): string;
+}
+
+const noOutput: Output = { say: () => undefined, hide: (text) => text };
+
 export class Docker {
   private readonly engine: Engine;
   private readonly folder: string;
   private readonly environment: Environment;
+  readonly output: Output;
 
-  constructor(engine: Engine, folder: string, environment: Environment) {
+  constructor(engine: Engine, folder: string, environment: Environment, output = noOutput) {
     this.engine = engine;
     this.folder = folder;
     this.environment = environment;
+    this.output = output;
   }
 
   with(variables: Environment): Docker {
-    return new Docker(this.engine, this.folder, { ...this.environment, ...variables });
+    return new Docker(this.engine, this.folder, { ...this.environment, ...variables }, this.output);
   }
 
   /** Runs `docker`, and shows its output to the caller of the deploy. Rejects if the command fails. */
   async show(...args: string[]): Promise<void> {
-    const { code } = await this.engine(args, { ...this.callOptions, showsOutput: true });
+    const onLine = (line: string) => {
+      if (!warning.test(line)) this.output.say(this.output.hide(line));
+    };
+    const { code } = await this.engine(args, { ...this.callOptions, onLine });
     if (code !== 0) throw new Error(`"docker ${args.join(" ")}" has failed`);
   }
 
   /** Runs `docker`, and resolves to its output. Rejects with the command's error message if it fails. */
   async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
     const { code, stdout, stderr } = await this.engine(args, { ...this.callOptions, signal });
-    if (code !== 0) throw new DockerFailure(args, stderr);
+    if (code !== 0) throw this.failureOf(args, stderr);
     return { stdout, stderr };
   }
 
@@ -107,30 +128,18 @@ export class Docker {
     const absent = stderr.split("\n").filter((line) => line.toLowerCase().includes(`no such ${kind}`));
     const printed = v.safeParse(listSchema, stdout);
     const isComplete = printed.success && printed.output.length + absent.length >= names.length;
-    if (code !== 0 && !isComplete) throw new DockerFailure(args, stderr);
+    if (code !== 0 && !isComplete) throw this.failureOf(args, stderr);
     return stdout;
+  }
+
+  private failureOf(args: readonly string[], stderr: string): Error {
+    // Compose prints its progress first, and can spread its error over several lines.
+    const lines = stderr.split("\n").filter((line) => !warning.test(line) && !progress.test(line));
+    const error = this.output.hide(lines.join("\n")).trim().replace(/\s+/g, " ");
+    return new Error(`"docker ${args.join(" ")}" has failed: ${error}`);
   }
 
   private get callOptions() {
     return { folder: this.folder, environment: this.environment };
   }
-}
-
-export class DockerFailure extends Error {
-  /** Search this for the cause. A warning can have the same words as an error, such as "permission denied". */
-  readonly withoutWarnings: string;
-
-  constructor(args: readonly string[], stderr: string) {
-    super(describeFailure(args, stderr));
-    this.withoutWarnings = describeFailure(args, stderr.replace(/^(warning\b|WARN\[|time=\S+ level=warning).*/gim, ""));
-  }
-}
-
-function describeFailure(args: readonly string[], stderr: string): string {
-  // Compose prints its progress first, and can spread its error over several lines.
-  const error = stderr
-    .replace(/^ +(Image|Container|Network|Volume) .*/gm, "")
-    .trim()
-    .replace(/\s+/g, " ");
-  return `"docker ${args.join(" ")}" has failed: ${error}`;
 }

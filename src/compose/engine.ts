@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { createInterface } from "node:readline";
 import { addAbortSignal } from "node:stream";
 import { text } from "node:stream/consumers";
 
@@ -10,8 +11,8 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 interface EngineCall {
   readonly folder: string;
   readonly environment: Environment;
-  /** If true, the output of `docker` goes to the deploy's caller, and the result's `stdout` and `stderr` are "". */
-  readonly showsOutput?: boolean;
+  /** If given, it gets each line of output as it comes, and the result's `stdout` and `stderr` are "". */
+  readonly onLine?: (line: string) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -20,14 +21,17 @@ export type Engine = (
   call: EngineCall,
 ) => Promise<{ code: number; stdout: string; stderr: string }>;
 
-export const realEngine: Engine = async (args, { environment, folder, showsOutput, signal }) => {
-  const output = showsOutput ? "inherit" : "pipe";
+export const realEngine: Engine = async (args, { environment, folder, onLine, signal }) => {
   const env = { ...environment, PWD: folder };
-  const child = spawn("docker", args, { cwd: folder, env, signal, stdio: ["ignore", output, output] });
+  const child = spawn("docker", args, { cwd: folder, env, signal, stdio: ["ignore", "pipe", "pipe"] });
   const ended = once(child, "close").catch(explainSpawnError);
   // An abort also closes the pipes. If `docker` is a wrapper script, the abort does not kill the real command, whose
   // open pipes would keep this process alive.
-  const read = (pipe: typeof child.stdout) => (pipe ? text(signal ? addAbortSignal(signal, pipe) : pipe) : "");
+  const read = async (pipe: typeof child.stdout) => {
+    if (onLine === undefined) return text(signal ? addAbortSignal(signal, pipe) : pipe);
+    for await (const line of createInterface({ input: pipe, crlfDelay: Infinity })) onLine(line);
+    return "";
+  };
   const [stdout, stderr, [code]] = await Promise.all([read(child.stdout), read(child.stderr), ended]);
   return { code, stdout, stderr };
 };

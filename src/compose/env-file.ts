@@ -69,6 +69,14 @@ export class EnvFile {
     return valueIn(this.read(), "VERSION");
   }
 
+  /** Replaces each long value of the file in `text` by the name of its variable. */
+  hideValues(text: string): string {
+    return this.names.reduce((rest, name) => {
+      const value = this.readVariable(name) ?? "";
+      return name === "VERSION" || value.length < 16 ? rest : rest.replaceAll(value, () => `\${${name}}`);
+    }, text);
+  }
+
   saveVersion(version: string): Promise<void> {
     return this.saveVariable("VERSION", version);
   }

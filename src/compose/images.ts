@@ -5,7 +5,7 @@ import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../base/errors.ts";
 import { builtImagesOf, hasVersionInTag } from "./config.ts";
 import { repositoryOf } from "./container.ts";
-import { DockerFailure, type Image } from "./docker.ts";
+import type { Image } from "./docker.ts";
 import type { Project } from "./project.ts";
 import { refuseRestartOfOtherCode } from "./restart-check.ts";
 import { readImagesInUse, whyRollbackKeepsCode } from "./rollback-check.ts";
@@ -148,10 +148,7 @@ export class Images {
     const pull = build
       ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])
       : compose.read("pull", "--quiet", composeService);
-    return pull.then(
-      () => undefined,
-      (error) => (error instanceof DockerFailure ? error.withoutWarnings : messageOf(error)),
-    );
+    return pull.then(() => undefined, messageOf);
   }
 
   /**

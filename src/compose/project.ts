@@ -27,7 +27,7 @@ export async function readProject(path: string, version: string, script: DeployS
     throw new Error(`${path} is not a folder. Check the name of the service, or put its compose.yaml there`);
   const folder = realpathSync(path);
   const envFile = new EnvFile(folder);
-  const docker = new Docker(engine, folder, variables);
+  const docker = new Docker(engine, folder, variables, { say: script.say, hide: (text) => envFile.hideValues(text) });
   const compose = new Compose(docker, { variables: { VERSION: version } });
   const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);

@@ -120,7 +120,10 @@ export async function showLog({ docker, script }: Project, container: Container)
   const { name } = container;
   const tail = describeExit(container, {}) ? crashLogLines : logLines;
   const log = await docker.read(["logs", `--tail=${tail}`, name]).catch(() => undefined);
-  const lines = `${log?.stdout ?? ""}${log?.stderr ?? ""}`.split(/\r?\n/).filter(Boolean);
+  const lines = docker.output
+    .hide(`${log?.stdout ?? ""}${log?.stderr ?? ""}`)
+    .split(/\r?\n/)
+    .filter(Boolean);
   if (lines.length > 0) script.say(`The log of ${name} ends with:`);
   for (const line of lines) script.say(`  ${line}`);
 }

@@ -37,6 +37,8 @@ export class FakeEngine {
   /** By name. The registry has all images that `absent` does not match. */
   readonly images = new Map<string, { Id: string; RepoDigests?: string[]; RootFS?: { Layers: string[] } }>();
   absent = /absent/;
+  /** By name: the labels that an image has once it is pulled. */
+  readonly imageLabels = new Map<string, object>();
   /** If set, each image that is pulled or built has this as its only layer. Otherwise all images differ. */
   code: string | undefined;
   /** What has changed, in its order. */
@@ -51,10 +53,11 @@ export class FakeEngine {
   private readonly fetched: { Id: string }[] = [];
   private count = 0;
 
-  readonly run: Engine = async (args, { environment, signal }) => {
+  readonly run: Engine = async (args, { environment, onLine, signal }) => {
     const line = args.join(" ");
     this.calls.push({ line, environment });
     const [, answer] = this.answers.find(([pattern]) => pattern.test(line)) ?? [];
+    if (answer && onLine) for (const one of answer.stderr?.split("\n") ?? []) onLine(one);
     if (answer) return { code: 0, stdout: "", stderr: "", ...answer };
     if (args[0] === "wait") await new Promise((_, reject) => signal!.addEventListener("abort", reject));
     try {
@@ -125,7 +128,11 @@ export class FakeEngine {
 
   private pull(name: string): undefined {
     if (this.absent.test(name)) throw new Failure(`manifest for ${name} not found`);
-    this.images.set(name, { ...this.newImage(), RepoDigests: [`${name.split(":")[0]}@sha256:digest`] });
+    const Config = { Labels: this.imageLabels.get(name) };
+    this.images.set(
+      name,
+      Object.assign(this.newImage(), { Config, RepoDigests: [`${name.split(":")[0]}@sha256:digest`] }),
+    );
     this.steps.push(`pull ${name}`);
   }
 

@@ -159,7 +159,7 @@ export class FakeNode extends SerfNode {
   }
 
   /** Delivers a user event from another member. */
-  receiveUserEvent(name: string, payload: Uint8Array | string = "", { coalesce = true } = {}): void {
+  receiveUserEvent(name: string, payload: Uint8Array | string = "", { coalesce = false } = {}): void {
     this.receive({ kind: "user", lamportTime: ++this.lamportTime, name, payload: Buffer.from(payload), coalesce });
   }
 

@@ -16,7 +16,7 @@ export const sendEvent = defineRoute({
   path: "/v1/events/{name}",
   summary: "Send a user event to all members",
   description:
-    "The request body is the payload. If several events of the same name arrive in quick succession, agents may deliver only the newest. Set `coalesce=false` to have each event delivered. If the agent has not joined its cluster yet, it keeps the event for up to 10 minutes, and sends it to the other members when it joins. The answer then has the header `Serf-Warning`.",
+    "The request body is the payload. With `coalesce=true`, agents may deliver only the newest of several events with the same name that arrive in quick succession. If the agent has not joined its cluster yet, it keeps the event for up to 10 minutes, and sends it to the other members when it joins. The answer then has the header `Serf-Warning`.",
   changes: true,
   query: { coalesce: v.optional(flag) },
   body: "payload",
@@ -24,7 +24,7 @@ export const sendEvent = defineRoute({
   answers: [],
   async handle({ body, name, query, signal }, { pool }) {
     const isHeld = await pool.use(signal, async (client) => {
-      await client.userEvent(name, body, { coalesce: query.coalesce ?? true });
+      await client.userEvent(name, body, { coalesce: query.coalesce ?? false });
       // Ignores a failure of `stats`, because a handler of the event may have stopped the agent.
       return isSeekingCluster((await client.stats().catch(() => undefined))?.["join"]?.["state"]);
     });

@@ -79,8 +79,8 @@ export interface PluginEvents {
   /** Listens to user events with that name. "*" selects every name. Returns a function that removes the listener. */
   onUser(name: string, listener: (event: PluginUserEvent) => void): () => void;
   /**
-   * Sends a user event to every member. `coalesce` defaults to true. Rejects with a SerfError such as
-   * USER_EVENT_TOO_LARGE.
+   * Sends a user event to every member. With `coalesce: true`, members may report only the last of several events with
+   * this name. Rejects with a SerfError such as USER_EVENT_TOO_LARGE.
    */
   send(name: string, payload?: Uint8Array | string, options?: { readonly coalesce?: boolean }): Promise<void>;
 }

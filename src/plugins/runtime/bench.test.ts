@@ -137,7 +137,7 @@ describe("plugin requests to the agent", () => {
     context.setStatus("3 servers");
     context.setProblem("one is down");
     expect(bench).toMatchObject({
-      sentEvents: [{ name: "deploy", payload: "v1", coalesce: true }],
+      sentEvents: [{ name: "deploy", payload: "v1", coalesce: false }],
       askedQueries: [{ name: "uptime", payload: "", options: { filterNodes: ["b"] } }],
       tags: { role: "web" },
       hasLeft: true,

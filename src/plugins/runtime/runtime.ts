@@ -171,7 +171,7 @@ export class PluginRuntime {
       events: {
         onMembers: listeners.onMembers.bind(listeners),
         onUser: listeners.onUser.bind(listeners),
-        send: (name, payload, { coalesce = true } = {}) =>
+        send: (name, payload, { coalesce = false } = {}) =>
           link.request("send-event", { name, payload: bytes(payload), coalesce }),
       },
       queries: {

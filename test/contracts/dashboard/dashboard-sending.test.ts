@@ -9,10 +9,10 @@ const post = (body: string | Uint8Array = "", headers = {}) => ({ method: "POST"
 test("the HTTP API sends user events with text or binary payloads", async () => {
   const { agent, url } = await serveDashboard();
   expect(await ask(`${url}/v1/events/deploy`, post("v1"))).toMatchObject({ status: 204, text: "" });
-  await ask(`${url}/v1/events/gr%C3%B6%C3%9Fe%2F1?coalesce=false`, post(Uint8Array.of(0, 255)));
+  await ask(`${url}/v1/events/gr%C3%B6%C3%9Fe%2F1?coalesce=true`, post(Uint8Array.of(0, 255)));
   expect(agent.calls).toEqual([
-    ["userEvent", "deploy", [...Buffer.from("v1")], true],
-    ["userEvent", "größe/1", [0, 255], false],
+    ["userEvent", "deploy", [...Buffer.from("v1")], false],
+    ["userEvent", "größe/1", [0, 255], true],
   ]);
 });
 

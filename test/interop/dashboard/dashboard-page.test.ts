@@ -157,10 +157,10 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     const { page, server } = await open(hundred, "events");
     await page.getByLabel("Name", { exact: true }).fill("deploy");
     await page.getByLabel("Payload").fill("it's v2");
-    await page.getByText("serf event deploy 'it'\\''s v2'").waitFor();
+    await page.getByText("serf event -coalesce=false deploy 'it'\\''s v2'").waitFor();
     await page.getByRole("button", { name: "Send event" }).click();
     await page.getByText("Event deploy sent.").waitFor();
-    expect(server.sent).toEqual([{ request: "POST /v1/events/deploy?coalesce=true", body: "it's v2" }]);
+    expect(server.sent).toEqual([{ request: "POST /v1/events/deploy?coalesce=false", body: "it's v2" }]);
 
     await page.getByLabel("Query", { exact: true }).check();
     await page.getByLabel("Only with tags").fill("role=web.*");

@@ -6,7 +6,7 @@ import { CommandLine } from "../parts/command-line-view.tsx";
 import { Field, splitWords } from "../parts/field.tsx";
 import { QueryAnswers } from "./query-answers.tsx";
 
-const emptyForm = { kind: "event", name: "", payload: "", coalesce: true, nodes: "", tags: "", timeout: "" };
+const emptyForm = { kind: "event", name: "", payload: "", coalesce: false, nodes: "", tags: "", timeout: "" };
 
 type Form = typeof emptyForm;
 

@@ -3,7 +3,9 @@
  */
 
 import { base64Encode, copyBytes, emptyBytes, isBytes, utf8Encode } from "../base/bytes.ts";
+import { isServiceName } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
+import { orList } from "../base/text/or-list.ts";
 
 const objectOptions = new Set(["tags", "filterTags", "memberlist"]);
 const booleanOptions = new Set(["coalesce", "prune", "replay", "requestAck"]);
@@ -48,6 +50,19 @@ export function expectText(name: string, value: string): void {
   if (typeof value !== "string") throw new SerfError("INVALID_OPTION", `${name} must be a string, is ${kindOf(value)}`);
 }
 
+export function expectChoice(name: string, value: string, choices: readonly string[]): void {
+  if (!choices.includes(value))
+    throw new SerfError("INVALID_OPTION", `${name} must be ${orList(choices)}, is ${kindOf(value)}`);
+}
+
+/** Refuses a name that no instance can have. Capital letters are allowed, because a look-up ignores case. */
+export function expectServiceName(name: string): void {
+  expectText("the name of a service", name);
+  const rule = 'Use up to 62 letters, digits, "-" and "_", and begin and end with a letter or digit';
+  if (!isServiceName(name.toLowerCase()))
+    throw new SerfError("INVALID_OPTION", `${kindOf(name)} is not the name of a service. ${rule}`);
+}
+
 export function expectTexts(name: string, value: Readonly<Record<string, string>>): void {
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!isMap || !Object.values(value).every((entry) => typeof entry === "string"))
@@ -74,6 +89,14 @@ export function expectOptions(method: string, options: object): void {
   }
 }
 
+/** Checks the options of a method that waits. With an option such as `timeout`, the caller would expect the wait to end. */
+export function expectOnlySignal(method: string, options: object): void {
+  expectOptions(method, options);
+  const advice = "For a time limit, use { signal: AbortSignal.timeout(ms) }";
+  for (const name in options)
+    if (name !== "signal") throw new SerfError("INVALID_OPTION", `unknown option "${name}". ${advice}`);
+}
+
 export function expectFunction(name: string, value: unknown): void {
   if (typeof value !== "function")
     throw new SerfError("INVALID_OPTION", `${name} must be a function, is ${kindOf(value)}`);
@@ -95,7 +118,7 @@ function wrongTypeError(name: string, wanted: string, value: unknown): SerfError
   return new SerfError("INVALID_OPTION", `${name} must be ${wanted}, is ${typeNameOf(value)}`);
 }
 
-function typeNameOf(value: unknown): string {
+export function typeNameOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 

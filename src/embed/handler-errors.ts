@@ -21,7 +21,7 @@ export function createHandlerLog(host: Pick<Host, "logger" | "clock">): LogHandl
 
 function stackOf(error: unknown): string {
   try {
-    return String(Object(error).stack ?? error);
+    return String(Object(error).stack ?? Object(error).message ?? error);
   } catch {
     return "it threw a value that has no text";
   }

@@ -42,9 +42,11 @@ function createAbortSignal(job: Job, { context }: CallingDeps): AbortSignal {
 
 function toHandlerError(error: unknown): HandlerError {
   try {
-    const { code } = Object(error) as { readonly code?: unknown };
+    // Some clients of databases reject with a plain object that has these two fields.
+    const { code, message } = Object(error) as { readonly code?: unknown; readonly message?: unknown };
     const hasCode = typeof code === "string" || (typeof code === "number" && Number.isFinite(code));
-    return { message: String(messageOf(error)), code: hasCode ? code : undefined };
+    const hasMessage = typeof message === "string" && message !== "";
+    return { message: hasMessage ? message : String(messageOf(error)), code: hasCode ? code : undefined };
   } catch {
     return { message: "the handler threw a value that has no text" };
   }

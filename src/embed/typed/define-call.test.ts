@@ -146,6 +146,13 @@ test("data that is too large or not JSON fails the call", async () => {
   });
 });
 
+test("a handler that rejects with a plain object passes on its message and code", async () => {
+  const { b, users } = await startPair();
+  const fields = { message: "no such row", code: "NOT_FOUND" };
+  untyped.serve(b, () => Promise.reject(fields));
+  await expect(untyped.call(users, 1)).rejects.toMatchObject({ code: "CALL_FAILED", cause: fields });
+});
+
 test("mistakes in JavaScript are INVALID_OPTION", async () => {
   const { a, users } = await startPair();
   const invalid = { code: "INVALID_OPTION" };

@@ -9,8 +9,10 @@ import { InvalidDataError, type Part } from "./invalid-data.ts";
 import { expectSchemas, type Schemas } from "./standard-schema.ts";
 
 /** A node, or an agent of `createAgent`. */
-interface NodeWithCalls {
+export interface NodeWithCalls {
+  /** Registers the handler of a call with bytes. */
   serve(name: string, handler: CallHandler, options?: ServeOptions): () => void;
+  /** Calls a member with bytes. */
   call(member: string, name: string, payload: string, options: CallOptions): Promise<Uint8Array>;
 }
 
@@ -68,7 +70,7 @@ export function defineCall<Request = void, Response = void, ReceivedRequest = Re
 
   const writeRequest = (data: Request, headers: TypedCallOptions["headers"]): string => {
     if (headers !== undefined) expectTexts("headers", headers);
-    return writeJson(payloadPart, { data, headers: headers ?? {} });
+    return writeJson(payloadPart, schemas.request, data, { data, headers: headers ?? {} });
   };
   const readAnswer = async (bytes: Uint8Array, signal: AbortSignal | undefined): Promise<ReceivedResponse> => {
     const { data, issues } = readCallPayload(answerPart, bytes);
@@ -88,7 +90,7 @@ export function defineCall<Request = void, Response = void, ReceivedRequest = Re
         const checked = await validate(payloadPart, schemas.request, data);
         // Return invalid data as an answer, and do not throw. The caller could not tell a thrown INVALID_PAYLOAD from
         // one that the handler got from a call of its own.
-        if (checked.error) return writeJson(answerPart, { issues: checked.error.issues, headers: {} });
+        if (checked.error) return JSON.stringify({ issues: checked.error.issues, headers: {} });
         const result = await handler(checked.data, {
           headers,
           sourceNode: call.sourceNode,
@@ -97,7 +99,7 @@ export function defineCall<Request = void, Response = void, ReceivedRequest = Re
             return call.signal;
           },
         });
-        return writeJson(answerPart, { data: result, headers: {} });
+        return writeJson(answerPart, schemas.response, result, { data: result, headers: {} });
       };
       return node.serve(name, answer, options);
     },

@@ -59,10 +59,12 @@ export type {
   ServeOptions,
   StreamHandler,
 } from "./embed/calls/types.ts";
-export type { NodeEmitter } from "./embed/node-emitter.ts";
+export type { JoinOptions } from "./embed/cluster-node.ts";
+export type { ListenOptions, NodeEmitter } from "./embed/node-emitter.ts";
 export type {
   EventOf,
   NodeEnd,
+  NodeEnded,
   NodeEvent,
   ReceivedQuery,
   ReceivedUserEvent,
@@ -75,13 +77,20 @@ export type { ProvidedInstance, ProvideOptions, Service, ServiceCallOptions } fr
 export {
   type CallDefinition,
   defineCall,
+  type NodeWithCalls,
   type ReceivedTypedCall,
   type TypedCallOptions,
 } from "./embed/typed/define-call.ts";
-export { defineEvent, type EventDefinition } from "./embed/typed/define-event.ts";
-export { defineQuery, type QueryDefinition, type TypedAnswer } from "./embed/typed/define-query.ts";
+export { defineEvent, type EventDefinition, type NodeWithEvents } from "./embed/typed/define-event.ts";
+export {
+  defineQuery,
+  type NodeWithQueries,
+  type QueryDefinition,
+  type TypedAnswer,
+} from "./embed/typed/define-query.ts";
 export { type DataIssue, InvalidDataError } from "./embed/typed/invalid-data.ts";
-export type { StandardSchema } from "./embed/typed/standard-schema.ts";
+export type { Schemas, StandardSchema } from "./embed/typed/standard-schema.ts";
+export type { InvalidOptions } from "./embed/typed/warnings.ts";
 export { createLogger, type MethodLogger } from "./host/loggers.ts";
 export { createNodeHost, type NodeHost, type NodeHostOptions } from "./host/node-host.ts";
 export { type MemberlistOptions, type MemberlistProfile, memberlistProfiles } from "./memberlist/options.ts";

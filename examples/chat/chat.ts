@@ -31,7 +31,7 @@ node.on("member-failed", ({ members }) => show(`* ${names(members)} is out of re
 async function obey(line: string): Promise<boolean> {
   if (line === "/quit") return false;
   if (line === "/who") show(`* ${names(node.members().filter(({ status }) => status === "alive"))}`);
-  else if (line !== "") await node.userEvent("chat", `${name}\n${line}`, { coalesce: false });
+  else if (line !== "") await node.userEvent("chat", `${name}\n${line}`);
   return true;
 }
 

@@ -4,12 +4,9 @@ import type { SerfNode } from "serf-ts";
 
 const eventName = "cache-invalidate";
 
-/**
- * Removes the key from the cache of every member, this one included. Without `coalesce: false`, a member may hand on only the newest of several events with one name, and
- * the other keys would stay.
- */
+/** Removes the key from the cache of every member, this one included. */
 export function invalidate(node: SerfNode, key: string): Promise<void> {
-  return node.userEvent(eventName, key, { coalesce: false });
+  return node.userEvent(eventName, key);
 }
 
 /**

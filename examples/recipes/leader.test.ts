@@ -12,7 +12,7 @@ test("the next member by name becomes the leader when the leader fails", async (
   const [a, b] = cluster.nodes;
   const changes: boolean[] = [];
   watchLeadership(b, "worker", (isLeader) => changes.push(isLeader));
-  assert.equal(leaderOf(b, "worker"), "a");
+  assert.equal(await leaderOf(b, "worker"), "a");
   cluster.crash(a);
   await cluster.until(() => changes.length === 2);
   assert.deepEqual(changes, [false, true]);
@@ -27,10 +27,10 @@ test("each half of a partition has its own leader until the partition heals", as
   });
   const [a, b] = cluster.nodes;
   cluster.partition([a], [b]);
-  await cluster.until(() => leaderOf(b, "worker") === "b");
-  assert.equal(leaderOf(a, "worker"), "a");
+  await cluster.until(async () => (await leaderOf(b, "worker")) === "b");
+  assert.equal(await leaderOf(a, "worker"), "a");
   cluster.heal();
-  await cluster.until(() => leaderOf(b, "worker") === "a");
+  await cluster.until(async () => (await leaderOf(b, "worker")) === "a");
 });
 
 test("a starting node does not lead while it looks for its cluster, or if it ends before the join", async () => {

@@ -8,8 +8,13 @@
 
 import type { SerfNode } from "serf-ts";
 
-/** The leader among the living members with this `role`, as `node` sees them. Await `node.joined` first: a starting node sees only itself. */
-export function leaderOf(node: SerfNode, role: string): string | undefined {
+/** The leader among the living members with this `role`, as `node` sees them. Waits for the join, because a starting node sees only itself. */
+export async function leaderOf(node: SerfNode, role: string): Promise<string | undefined> {
+  await node.joined;
+  return firstWithRole(node, role);
+}
+
+function firstWithRole(node: SerfNode, role: string): string | undefined {
   const candidates = node.members().filter(({ status, tags }) => status === "alive" && tags["role"] === role);
   return candidates.map(({ name }) => name).sort()[0];
 }
@@ -27,7 +32,7 @@ export function watchLeadership(
   let wasLeader: boolean | undefined;
   const look = (): void => {
     if (options.signal?.aborted) return;
-    const isLeader = node.state === "alive" && leaderOf(node, role) === node.localMember.name;
+    const isLeader = node.state === "alive" && firstWithRole(node, role) === node.localMember.name;
     if (isLeader !== wasLeader) changed(isLeader);
     wasLeader = isLeader;
   };

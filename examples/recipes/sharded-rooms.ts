@@ -23,7 +23,7 @@ export async function usersIn(node: SerfNode, room: string): Promise<string[]> {
 
 /** Makes the node a worker once it has joined. Await the returned function before the node leaves. */
 export async function serveRooms(node: SerfNode): Promise<() => Promise<void>> {
-  // Until it has joined, this worker would own all rooms, and report them as empty.
+  // Until it has joined, this worker cannot know who owns a room.
   await node.joined;
   const service = node.service("rooms");
   const rooms = new Map<string, ReadonlySet<string>>();

@@ -1,5 +1,5 @@
 import { onAbort } from "./abort.ts";
-import { expectFunction, expectText } from "./arguments.ts";
+import { expectFunction } from "./arguments.ts";
 import { captureContext } from "./own-context.ts";
 
 /** The events of a union that have the given kind. */
@@ -38,7 +38,6 @@ export class EventListeners<E extends { readonly kind: string }> {
     listener: (event: OfKind<E, K>) => void,
     { signal, isOnce = false }: ListenerOptions = {},
   ): () => void {
-    expectText("kind", kind);
     expectFunction("listener", listener);
     if (signal?.aborted) return () => undefined;
     const end = (): void => {

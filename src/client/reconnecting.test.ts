@@ -101,8 +101,8 @@ describe("a reconnecting client", () => {
     await timers.fire(50);
     await Promise.all(calls);
     expect(server.agent.calls).toEqual([
-      ["userEvent", "one", [], true],
-      ["userEvent", "two", [], true],
+      ["userEvent", "one", [], false],
+      ["userEvent", "two", [], false],
       ["join", ["a"], false],
     ]);
     client.close();

@@ -1,5 +1,7 @@
+import { expectText } from "../api-helpers/arguments.ts";
 import { describeWithCauses, SerfError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/host.ts";
+import { isInternalQuery } from "../serf/queries/internal-queries.ts";
 import { createHandlerLog, type LogHandlerError } from "./handler-errors.ts";
 import type { ReceivedQuery } from "./node-events.ts";
 
@@ -21,6 +23,8 @@ export class Answerers {
 
   /** Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has an answerer. */
   add(name: string, answerer: Answerer): () => void {
+    expectText("the name of a query", name);
+    if (isInternalQuery(name)) throw new SerfError("INVALID_OPTION", `only Serf itself answers the query "${name}"`);
     if (typeof answerer !== "function") throw new SerfError("INVALID_OPTION", "a query handler must be a function");
     if (this.byName.has(name))
       throw new SerfError("INVALID_OPTION", `the query "${name}" already has a handler. Remove it first`);

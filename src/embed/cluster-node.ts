@@ -1,10 +1,20 @@
 import { untilAborted } from "../api-helpers/abort.ts";
-import { expectCount, expectList, expectOptions, expectText, keyText, payloadBytes } from "../api-helpers/arguments.ts";
+import {
+  expectChoice,
+  expectCount,
+  expectList,
+  expectOptions,
+  expectServiceName,
+  expectText,
+  keyText,
+  payloadBytes,
+} from "../api-helpers/arguments.ts";
 import { completed } from "../api-helpers/completed.ts";
 import { type MissedEvents, Subscription } from "../api-helpers/subscription.ts";
 import type { JoinStatus } from "../base/cluster/join-state.ts";
-import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/cluster/key-report.ts";
+import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/cluster/key-report.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
+import type { SerfError } from "../base/errors.ts";
 import type { Host, Logger } from "../base/host.ts";
 import { ContainerNetworks } from "../host/network/container-networks.ts";
 import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.ts";
@@ -19,6 +29,7 @@ import { Catalog } from "../services/view/catalog.ts";
 import { type Answerer, Answerers } from "./answerers.ts";
 import { expectQueryParams } from "./arguments.ts";
 import { CallingNode } from "./calls/calling-node.ts";
+import { findNotJoinedError } from "./first-view.ts";
 import { type NodeEvent, toNodeEvent } from "./node-events.ts";
 import { type QueryOptions, QueryResults } from "./query-results.ts";
 
@@ -57,14 +68,10 @@ export abstract class ClusterNode extends CallingNode {
    * member or may be the only member: `joinStatus` shows which. Without seeds and snapshot, it resolves at once.
    *
    * While no seed answers, the promise stays pending and the node tries the addresses again. The promise also resolves
-   * when the node leaves or ends.
+   * when the node leaves or ends. A node of `createSerf` also waits up to 3 seconds for the instances of the members.
    */
   get joined(): Promise<void> {
-    const { joining } = this.serf;
-    this.joinSettled ??= new Promise((resolve) => {
-      if (joining.isSettled) resolve();
-      else joining.watch(() => joining.isSettled && resolve());
-    });
+    this.joinSettled ??= this.untilJoined();
     return this.joinSettled;
   }
 
@@ -80,19 +87,26 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /**
-   * Returns the instances of a service, or of all, as far as the node knows them now. After the first call, the node
-   * keeps fetching the instances that members cannot announce in their tags. To wait for those, use `fetchServices`.
+   * Returns the instances of a service, or of all, as far as the node knows them now. On a node of `createSerf`, await
+   * `joined` first. An agent fetches other members' instances only from the first call on, so await `fetchServices` first.
    */
   services(name?: string): readonly ListedInstance[] {
-    if (name !== undefined) expectText("the name of a service", name);
+    if (name !== undefined) expectServiceName(name);
     this.stopFollowing ??= this.catalog.keepListsCurrent();
     const members = this.knownMembers().map((member) => this.catalog.describe(member));
     return listServices(members, name);
   }
 
-  /** Like `services`, but waits up to 3 seconds for all members. A silent member's instances are `outdated`. */
+  /**
+   * Like `services`, but waits for the first attempt to join, and up to 3 seconds for all members. A silent member's
+   * instances are `outdated`. Rejects with NOT_JOINED while the node still looks for its cluster.
+   */
   async fetchServices(name?: string): Promise<readonly ListedInstance[]> {
-    await new Promise<void>((resolve) => this.catalog.whenComplete(resolve));
+    const { joining } = this.serf;
+    await this.keepingAlive(new Promise<void>((resolve) => joining.whenTried(resolve)));
+    const notJoined = findNotJoinedError(joining);
+    if (notJoined !== undefined) throw notJoined;
+    await this.keepingAlive(this.untilListsArrive());
     return this.services(name);
   }
 
@@ -128,6 +142,7 @@ export abstract class ClusterNode extends CallingNode {
    * node.ask("load"))`. Members answer with `answer`, or with `respond` of their "query" event.
    *
    * Throws QUERY_TOO_LARGE, TOO_MANY_QUERIES, NOT_SUPPORTED, INVALID_OPTION, NOT_RUNNING, or the reason of the signal.
+   * If the node still looks for its cluster, the loop gets the node's own answer, and then throws NOT_JOINED.
    */
   ask(name: string, payload: Uint8Array | string = "", options: QueryOptions = {}): QueryResults {
     expectOptions("ask", options);
@@ -135,7 +150,15 @@ export abstract class ClusterNode extends CallingNode {
     expectText("the name of a query", name);
     expectQueryParams(params);
     const bytes = payloadBytes(payload);
-    return new QueryResults((listener) => this.sendQuery(name, bytes, params, listener), this.logger, signal);
+    const { joining } = this.serf;
+    let notJoined: SerfError | undefined;
+    const send = (listener: QueryListener): SentQuery => {
+      joining.whenTried(() => {
+        notJoined = findNotJoinedError(joining);
+      });
+      return this.sendQuery(name, bytes, params, listener);
+    };
+    return new QueryResults(send, this.logger, signal, () => notJoined);
   }
 
   /**
@@ -174,8 +197,23 @@ export abstract class ClusterNode extends CallingNode {
     return this.keysDone("list", "");
   }
 
+  /** Implements `joined`. */
+  protected untilJoined(): Promise<void> {
+    const { joining } = this.serf;
+    return new Promise((resolve) => {
+      if (joining.isSettled) resolve();
+      else joining.watch(() => joining.isSettled && resolve());
+    });
+  }
+
+  /** Waits up to 3 seconds for the lists of instances that are now due. */
+  protected untilListsArrive(): Promise<void> {
+    return new Promise((resolve) => this.catalog.whenComplete(resolve));
+  }
+
   /** Performs a key operation, and rejects if a member failed. */
   protected async keysDone(operation: KeyOperation, key: Uint8Array | string): Promise<KeyReport> {
+    expectChoice("operation", operation, Object.keys(keyCommands));
     return expectKeysDone(await this.changeKeys(operation, keyText(key)));
   }
 

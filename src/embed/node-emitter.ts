@@ -1,9 +1,9 @@
 import { EventEmitter } from "node:events";
 import { onAbort, untilAborted } from "../api-helpers/abort.ts";
-import { expectOptions } from "../api-helpers/arguments.ts";
+import { expectChoice, expectOnlySignal, expectOptions } from "../api-helpers/arguments.ts";
 import { captureContext } from "../api-helpers/own-context.ts";
 import { SerfError } from "../base/errors.ts";
-import type { SerfEvent } from "../serf/events/events.ts";
+import { memberEventKinds, type SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";
 
 /** The options of a listener. When `signal` fires, the listener is removed. */
@@ -46,6 +46,10 @@ interface Emitter {
   setMaxListeners(count: number): this;
 }
 
+const eventKinds = [...memberEventKinds, "user", "query", "ended"];
+/** Node's helpers, such as `events.once`, listen to these kinds on any emitter. */
+const emitterKinds = ["error", "newListener", "removeListener"];
+
 const Emitter = EventEmitter as unknown as new () => Emitter;
 
 /**
@@ -82,6 +86,7 @@ export abstract class NodeEmitter extends Emitter {
   /** Calls `listener` when the node has ended. */
   override on(kind: "ended", listener: (end: NodeEnd) => void, options?: ListenOptions): this;
   override on(kind: string, listener: (event: never) => void, options: ListenOptions = {}): this {
+    if (typeof kind !== "symbol" && !emitterKinds.includes(kind)) expectChoice("kind", kind, eventKinds);
     expectOptions("on", options);
     const { signal } = options;
     if (signal?.aborted) return this;
@@ -154,7 +159,8 @@ export abstract class NodeEmitter extends Emitter {
   }
 
   private async waitForEvent(kind: string, options: ListenOptions): Promise<unknown> {
-    expectOptions("once", options);
+    expectChoice("kind", kind, eventKinds);
+    expectOnlySignal("once", options);
     let stop = (): void => undefined;
     const wait = (): Promise<unknown> =>
       new Promise((resolve, reject) => {

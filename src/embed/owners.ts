@@ -24,7 +24,7 @@ const nameHashesMax = 65_536;
  *
  * All nodes with the same members find the same owners. If a member joins or fails, only its own keys move. Ownership
  * is not a lock: each side of a network partition has its own owner. For the keys of calls, use `Service.ownersOf`.
- * Throws INVALID_OPTION.
+ * Await `node.joined` before you pass `node.members()`: a starting node lists only itself. Throws INVALID_OPTION.
  */
 export function ownersOf<Member extends string | { readonly name: string; readonly status?: string }>(
   key: string,

@@ -24,8 +24,16 @@ export class QueryResults implements AsyncIterable<ReceivedAnswer> {
   private readonly answers: Subscription<ReceivedAnswer>;
   private readonly sent: SentQuery;
 
-  /** Sends the query with `send`, which may throw. If the signal has already fired, throws the signal's reason. */
-  constructor(send: (listener: QueryListener) => SentQuery, logger: Logger, signal?: AbortSignal) {
+  /**
+   * @internal Sends the query with `send`, which may throw. If the signal has already fired, throws the signal's reason.
+   * `findFailure` returns an error for the reader if the replies must not count as those of the cluster.
+   */
+  constructor(
+    send: (listener: QueryListener) => SentQuery,
+    logger: Logger,
+    signal?: AbortSignal,
+    findFailure?: () => Error | undefined,
+  ) {
     signal?.throwIfAborted();
     let resolveEnded: (reason: QueryEnd) => void = () => undefined;
     this.ended = new Promise((resolve) => {
@@ -35,7 +43,7 @@ export class QueryResults implements AsyncIterable<ReceivedAnswer> {
       acked: (from) => this.answers.offer({ kind: "ack", from }),
       responded: (from, payload) => this.answers.offer({ kind: "response", from, payload: toBuffer(payload) }),
       ended: (reason) => {
-        this.answers.end(undefined);
+        this.answers.end(reason === "stopped" ? undefined : findFailure?.());
         resolveEnded(reason);
       },
     });

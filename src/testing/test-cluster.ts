@@ -1,3 +1,4 @@
+import { expectChoice, expectFunction, expectNumber } from "../api-helpers/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
@@ -48,13 +49,15 @@ export async function createTestCluster<const N extends number | readonly Create
   time = "virtual",
   seed = 1,
 }: TestClusterOptions<N> = {}): Promise<TestCluster<TestNodes<N>>> {
+  expectChoice("time", time, ["virtual", "manual", "real"]);
   const network = new SimulatedNetwork({ seed });
   const cluster = new TestCluster<TestNodes<N>>(network, createPace(time, network), listOptions(nodes));
   const [first, ...others]: readonly SerfNode[] = cluster.nodes;
   const joins = others.map((node) => node.join([first!.localMember.address]));
   // No other code can listen to these nodes yet, so there is no need to yield to the event loop. One synchronous
   // `runUntil` simulates all the joins, whatever the option `time` is.
-  const areJoined = () => cluster.nodes.every((node) => countAlive(node) === cluster.nodes.length);
+  const areJoined = () =>
+    cluster.nodes.every((node) => countAlive(node) === cluster.nodes.length && node.catalog.isComplete);
   if (!network.runUntil(areJoined, joinMsMax)) {
     await Promise.allSettled([...joins, cluster.close()]);
     throw new SerfError("TIMEOUT", "the nodes of the test cluster did not join: do they have the same keys and label?");
@@ -118,6 +121,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
 
   /** Resolves when at least `ms` of the cluster's time have passed. */
   async advance(ms: number): Promise<void> {
+    expectNumber("ms", ms, 0, Number.MAX_SAFE_INTEGER);
     const untilMs = this.network.nowMs + ms;
     while (this.network.nowMs < untilMs) await this.pace.step(untilMs - this.network.nowMs);
   }
@@ -130,6 +134,8 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
     condition: () => boolean | Promise<boolean>,
     { limitMs = limitMsDefault }: { readonly limitMs?: number } = {},
   ): Promise<void> {
+    expectFunction("condition", condition);
+    expectNumber("limitMs", limitMs, 0);
     const untilMs = this.network.nowMs + limitMs;
     while (!(await condition())) {
       const leftMs = untilMs - this.network.nowMs;

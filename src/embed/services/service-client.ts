@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { untilAborted } from "../../api-helpers/abort.ts";
-import { expectFunction, expectRecord, expectText } from "../../api-helpers/arguments.ts";
+import { expectFunction, expectOnlySignal, expectRecord, expectText } from "../../api-helpers/arguments.ts";
 import type { Payload } from "../../api-helpers/payload.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
@@ -10,6 +10,7 @@ import { listAbridged } from "../../base/text/abridge.ts";
 import type { PoolRoute } from "../../services/consumers/routes.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
+import { type FirstView, findNotJoinedError } from "../first-view.ts";
 import { ownersOf } from "../owners.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { FailedMembers } from "./failed-members.ts";
@@ -41,6 +42,7 @@ const successorMsMax = 3_000;
 export class ServiceClient implements Service {
   private readonly name: string;
   private readonly deps: ServiceDeps;
+  private readonly firstView: FirstView;
   private readonly chooser: InstanceChooser;
   private readonly watchers = new Set<() => void>();
   /** The cache of `candidates`. Undefined after a member has changed, until the next use. */
@@ -52,12 +54,12 @@ export class ServiceClient implements Service {
   /** Set while calls find no instance. `isNew` is true for the first `successorMsMax` of that time. */
   private outage: { isNew: boolean } | undefined;
 
-  constructor(name: string, deps: ServiceDeps) {
+  constructor(name: string, deps: ServiceDeps, firstView: FirstView) {
     this.name = name;
     this.deps = deps;
+    this.firstView = firstView;
     this.chooser = new InstanceChooser(deps.host);
     const failedMembers = new FailedMembers(deps, this.exchanges);
-    deps.catalog.keepListsCurrent();
     deps.catalog.onChange((member) => {
       this.invalidateCache();
       failedMembers.watchIfFailed(member);
@@ -111,27 +113,31 @@ export class ServiceClient implements Service {
   }
 
   instances(): readonly ListedInstance[] {
-    return this.candidates.map(({ instance }) => ({ ...instance }));
+    return this.shownCandidates.map(({ instance }) => ({ ...instance }));
   }
 
   ownersOf(key: string, count = 1): readonly ListedInstance[] {
+    if (!this.firstView.isComplete) {
+      const unknown = `the instances of "${this.name}" are not known yet. Await node.joined first`;
+      throw findNotJoinedError(this.deps.serf.joining) ?? new SerfError("NOT_JOINED", unknown);
+    }
     return ownersOf(key, this.candidates, count).map(({ instance }) => ({ ...instance }));
   }
 
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void {
     expectFunction("listener", listener);
-    let last = this.candidates;
+    let last = this.shownCandidates;
     return this.watch(() => {
-      if (isDeepStrictEqual(last, this.candidates)) return;
-      last = this.candidates;
+      if (isDeepStrictEqual(last, this.shownCandidates)) return;
+      last = this.shownCandidates;
       this.deps.context(() => listener(this.instances()));
     });
   }
 
   async ready(options: CallOptions = {}): Promise<void> {
-    expectRecord("options", options);
-    const { signal, ...others } = options;
-    for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use signal`);
+    expectOnlySignal("ready", options);
+    const { signal } = options;
+    await this.untilFirstView(signal);
     await this.deps.keepingAlive(this.untilAvailable(signal, () => true));
   }
 
@@ -180,6 +186,13 @@ export class ServiceClient implements Service {
     return this.cachedCandidates;
   }
 
+  /** The candidates that the program sees. A part of the first view would look like the whole service. */
+  private get shownCandidates(): readonly Candidate[] {
+    // Fill the cache in either case, because `invalidateCache` calls the watchers only if the cache is filled.
+    const { candidates } = this;
+    return this.firstView.isComplete ? candidates : [];
+  }
+
   /**
    * Returns why an instance gets no calls, or "" if it gets calls. An agent can list an instance before this node knows
    * the instance's program as a member.
@@ -202,6 +215,13 @@ export class ServiceClient implements Service {
   private async sendToAnyInstance<T>({ key, signal, canTry, send, isFailure, whyNotSent }: Delivery<T>): Promise<T> {
     if (!this.hasFetchedInstances || this.candidates.length === 0 || this.deps.serf.state === "shutdown")
       await this.deps.keepingAlive(this.untilAvailable(signal, () => this.shouldWaitForInstance()));
+    if (key !== undefined && !this.firstView.isComplete) {
+      // Any instance can take a call without a key, but only the whole list shows the owner of a key.
+      const cause = findNotJoinedError(this.deps.serf.joining);
+      if (cause !== undefined)
+        throw new SerfError("NO_INSTANCE", `the key has no known owner in "${this.name}": ${cause.message}`, { cause });
+      await this.untilFirstView(signal);
+    }
     const refused: ListedInstance[] = [];
     for (let cause: Error | undefined; ; ) {
       const left = this.candidates.filter(({ instance }) => canTry(instance, refused));
@@ -220,6 +240,10 @@ export class ServiceClient implements Service {
         refused.push(candidate.instance);
       }
     }
+  }
+
+  private untilFirstView(signal: AbortSignal | undefined): Promise<void> {
+    return this.deps.keepingAlive(untilAborted(signal, () => this.firstView.completed));
   }
 
   private async untilAvailable(signal: AbortSignal | undefined, keepsWaiting: () => boolean): Promise<void> {

@@ -24,7 +24,7 @@ export interface ProvidedInstance {
 
 /** The options of a call to a service. */
 export interface ServiceCallOptions extends CallOptions {
-  /** All nodes choose the same instance for a key, as long as that instance is available. */
+  /** All nodes choose the same instance for a key, as long as that instance is available. The key needs a node that has joined. */
   readonly key?: string | undefined;
 }
 
@@ -37,15 +37,16 @@ export interface Service {
    * with NO_INSTANCE if no instance accepts a connection, or with CALL_RESULT_UNKNOWN if a failed member stays silent.
    */
   fetch(path: string, init?: RequestInit & Pick<ServiceCallOptions, "key">): Promise<Response>;
-  /** Returns the instances that get calls and requests, as far as the node knows them now. */
+  /** Returns the instances that get calls and requests, as far as the node knows them now. Empty until `node.joined`. */
   instances(): readonly ListedInstance[];
   /**
    * Returns the first `count` instances that a call with this `key` would try, by default only the key's owner. An
-   * instance belongs to this node if `program ?? node` is `localMember.name`. Throws INVALID_OPTION.
+   * instance belongs to this node if `program ?? node` is `localMember.name`. Throws INVALID_OPTION, or NOT_JOINED
+   * until `node.joined` has resolved.
    */
   ownersOf(key: string, count?: number): readonly ListedInstance[];
   /** Calls `listener` when `instances()` has changed. Returns a function that removes the listener. */
   onChange(listener: (instances: readonly ListedInstance[]) => void): () => void;
-  /** Resolves when there is an instance. Rejects with NOT_RUNNING, or with the reason of the signal. */
+  /** Resolves when the node has joined and there is an instance. Rejects with NOT_RUNNING, or with the reason of the signal. */
   ready(options?: CallOptions): Promise<void>;
 }

@@ -96,7 +96,7 @@ describe("payloads", () => {
     defineEvent("e", asInTheGuide).on(node, (data) => seen.push(data));
     expect(await receive(asInTheGuide, "null")).toMatchObject({ data: [] });
     defineEvent("e", z.date()).on(node, (data) => seen.push(data), { onInvalid: ({ code }) => seen.push(code) });
-    await defineEvent<Date>("e").send(node, at);
+    await defineEvent("e", asInTheGuide).send(node, at);
     await settle();
     expect(seen).toEqual(["1970-01-01T00:00:00.000Z", at, "INVALID_PAYLOAD"]);
   });
@@ -143,11 +143,18 @@ describe("sending", () => {
     ]);
   });
 
+  test("userEvent, like a typed event, does not coalesce by default", async () => {
+    const node = fakeNode();
+    const received = node.once("user");
+    await node.userEvent("purge");
+    expect(await received).toMatchObject({ coalesce: false });
+  });
+
   test("send rejects a BigInt, a cycle, and data over the size limit", async () => {
     const cycle: unknown[] = [];
     cycle.push(cycle);
     const send = (data: unknown) => defineEvent<unknown>("e").send(fakeNode(), data);
-    await expect(send({ id: 1n })).rejects.toThrow(/invalid payload: cannot be converted to JSON: .*BigInt/);
+    await expect(send({ id: 1n })).rejects.toThrow(/invalid payload: id: cannot be converted to JSON: .*BigInt/);
     await expect(send(cycle)).rejects.toMatchObject({ code: "INVALID_PAYLOAD" });
     await expect(send("x".repeat(600))).rejects.toMatchObject({ code: "USER_EVENT_TOO_LARGE" });
   });

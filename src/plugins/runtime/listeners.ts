@@ -1,6 +1,8 @@
 /** The event listeners and query answerers of a plugin. */
 
+import { expectChoice, expectText } from "../../api-helpers/arguments.ts";
 import { SerfError } from "../../base/errors.ts";
+import { memberEventKinds } from "../../serf/events/events.ts";
 import type {
   PluginMember,
   PluginMemberEvent,
@@ -31,10 +33,12 @@ export class PluginListeners {
   }
 
   onMembers(kind: PluginMemberEvent | "*", listener: MembersListener): () => void {
+    expectChoice("kind", kind, [...memberEventKinds, "*"]);
     return add(this.members, { to: kind, call: listener });
   }
 
   onUser(name: string, listener: (event: PluginUserEvent) => void): () => void {
+    expectText("the name of a user event", name);
     return add(this.users, { to: name, call: listener });
   }
 
@@ -44,6 +48,7 @@ export class PluginListeners {
 
   /** Registers the function that answers the queries of one name. Throws PLUGIN_IN_USE if the name has an answerer. */
   answer(name: string, answerer: Answerer): () => void {
+    expectText("the name of a query", name);
     if (this.answerers.has(name))
       throw new SerfError("PLUGIN_IN_USE", `the query "${name}" is answered by this plugin already`);
     this.answerers.set(name, answerer);

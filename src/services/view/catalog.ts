@@ -82,6 +82,11 @@ export class Catalog {
     };
   }
 
+  /** Whether no list is due or on its way. */
+  get isComplete(): boolean {
+    return this.lists.awaited.length === 0;
+  }
+
   /**
    * Calls `done` when the lists that are now due have arrived or failed. If none is due, calls `done` synchronously.
    */

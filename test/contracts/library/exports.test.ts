@@ -14,11 +14,11 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 /** Names as they are exported: "type X" for what exists in TypeScript alone. */
 const promised: Readonly<Record<string, string>> = {
   ".": `
-    type Accuser, type Answer, type Answerer, type CallDefinition, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type DataIssue, type Endpoint, type ErrorCode, type EventDefinition, type EventOf, type Host, type InstanceStanding, InvalidDataError, type JoinFailure,
-    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
-    type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
-    type NodeHost, type NodeHostOptions, type Payload, type ProvideOptions, type ProvidedInstance, type QueryAnswer, type QueryDefinition, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
-    type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedTypedCall, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
+    type Accuser, type Answer, type Answerer, type CallDefinition, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type DataIssue, type Endpoint, type ErrorCode, type EventDefinition, type EventOf, type Host, type InstanceStanding, InvalidDataError, type InvalidOptions, type JoinFailure, type JoinOptions,
+    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type ListenOptions, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
+    type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEnded, type NodeEvent,
+    type NodeHost, type NodeHostOptions, type NodeWithCalls, type NodeWithEvents, type NodeWithQueries, type Payload, type ProvideOptions, type ProvidedInstance, type QueryAnswer, type QueryDefinition, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
+    type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedTypedCall, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult, type Schemas,
     SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type ServeOptions, type Service, type ServiceCallOptions, type ServiceHealth, type StandardSchema, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type TypedAnswer, type TypedCallOptions, type UrlResult, type UserEvent,
     type VersionVector, createLogger, createNodeHost, createSerf, defineCall, defineEvent, defineQuery, distanceSeconds, errorCodes, memberlistProfiles, ownersOf,
   `,

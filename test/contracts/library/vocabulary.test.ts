@@ -46,8 +46,8 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
   test("a node, agent or client sends and receives user events with string and binary payloads", async () => {
     const events = face().events({ waitingMax: 100 });
     await settled();
-    await face().userEvent("text", "über", { coalesce: false });
-    await face().userEvent("bytes", Uint8Array.of(1, 2));
+    await face().userEvent("text", "über", { coalesce: true });
+    await face().userEvent("bytes", Uint8Array.of(1, 2), { coalesce: false });
     const seen: unknown[] = [];
     for await (const event of events) {
       if (event.kind !== "user") continue;
@@ -56,8 +56,8 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
       if (seen.length === 2) break;
     }
     expect(seen).toEqual([
-      ["text", Buffer.from("über").toString("latin1"), false],
-      ["bytes", "\u0001\u0002", true],
+      ["text", Buffer.from("über").toString("latin1"), true],
+      ["bytes", "\u0001\u0002", false],
     ]);
   });
 

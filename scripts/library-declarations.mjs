@@ -41,14 +41,15 @@ function describeOptions(text, type, declarations, options) {
   );
   const properties = Object.entries(options).map(([name, option]) => {
     if (!types.has(name)) throw new Error(`the type of the option ${name} is not found in the declarations`);
-    return `    /** ${explain(option)} */\n    readonly ${name}: ${types.get(name)};\n`;
+    return `    /** ${explainOption(option).replaceAll("*/", "*\\/")} */\n    readonly ${name}: ${types.get(name)};\n`;
   });
   return text.replace(block, "").replace(derived, () => `export type ${type} = {\n${properties.join("")}};`);
 }
 
-function explain({ doc, default: value }) {
+/** Returns the description of an option, with its default. */
+export function explainOption({ doc, default: value }) {
   const isEmpty = value === undefined || value === "" || (typeof value === "object" && Object.keys(value).length === 0);
-  return `${doc}${isEmpty ? "" : ` Default: ${JSON.stringify(value)}.`}`.replaceAll("*/", "*\\/");
+  return `${doc}${isEmpty ? "" : ` Default: ${JSON.stringify(value)}.`}`;
 }
 
 /** No editor shows these to a program. */

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { explainOption } from "../library-declarations.mjs";
 import { installTools } from "./install.mjs";
 
 installTools();
@@ -26,11 +27,11 @@ const optionTypes = [
 const folder = mkdtempSync(join(tmpdir(), "serf-ts-api-"));
 try {
   await generate(folder);
-  const tables = await describeOptions();
+  const options = await loadOptions();
   for (const name of new Set([...readdirSync(folder), ...readdirSync(pages)])) {
     if (name === "README.md" || !name.endsWith(".md")) continue;
     const page = readPage(folder, name);
-    update(name, page && improve(page, tables));
+    update(name, page && improve(page, options));
   }
 } finally {
   rmSync(folder, { recursive: true, force: true });
@@ -66,6 +67,8 @@ async function generate(target) {
     disableSources: true,
     excludeExternals: true,
     excludePrivate: true,
+    excludeProtected: true,
+    excludeInternal: true,
     // Another compiler checks the code.
     skipErrorChecking: true,
     sort: ["kind", "alphabetical"],
@@ -106,9 +109,9 @@ function ignoreInferredTypes(logger) {
   };
 }
 
-/** Creates a table for each option type, with the texts of `--help`. */
-async function describeOptions() {
-  const tables = new Map();
+/** Returns the declarations of each option type, which have the texts of `--help`. */
+async function loadOptions() {
+  const options = new Map();
   for (const { type, file, declarations } of optionTypes) {
     const { outputFiles } = await build({
       entryPoints: [join(root, file)],
@@ -119,9 +122,9 @@ async function describeOptions() {
       write: false,
     });
     const loaded = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
-    tables.set(type, optionTable(loaded[declarations]));
+    options.set(type, loaded[declarations]);
   }
-  return tables;
+  return options;
 }
 
 function optionTable(declarations) {
@@ -136,8 +139,8 @@ function cell(text) {
   return text.replaceAll("|", "\\|");
 }
 
-/** Removes repeated definitions of named types, and inserts the tables of options. */
-function improve(page, tables) {
+/** Removes repeated definitions of named types, and inserts the descriptions of options. */
+function improve(page, options) {
   let text = page
     .replace(/(?:`"[A-Z_]+"` \\\| ){9,}`"[A-Z_]+"`/g, "[`ErrorCode`](#errorcode)")
     .replace(
@@ -147,10 +150,14 @@ function improve(page, tables) {
           ? "[`SerfOptions`](serf-ts.md#serfoptions)"
           : "[`MemberlistOptions`](memberlist.md#memberlistoptions)",
     )
-    .replace(/^\| .*\| `Partial\.\w+` \|\n/gm, "");
-  for (const [type, table] of tables) {
+    .replace(/^\| .*\| `Partial\.\w+` \|\n/gm, "")
+    .replace("- `GivenSerfOptions`", "- [`SerfOptions`](#serfoptions), each of which can be left out")
+    .replace(/\| - \| `GivenSerfOptions\.(\w+)` \|/g, (_, name) => {
+      return `| ${cell(explainOption(options.get("SerfOptions")[name]))} | \`SerfOptions.${name}\` |`;
+    });
+  for (const [type, declarations] of options) {
     const section = new RegExp(`(?<=\\n### ${type}\\n)[\\s\\S]*?(?=\\n\\*\\*\\*\\n|\\n## |$)`);
-    text = text.replace(section, (body) => `\n${descriptionOf(body)}\n\n${table}\n`);
+    text = text.replace(section, (body) => `\n${descriptionOf(body)}\n\n${optionTable(declarations)}\n`);
   }
   return `${text.trimEnd()}\n`;
 }

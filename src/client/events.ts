@@ -46,6 +46,17 @@ export type ClientEvent =
 /** The client event of this kind. */
 export type ClientEventOf<K extends ClientEvent["kind"]> = OfKind<ClientEvent, K>;
 
+export const eventKinds: readonly ClientEvent["kind"][] = [
+  "member-join",
+  "member-leave",
+  "member-failed",
+  "member-update",
+  "member-reap",
+  "user",
+  "query",
+  "missed",
+];
+
 export function toEvent(record: RecordOf<"stream">): AgentEvent | MissedEvents {
   const { Name: name, Payload: bytes } = record;
   const payload = toBuffer(bytes);

@@ -1,4 +1,3 @@
-import { expectChoice, expectFunction, expectNumber } from "../api-helpers/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
@@ -49,7 +48,8 @@ export async function createTestCluster<const N extends number | readonly Create
   time = "virtual",
   seed = 1,
 }: TestClusterOptions<N> = {}): Promise<TestCluster<TestNodes<N>>> {
-  expectChoice("time", time, ["virtual", "manual", "real"]);
+  if (!["virtual", "manual", "real"].includes(time))
+    throw new SerfError("INVALID_OPTION", `time must be virtual, manual or real, is ${time}`);
   const network = new SimulatedNetwork({ seed });
   const cluster = new TestCluster<TestNodes<N>>(network, createPace(time, network), listOptions(nodes));
   const [first, ...others]: readonly SerfNode[] = cluster.nodes;
@@ -121,7 +121,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
 
   /** Resolves when at least `ms` of the cluster's time have passed. */
   async advance(ms: number): Promise<void> {
-    expectNumber("ms", ms, 0, Number.MAX_SAFE_INTEGER);
+    if (!Number.isFinite(ms)) throw new SerfError("INVALID_OPTION", `ms must be a finite number, is ${ms}`);
     const untilMs = this.network.nowMs + ms;
     while (this.network.nowMs < untilMs) await this.pace.step(untilMs - this.network.nowMs);
   }
@@ -134,8 +134,8 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
     condition: () => boolean | Promise<boolean>,
     { limitMs = limitMsDefault }: { readonly limitMs?: number } = {},
   ): Promise<void> {
-    expectFunction("condition", condition);
-    expectNumber("limitMs", limitMs, 0);
+    if (typeof limitMs !== "number" || Number.isNaN(limitMs))
+      throw new SerfError("INVALID_OPTION", `limitMs must be a number, is ${limitMs}`);
     const untilMs = this.network.nowMs + limitMs;
     while (!(await condition())) {
       const leftMs = untilMs - this.network.nowMs;

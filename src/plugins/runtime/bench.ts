@@ -3,7 +3,6 @@
  * in virtual time.
  */
 
-import { expectNumber } from "../../api-helpers/arguments.ts";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options/options.ts";
@@ -177,7 +176,7 @@ export class PluginBench {
   /** Advances virtual time. Fires the due timers in order and waits for the work that they start. */
   async advance(ms: number): Promise<void> {
     if (this.virtual === undefined) throw new SerfError("INVALID_OPTION", "only virtual time can be advanced");
-    expectNumber("ms", ms, 0, Number.MAX_SAFE_INTEGER);
+    if (!Number.isFinite(ms)) throw new SerfError("INVALID_OPTION", `ms must be a finite number, is ${ms}`);
     const untilMs = this.virtual.nowMs() + ms;
     do await this.settle();
     while (this.virtual.fireNext(untilMs));

@@ -1,8 +1,7 @@
 /** The event listeners and query answerers of a plugin. */
 
-import { expectChoice, expectText } from "../../api-helpers/arguments.ts";
 import { SerfError } from "../../base/errors.ts";
-import { memberEventKinds } from "../../serf/events/events.ts";
+import { orList } from "../../base/text/or-list.ts";
 import type {
   PluginMember,
   PluginMemberEvent,
@@ -21,6 +20,15 @@ interface Listener<K, F> {
   readonly call: F;
 }
 
+const memberKinds: readonly (PluginMemberEvent | "*")[] = [
+  "member-join",
+  "member-leave",
+  "member-failed",
+  "member-update",
+  "member-reap",
+  "*",
+];
+
 export class PluginListeners {
   private readonly members = new Set<Listener<PluginMemberEvent, MembersListener>>();
   private readonly users = new Set<Listener<string, (event: PluginUserEvent) => void>>();
@@ -33,12 +41,13 @@ export class PluginListeners {
   }
 
   onMembers(kind: PluginMemberEvent | "*", listener: MembersListener): () => void {
-    expectChoice("kind", kind, [...memberEventKinds, "*"]);
+    if (!memberKinds.includes(kind))
+      throw new SerfError("PLUGIN_INVALID", `onMembers takes ${orList(memberKinds)}, and not ${JSON.stringify(kind)}`);
     return add(this.members, { to: kind, call: listener });
   }
 
   onUser(name: string, listener: (event: PluginUserEvent) => void): () => void {
-    expectText("the name of a user event", name);
+    expectName("onUser", name);
     return add(this.users, { to: name, call: listener });
   }
 
@@ -48,7 +57,7 @@ export class PluginListeners {
 
   /** Registers the function that answers the queries of one name. Throws PLUGIN_IN_USE if the name has an answerer. */
   answer(name: string, answerer: Answerer): () => void {
-    expectText("the name of a query", name);
+    expectName("answer", name);
     if (this.answerers.has(name))
       throw new SerfError("PLUGIN_IN_USE", `the query "${name}" is answered by this plugin already`);
     this.answerers.set(name, answerer);
@@ -76,6 +85,10 @@ export class PluginListeners {
   async answerTo(query: PluginQuery): Promise<Uint8Array | string | undefined> {
     return this.answerers.get(query.name)?.(query);
   }
+}
+
+function expectName(method: string, name: string): void {
+  if (typeof name !== "string") throw new SerfError("PLUGIN_INVALID", `${method} takes a name as its first argument`);
 }
 
 function add<T>(listeners: Set<T>, listener: T): () => void {

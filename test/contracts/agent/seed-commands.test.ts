@@ -81,7 +81,8 @@ test("a client, -join and the library cannot name a command, not even the config
       stdout: expect.stringContaining("only -retry-join of the agent's own configuration"),
     });
   await expect(start("c", { startJoin: [other] })).rejects.toThrow("only -retry-join");
-  const node = await createSerf({ nodeName: "d", bind: "127.0.0.1:0", join: [other] });
+  await expect(createSerf({ nodeName: "d", bind: "127.0.0.1:0", join: [other] })).rejects.toThrow("only -retry-join");
+  const node = await createSerf({ nodeName: "d", bind: "127.0.0.1:0", join: [other, "127.0.0.1:0"] });
   onTestFinished(() => node.shutdown());
   await expect.poll(() => node.joinStatus.lastFailure).toContain("only -retry-join");
   expect([readFileSync(`${folder}/runs`, "utf8"), existsSync(`${folder}/ran`)]).toEqual(["x", false]);

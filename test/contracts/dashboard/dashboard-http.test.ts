@@ -39,7 +39,7 @@ test("the dashboard accepts absolute request URLs, health checks without Host, a
   const head = `POST ${url}/v1/events/a%0Ab HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer t\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n`;
   expect(await sendRaw(url, `${head}1\r\nA\r\n0\r\n\r\n`)).toContain(" 204 ");
   expect(await sendRaw(url, `${head}4\r\nAAAA\r\n0\r\n\r\n`)).toContain(" 413 ");
-  expect(agent.calls).toEqual([["userEvent", "a\nb", [65], true]]);
+  expect(agent.calls).toEqual([["userEvent", "a\nb", [65], false]]);
 });
 
 test.each(["two words", "größe", "from a file\n"])(

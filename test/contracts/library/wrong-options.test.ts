@@ -50,7 +50,7 @@ test.each<[string, (node: SerfNode) => unknown]>([
   ["only Serf itself answers", (node) => node.answer("_serf_ping", () => "")],
   ["operation must be", (node) => node.requestKeys("rotate" as never)],
   ["time must be virtual, manual or real", () => createTestCluster({ time: "fake" as never })],
-  ["ms must be a number", async () => (await startCluster()).advance(Number.POSITIVE_INFINITY)],
+  ["ms must be a finite number", async () => (await startCluster()).advance(Number.POSITIVE_INFINITY)],
   ["limitMs must be a number", async () => (await startCluster()).until(() => false, { limitMs: Number.NaN })],
 ])("a node refuses: %s", async (expected, use) => {
   const node = await start();

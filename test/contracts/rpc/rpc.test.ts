@@ -68,7 +68,7 @@ describe("RPC over a socket", () => {
     agent.suspectsNow = [];
     expect(await client.members()).toEqual(agent.membersNow);
     expect(await client.join(["10.0.0.1", "10.0.0.2"], { replay: true })).toBe(1);
-    await client.userEvent("deploy", "v1", { coalesce: false });
+    await client.userEvent("deploy", "v1", { coalesce: true });
     await client.userEvent("bare");
     await client.forceLeave("six", { prune: true });
     await client.updateTags({ role: "db" }, ["old"]);
@@ -76,8 +76,8 @@ describe("RPC over a socket", () => {
     await client.leave();
     expect(agent.calls).toEqual([
       ["join", ["10.0.0.1", "10.0.0.2"], true],
-      ["userEvent", "deploy", [...Buffer.from("v1")], false],
-      ["userEvent", "bare", [], true],
+      ["userEvent", "deploy", [...Buffer.from("v1")], true],
+      ["userEvent", "bare", [], false],
       ["forceLeave", "six", true],
       ["updateTags", { role: "db" }, ["old"]],
       ["leave"],

@@ -61,7 +61,7 @@ export function differsOnlyInHome(source: string, next: string, home: string): b
   return isInFolder(home, next) && !isInFolder(home, source) && (below === "" || source.endsWith(`/${below}`));
 }
 
-function isInFolder(folder: string, path: string): boolean {
+export function isInFolder(folder: string, path: string): boolean {
   return relative(folder, path).split("/")[0] !== "..";
 }
 

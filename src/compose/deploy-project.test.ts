@@ -301,7 +301,7 @@ describe.concurrent("guards", () => {
     const { deploy, engine } = startProject({ shop });
     engine.images.get("example/shop:1")!.RepoDigests = ["example/shop@sha256:digest"];
     engine.answers.push([/ pull /, { code: 1, stderr: `${warning}\ndial tcp: connection refused` }]);
-    expect(await deploy("1", { status: { isForced: true } })).toBe("ok");
+    expect(await deploy("1", { status: { isForced: true } })).toContain("connection refused. To use this machine's");
   });
 
   // The image store of containerd gives each image its ID as a digest.

@@ -10,6 +10,7 @@ import { type Container, describeExit } from "./container.ts";
 import { cleanUpFailedDeploy } from "./failure.ts";
 import { reportOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
+import { KeptImages } from "./kept-images.ts";
 import { reportOtherProjects } from "./neighbours.ts";
 import type { Project } from "./project.ts";
 import { checkAfterPull, checkBeforePull, networkRemedy } from "./refusals.ts";
@@ -21,21 +22,30 @@ import { findOrphanedVolumes } from "./volumes.ts";
 export async function deployProject(project: Project): Promise<void> {
   const { envFile, startsFirst, version } = project;
   await checkBeforePull(project);
-  const images = new Images(project);
+  const kept = await KeptImages.open(project);
+  const images = new Images(project, kept);
   const canKeepOldRunning = await fetchImagesAndCheckNetworks(project, images).catch(async (error: unknown) => {
     await images.restoreTags();
     throw error;
   });
-  const started = startsFirst ? startBeside(project) : startInPlace(project, canKeepOldRunning);
-  const result = await started.then(
-    () => cutOver(project),
+  let added: Container[] = [];
+  const start = async () => {
+    await (startsFirst ? startBeside(project) : startInPlace(project, canKeepOldRunning));
+    added = await listNew(project);
+    images.refuseOthers(added);
+  };
+  const result = await start().then(
+    () => cutOver(project, added),
     (error: unknown): CutoverResult => ({ kind: "failed", reason: messageOf(error) }),
   );
   if (result.kind !== "done") return cleanUpFailedDeploy(project, images, result);
   await envFile.saveVersion(version);
   await removeOld(project);
-  await updateFollowers(project).finally(() => reportOtherProjects(project));
-  await reportOutdated(project);
+  await updateFollowers(project).finally(async () => {
+    await reportOtherProjects(project);
+    await kept.record(await images.findStarted(added), images.pulled);
+  });
+  await Promise.all([reportOutdated(project), kept.removeRetired()]);
 }
 
 /**
@@ -43,7 +53,7 @@ export async function deployProject(project: Project): Promise<void> {
  * They cannot if their network has changed: Compose then stops them, even with `--no-recreate`.
  */
 async function fetchImagesAndCheckNetworks(project: Project, images: Images): Promise<boolean> {
-  const { compose, containers, docker, plan, startsFirst } = project;
+  const { compose, containers, plan, startsFirst } = project;
   const serving = containers.filter(
     ({ isStopped, composeService }) =>
       !isStopped && (plan.ofOtherServices.includes(composeService) || plan.own.has(composeService)),
@@ -59,7 +69,7 @@ async function fetchImagesAndCheckNetworks(project: Project, images: Images): Pr
   // This first dry run can fail if an image is not pulled or built yet.
   const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
   const [early] = await Promise.all([earlyTry, images.fetch()]);
-  await checkAfterPull(project, (image) => docker.findImage(image));
+  await checkAfterPull(project, async (image) => images.fetched.get(image));
   // If the deploy has drained all serving containers, Compose may stop them without harm. The dry run then decides only
   // the order of steps, so its failure is ignored.
   const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));
@@ -71,9 +81,8 @@ async function fetchImagesAndCheckNetworks(project: Project, images: Images): Pr
 }
 
 /** Performs the cutover. The cutover fails at once if a new container exits, even if Docker restarts the container. */
-async function cutOver(project: Project): Promise<CutoverResult> {
+async function cutOver(project: Project, added: readonly Container[]): Promise<CutoverResult> {
   const { docker, plan, script, startsFirst } = project;
-  const added = await listNew(project);
   reportInherited(project, added);
   const newIds = added.map(({ name }) => name);
   const exit = new AbortController();

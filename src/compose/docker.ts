@@ -1,7 +1,7 @@
 /** Runs the command `docker` in the folder of one project. No shell reads its arguments. */
 
 import * as v from "valibot";
-import { type Container, readContainers } from "./container.ts";
+import { type Container, readContainers, repositoryOf } from "./container.ts";
 import type { Engine, Environment } from "./engine.ts";
 
 /**
@@ -15,30 +15,19 @@ const listSchema = v.pipe(v.string(), v.parseJson(), v.array(v.unknown()));
 const imagesSchema = v.array(
   v.object({
     Id: v.string(),
+    RepoTags: v.nullish(v.array(v.string()), []),
     RepoDigests: v.nullish(v.array(v.string()), []),
-    Config: v.nullish(
-      v.looseObject({
-        Env: v.nullish(v.array(v.string()), []),
-        Labels: v.nullish(v.record(v.string(), v.string()), {}),
-      }),
-      {},
-    ),
-    RootFS: v.nullish(v.object({ Layers: v.nullish(v.array(v.string())) }), {}),
+    Config: v.nullish(v.object({ Labels: v.nullish(v.record(v.string(), v.string()), {}) }), {}),
   }),
 );
 
 export interface Image {
   readonly id: string;
+  /** The image's names, each in the form that `withTag` returns. */
+  readonly tags: readonly string[];
   /** The image's digests, each in the form REPOSITORY@HASH. */
   readonly digests: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
-  /** The variables that the image sets, each in the form NAME=VALUE. */
-  readonly environment: readonly string[];
-  /**
-   * Equal for images with the same files and settings. Their IDs can differ, because a label can have the version, and
-   * because the image store of containerd includes the details of each build in the ID.
-   */
-  readonly content: string;
 }
 
 /** All text of Docker that can reach the deploy's output passes through this. */
@@ -95,6 +84,11 @@ export class Docker {
     return networks.length === 0 ? [] : this.listWith(...networks.map((name) => `--filter=network=${name}`));
   }
 
+  /** Returns all containers of the machine. */
+  async listAll(): Promise<Container[]> {
+    return this.listWith("--all");
+  }
+
   /** Returns all running containers of the machine. */
   async listRunning(): Promise<Container[]> {
     return this.listWith();
@@ -102,12 +96,33 @@ export class Docker {
 
   /** Resolves to undefined if this machine lacks the image. */
   async findImage(image: string): Promise<Image | undefined> {
-    const [found] = v.parse(imagesSchema, JSON.parse(await this.inspect("image", [image])));
-    if (found === undefined) return undefined;
-    const { Config, Id, RepoDigests, RootFS } = found;
-    // `Config.Image` is the ID of the build's previous step.
-    const content = JSON.stringify([RootFS.Layers ?? Id, { ...Config, Image: undefined, Labels: undefined }]);
-    return { id: Id, digests: RepoDigests, labels: Config.Labels, environment: Config.Env, content };
+    return (await this.inspectImages([image]))[0];
+  }
+
+  /** Resolves to those images that this machine has, by the given names or IDs. It normally needs only one call. */
+  async findImages(references: readonly string[]): Promise<Map<string, Image>> {
+    const names = [...new Set(references)];
+    const images = names.length === 0 ? [] : await this.inspectImages(names);
+    // Docker prints the images in the order of the names, but leaves out the absent ones.
+    let found = names.map((name, index) =>
+      images.length === names.length
+        ? images[index]
+        : images.find(({ id, tags }) => id === name || tags.includes(withTag(name))),
+    );
+    // A name can have a form that Docker does not print, as with a digest.
+    if (found.filter(Boolean).length < images.length)
+      found = await Promise.all(names.map((name) => this.findImage(name)));
+    return new Map(names.flatMap((name, index) => (found[index] ? [[name, found[index]]] : [])));
+  }
+
+  private async inspectImages(names: readonly string[]): Promise<Image[]> {
+    const images = v.parse(imagesSchema, JSON.parse(await this.inspect("image", names)));
+    return images.map((one) => ({
+      id: one.Id,
+      tags: one.RepoTags,
+      digests: one.RepoDigests,
+      labels: one.Config.Labels,
+    }));
   }
 
   private async listWith(...flags: string[]): Promise<Container[]> {
@@ -142,4 +157,14 @@ export class Docker {
   private get callOptions() {
     return { folder: this.folder, environment: this.environment };
   }
+}
+
+/** Returns the name of an image as Docker prints it, such as "node:latest" for "docker.io/library/node". */
+export function withTag(name: string): string {
+  return repositoryOf(name) + (/[:@][^/]*$/.exec(name)?.[0] ?? ":latest");
+}
+
+/** Whether the image is in the image store of containerd. That store gives even a local image a digest: its ID. */
+export function isInContainerdStore({ digests, id }: Image): boolean {
+  return digests.some((digest) => digest.endsWith(`@${id}`));
 }

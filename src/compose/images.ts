@@ -1,39 +1,64 @@
-/** Pulls or builds the images of a version. */
+/** Gets the images of a version. A deploy pulls or builds them. A rollback or a restart takes the recorded ones. */
 
 import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../base/errors.ts";
 import { builtImagesOf, hasVersionInTag } from "./config.ts";
-import { repositoryOf } from "./container.ts";
-import type { Image } from "./docker.ts";
+import { type Container, repositoryOf } from "./container.ts";
+import { type Image, isInContainerdStore } from "./docker.ts";
+import type { KeptImages } from "./kept-images.ts";
 import type { Project } from "./project.ts";
-import { refuseRestartOfOtherCode } from "./restart-check.ts";
-import { readImagesInUse, whyRollbackKeepsCode } from "./rollback-check.ts";
+import { chooseRecordedImages, refusalToRepeat } from "./same-code.ts";
 
 /**
  * Matches the registry's own words for a refused login, as the error of a pull quotes them. Nothing else is reliable:
  * all failed pulls have the same exit code, and each of Docker's image stores has its own error texts.
  */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
-const unreachableRegistry = /dial tcp|timeout|deadline exceeded/i;
-/** With any other `pull_policy`, `docker compose up` pulls or builds by itself, and so replaces the machine's image. */
-const imageKeepingPolicies = ["missing", "if_not_present", "never"];
+const absentImage = /not found|manifest unknown|no matching manifest|no match for platform/i;
+/** With these values of `pull_policy`, `docker compose pull` skips an image that the machine has, and succeeds. */
+const skippingPolicies = ["missing", "if_not_present", "never"];
 const notFromRegistry = "it is not from a registry";
 
 export class Images {
+  /** After `fetch`: the images of the version, by their names in the Compose file. */
+  fetched: ReadonlyMap<string, Image> = new Map();
+  /** The names of the images that this deploy has got from a registry. */
+  readonly pulled = new Set<string>();
   private readonly project: Project;
+  private readonly kept: KeptImages;
   /** The `docker` commands that restore each image tag to its state before the deploy. */
   private readonly restoreCommands: string[][] = [];
 
-  constructor(project: Project) {
+  constructor(project: Project, kept: KeptImages) {
     this.project = project;
+    this.kept = kept;
   }
 
   async fetch(): Promise<void> {
-    const { isRestart, isRollback } = this.project.deployStatus;
-    if (isRestart) await refuseRestartOfOtherCode(this.project);
-    else if (isRollback) await this.fetchPreviousCode();
+    if (this.usesRecord) await this.restoreRecorded();
     else await this.build(await this.pullAll());
+    this.fetched = await this.project.docker.findImages(this.kept.names);
+  }
+
+  /** Throws if a rollback or a restart has started another image, as when another site's deploy has moved the tag. */
+  refuseOthers(added: readonly Container[]): void {
+    const recorded = this.kept.imagesOf(this.project.version) ?? [];
+    const other = added.find((one) => recorded.some(({ id, name }) => name === one.image && id !== one.imageId));
+    if (this.usesRecord && other)
+      throw new Error(`the tag ${other.image} was moved while ${other.name} was created. Repeat the command`);
+  }
+
+  /** Resolves to the images that the version runs, by their names. `added` has the service's new containers. */
+  async findStarted(added: readonly Container[]): Promise<ReadonlyMap<string, Image>> {
+    const { docker, plan } = this.project;
+    // With a `pull_policy` such as "always", each `docker compose up` has pulled or built once more.
+    const areAsFetched = added.every(({ image, imageId }) => this.fetched.get(image)?.id === imageId);
+    if (areAsFetched && plan.versioned.every((composeService) => plan.own.has(composeService))) return this.fetched;
+    const referenceOf = (name: string) => added.find(({ image }) => image === name)?.imageId ?? name;
+    const found = await docker.findImages(this.kept.names.map(referenceOf));
+    const started = this.kept.names.filter((name) => found.has(referenceOf(name)));
+    return new Map(started.map((name) => [name, found.get(referenceOf(name))!]));
   }
 
   /** Restores the image tags after a failure. Otherwise the next `docker compose up` would start the failed image. */
@@ -41,19 +66,39 @@ export class Images {
     for (const command of this.restoreCommands) await this.project.docker.read(command).catch(() => undefined);
   }
 
-  private async fetchPreviousCode(): Promise<void> {
-    const { envFile, version } = this.project;
-    const before = await readImagesInUse(this.project);
-    const unpulled = await this.pullAll();
-    // "COPY . ." puts `.env` into the image. When the running image was built, that file still had the previous
-    // version. So write that version into it during this build too. Otherwise the same code would give a different
-    // image, and `whyRollbackKeepsCode` would not notice that the code is unchanged.
-    if (unpulled.length > 0) await envFile.whileVersion(version, () => this.build(unpulled));
-    const refusal = await whyRollbackKeepsCode(this.project, before, unpulled.length > 0);
-    if (refusal === undefined) return;
-    // Remove the tags that the pulls have added. A repeat of the rollback would trust them as the machine's own images.
-    for (const { name, tagged } of before) if (tagged === undefined) this.restoreCommands.push(["rmi", name]);
-    throw new Error(refusal);
+  private get usesRecord(): boolean {
+    const { isRestart, isRollback } = this.project.deployStatus;
+    return isRestart || isRollback;
+  }
+
+  /** Gives each name of the Compose file the image that it had in this version. It pulls only by digests. */
+  private async restoreRecorded(): Promise<void> {
+    const { compose, config, docker, plan } = this.project;
+    const { present } = this.kept;
+    const recorded = chooseRecordedImages(this.project, this.kept);
+    // A name with a digest cannot be given by `docker tag`, but only by a pull.
+    const removed = recorded.filter(({ id, name }) => !present.has(name.includes("@") ? name : id));
+    for (const { digest, id, name } of removed) {
+      const { platform } = Object.values(config.services).find(({ image }) => image === name)!;
+      const failure = digest && (await failureOf(docker.read(pullArguments(digest, platform))));
+      if (!(await docker.findImage(id)))
+        throw refusalToRepeat(
+          this.project,
+          `the image that ran as ${name} was removed${failure ? `, and ${failure}` : ""}`,
+        );
+    }
+    for (const { id, name } of recorded) {
+      const former = present.get(name);
+      if (former?.id === id || name.includes("@")) continue;
+      if (former) this.restoreCommands.push(["tag", former.id, name]);
+      await docker.read(["tag", id, name]);
+    }
+    // `up` fetches nothing now. But it may have to start a Compose service without a version, such as a new cache.
+    for (const composeService of new Set([...plan.missingDependencies, ...plan.followers])) {
+      const { build, image } = config.services[composeService]!;
+      if (image !== "" && !plan.versioned.includes(composeService) && !(await docker.findImage(image)))
+        await compose.show(build ? "build" : "pull", composeService);
+    }
   }
 
   /** Pulls the images of the new version. Resolves to the Compose services whose images must be built instead. */
@@ -77,63 +122,55 @@ export class Images {
   }
 
   private async pull(composeService: string): Promise<"present" | "build"> {
-    const { config, docker, deployStatus, script } = this.project;
-    const { build, image } = config.services[composeService]!;
-    const former = await docker.findImage(image);
+    const { image, pull_policy } = this.project.config.services[composeService]!;
+    const former = this.kept.present.get(image) ?? (await this.restoreName(composeService));
     if (former) this.restoreCommands.push(["tag", former.id, image]);
-    if (former && deployStatus.isRollback && (await this.keepsImageInRollback(composeService, former))) {
-      script.say(`Going on with this machine's ${image}, because this is a rollback`);
-      return "present";
-    }
     const failure = await this.whyNotPulled(composeService);
-    if (failure === undefined) return "present";
-    const isLoginRefused = refusedLogin.test(failure);
-    if (!former && !build)
-      throw new Error(isLoginRefused ? `${failure}. Check the name. ${adviseLogin(image)}` : failure);
-    if (deployStatus.isForced && isLoginRefused && (await this.expectsNewerImageInRegistry(composeService)))
-      throw new Error(`${failure}. ${adviseLogin(image)}. To use this machine's image, set pull_policy: never`);
-    return this.chooseBuildOrLocalImage(composeService, failure, former !== undefined);
+    if (failure !== undefined)
+      return former ? this.buildOrKeep(composeService, failure, former) : this.buildAbsent(composeService, failure);
+    if (!former || !skippingPolicies.includes(String(pull_policy))) this.pulled.add(image);
+    return "present";
   }
 
-  /**
-   * A rollback prefers the image that has run here, because its tag may have moved to the bad code in the registry. But
-   * "docker compose build" gives today's code the tag of the version in `.env`. So if the machine's image may come from
-   * a build, the rollback tries the registry first.
-   */
-  private async keepsImageInRollback(composeService: string, tagged: Image): Promise<boolean> {
-    const { build, pull_policy = "missing" } = this.project.config.services[composeService]!;
-    if (!hasVersionInTag(this.project, composeService) || !imageKeepingPolicies.includes(String(pull_policy)))
-      return false;
-    return !build || pull_policy === "never" || (await this.originOf(composeService, [tagged])) === "registry";
+  /** Gives a kept image of this version its name back. A prune can remove the name, although the image stays. */
+  private async restoreName(composeService: string): Promise<Image | undefined> {
+    const { config, docker, version } = this.project;
+    const recorded = this.kept.imagesOf(version)?.find(({ name }) => name === config.services[composeService]!.image);
+    const image = recorded && this.kept.present.get(recorded.id);
+    if (!image || recorded.name.includes("@")) return undefined;
+    await docker.read(["tag", image.id, recorded.name]);
+    return image;
   }
 
-  /** Chooses between a build and this machine's image. `failure` says why the image was not pulled. */
-  private async chooseBuildOrLocalImage(
-    composeService: string,
-    failure: string,
-    isPresent: boolean,
-  ): Promise<"present" | "build"> {
-    const { config, script, deployStatus } = this.project;
+  /** For an image that the machine lacks. `failure` says why it was not pulled. */
+  private buildAbsent(composeService: string, failure: string): "build" {
+    const { config, script } = this.project;
+    const { build, image } = config.services[composeService]!;
+    if (!build)
+      throw new Error(withLoginAdvice(refusedLogin.test(failure) ? `${failure}. Check the name` : failure, image));
+    // A registry that cannot be asked may well have this version, and the project's files may be much older.
+    if (failure !== notFromRegistry && !absentImage.test(failure) && this.isFromRegistry(composeService, undefined))
+      throw new Error(`${withLoginAdvice(failure, image)}. To build the image on this machine, set pull_policy: never`);
+    // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
+    this.restoreCommands.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
+    // Report the build, because the operator may have mistyped the version, or may expect a deleted older image.
+    if (failure !== notFromRegistry)
+      script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
+    return "build";
+  }
+
+  /** Chooses between a build and the image `tagged`, which the machine has. `failure` says why none was pulled. */
+  private buildOrKeep(composeService: string, failure: string, tagged: Image): "present" | "build" {
+    const { config, deployStatus, script } = this.project;
     const { build, image, pull_policy } = config.services[composeService]!;
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
-    const isRegistryUnreachable =
-      hasSource && unreachableRegistry.test(failure) && (await this.originOf(composeService)) !== "machine";
-    if (!isPresent) {
-      // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
-      this.restoreCommands.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
-      // Report the build, because the operator may have mistyped the version, or may expect a deleted older image.
-      if (failure !== notFromRegistry || deployStatus.isRollback)
-        script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
-      return "build";
-    }
-    const canBuild = hasSource && !isRegistryUnreachable;
-    // Do not rebuild an image whose tag names the version. In a rollback, today's code would get the old version's tag.
-    const keepsImage =
-      hasVersionInTag(this.project, composeService) && !deployStatus.isForced && pull_policy !== "build";
-    if (canBuild && !keepsImage) {
-      if (deployStatus.isRollback) script.say(`Building ${image} from the project's present files`);
-      return "build";
-    }
+    const usesRegistry = failure !== notFromRegistry && this.isFromRegistry(composeService, tagged);
+    const canBuild = hasSource && (!usesRegistry || absentImage.test(failure));
+    // An image whose tag names the version is the right one. A build would give today's code an old version's tag.
+    const isMeant = hasVersionInTag(this.project, composeService) && !deployStatus.isForced;
+    if (canBuild && (!isMeant || pull_policy === "build")) return "build";
+    if (usesRegistry && !isMeant)
+      throw new Error(`${withLoginAdvice(failure, image)}. To use this machine's image, set pull_policy: never`);
     const hint = canBuild ? ". To build it again, add -force" : "";
     script.say(`Going on with this machine's ${image}, because ${failure}${hint}`);
     return "present";
@@ -145,52 +182,37 @@ export class Images {
     const hasComposeName = builtImagesOf(config.name, composeService).includes(image);
     if (build && (hasComposeName || pull_policy === "build" || pull_policy === "never")) return notFromRegistry;
     // Use `docker pull` for a Compose service with `build`, because `docker compose pull` hides its failure.
-    const pull = build
-      ? docker.read(["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image])
-      : compose.read("pull", "--quiet", composeService);
-    return pull.then(() => undefined, messageOf);
+    return failureOf(
+      build ? docker.read(pullArguments(image, platform)) : compose.read("pull", "--quiet", composeService),
+    );
   }
 
   /**
-   * Whether a deploy with -force expects the registry to have a newer image under the same tag. That is so if this
-   * machine's image came from the registry. If its origin is unknown, it is so only if the tag names the running image.
-   * Otherwise the operator has built or tagged a new image on this machine, and means that one.
+   * Whether the operator expects the image of a Compose service to come from a registry. That is not so if the image
+   * with that name, `tagged`, was built or loaded on this machine. Without such an image, the running one decides.
    */
-  private async expectsNewerImageInRegistry(composeService: string): Promise<boolean> {
-    const origin = await this.originOf(composeService);
-    if (origin !== "unknown") return origin === "registry";
-    const [tagged, running] = await this.imagesOf(composeService);
-    return tagged?.id === running?.id;
-  }
-
-  /**
-   * Resolves to the origin of images of a Compose service, by default of the tagged image and the running image. The
-   * result is "machine" if any of them was built or loaded here, and so has no digest from a registry.
-   */
-  private async originOf(
-    composeService: string,
-    given?: readonly Image[],
-  ): Promise<"registry" | "machine" | "unknown"> {
-    const repository = repositoryOf(this.project.config.services[composeService]!.image);
-    const images = given ?? (await this.imagesOf(composeService));
-    const digestsOf = (one: Image | undefined) =>
-      one?.digests.filter((digest) => repositoryOf(digest) === repository) ?? [];
-    // A name without a slash, such as "postgres", never needs a login. So it is treated like a local image.
-    if (!repository.includes("/") || images.some((one) => digestsOf(one).length === 0)) return "machine";
-    // The image store of containerd gives even a local image a digest, namely its ID. Such a digest shows no origin.
-    return images.some((one) => digestsOf(one).includes(`${repository}@${one!.id}`)) ? "unknown" : "registry";
-  }
-
-  /** Resolves to the image that a Compose service's tag names now, and the image of the service's newest container. */
-  private imagesOf(composeService: string) {
-    const { config, containers, docker } = this.project;
-    const { image } = config.services[composeService]!;
-    const running = containers.findLast((one) => one.composeService === composeService)?.imageId ?? image;
-    return Promise.all([docker.findImage(image), docker.findImage(running)]);
+  private isFromRegistry(composeService: string, tagged: Image | undefined): boolean {
+    const { config, containers } = this.project;
+    const { build, image: name } = config.services[composeService]!;
+    const running = containers.findLast((one) => one.composeService === composeService);
+    const image = tagged ?? this.kept.present.get(running?.imageId ?? "");
+    if (image === undefined) return false;
+    if (this.kept.isPulled(name, image)) return true;
+    // The image store of containerd does not show the origin of an image. If the name has got a new image since the
+    // last start, the operator means that one. A name without a slash, such as "shop", is usually a local one.
+    return isInContainerdStore(image) && !build && image.id === running?.imageId && repositoryOf(name).includes("/");
   }
 }
 
-function adviseLogin(image: string): string {
+function pullArguments(image: string, platform: unknown): string[] {
+  return ["pull", "--quiet", ...(platform ? [`--platform=${platform}`] : []), image];
+}
+
+function failureOf(pull: Promise<unknown>): Promise<string | undefined> {
+  return pull.then(() => undefined, messageOf);
+}
+
+function withLoginAdvice(failure: string, image: string): string {
   const registry = /^([^/]*[.:][^/]*|localhost)\//.exec(image)?.[1] ?? "docker.io";
-  return `Run "docker login ${registry}" as the agent's user`;
+  return refusedLogin.test(failure) ? `${failure}. Run "docker login ${registry}" as the agent's user` : failure;
 }

@@ -72,7 +72,7 @@ export async function readProject(path: string, version: string, script: DeployS
     docker,
     compose: compose.with({
       name: config.name,
-      keepsImages: deployStatus.isRestart,
+      keepsImages: deployStatus.isRestart || deployStatus.isRollback,
       profiles: [...new Set(Object.values(config.services).flatMap(({ profiles }) => profiles))],
       variables: isRenamed ? { COMPOSE_REMOVE_ORPHANS: "false" } : {},
     }),

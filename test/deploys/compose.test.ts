@@ -37,7 +37,7 @@ async function deployHere(
   kind: CutoverResult["kind"],
   deployStatus: object = { plan: {} },
 ) {
-  const status = { down: [], ...deployStatus };
+  const status = { down: [], dataDir: "", formerVersion: "", ...deployStatus };
   const cutover = () => ({ readStatus: async () => status, perform: async () => ({ kind, reason: kind }) });
   const script = { service, signal: new AbortController().signal, say() {}, cutover } as unknown as DeployScript;
   await deployProject(
@@ -276,7 +276,7 @@ test("in place, an earlier migration ends first, and a failed one leaves the old
   expect(await containers("late", undefined, "")).toEqual(["late-late-1 1"]);
 });
 
-test("a forced deploy fails for a refused login, but not for a local image or a registry that is away", async () => {
+test("a forced deploy fails for a refused login or a registry that is away, but not for a local image", async () => {
   const name = "127.0.0.1:5001/locked";
   const config = { version: "0.1", storage: { inmemory: {} }, http: { addr: "127.0.0.1:5001" } };
   const registry = launch(`docker-registry serve ${jsonFile("locked", config)}`);
@@ -284,7 +284,8 @@ test("a forced deploy fails for a refused login, but not for a local image or a 
   await registry.kill();
   writeProject("locked", { services: { locked: { image: `${name}:1` } } });
   const force = () => deployHere("locked", "1", "done", { isForced: true });
-  await force();
+  await byHand("locked", "up --detach");
+  await expect(force()).rejects.toThrow("set pull_policy: never");
   const refusing = createServer((_, response) =>
     response.writeHead(401, { "WWW-Authenticate": 'Basic realm="r"' }).end(),
   );

@@ -37,7 +37,7 @@ type CutoverState = NonNullable<StoredRun["cutover"]>;
 
 export interface CutoverDeps {
   readonly serf: Pick<Serf, "localMember" | "member">;
-  readonly records: Pick<RunRecords, "save">;
+  readonly records: Pick<RunRecords, "dataDir" | "save">;
   readonly instances: Pick<OwnInstances, "announceChanges" | "realInstancesOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAgain" | "speedUpCheck">;
   readonly versions: Pick<OwnVersions, "frontendsOf" | "findLeftoverIds">;
@@ -180,6 +180,8 @@ export class Cutover {
       isRestart: record.deploy!.restart === true,
       isRollback: record.deploy!.rollback === true,
       isFirst: record.deploy!.former === "",
+      formerVersion: record.deploy!.former,
+      dataDir: records.dataDir,
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
       down: this.instances.filter(({ verdict }) => verdict === "down").map(instanceKey),

@@ -1,30 +1,31 @@
 /** `serf rollback` and `serf restart` serve the code that they report, or they fail and change nothing. */
 
+import { tmpdir } from "node:os";
 import { beforeAll, expect, test } from "vitest";
-import { launch, sh, until } from "../../engines/programs.ts";
+import { sh } from "../../engines/programs.ts";
 import { completed, job, web, worker } from "../comparison/case.ts";
 import { build, deploy, image, projects, startAgent, startEngine, writeProject } from "../machine.ts";
 
 const names = [
-  "settings",
   "named",
   "unnamed",
-  "git-named",
-  "git-unnamed",
   "moved",
   "pruned",
+  "old",
+  "held",
+  "mounted",
+  "adopted",
   "by-hand",
   "worker",
   "forced",
   "job",
 ];
 const ok = /^1 ok: web-1\nexit 0$/m;
-const refusal = /the image for 1 is the one that runs now.*exit 1$/s;
-const repository = `${projects}/repository`;
+const refusal = /run "serf deploy \S+ 1".*exit 1$/s;
 
-/** Writes the files of an image that answers with `code`. As many do, it copies `.env`, and has its version in a label. */
+/** Writes the files of an image that answers with `code`. As many do, it copies `.env`, and has its version in a variable. */
 const writeCode = (code: string) =>
-  `printf '%s\\n' 'FROM ${image}:base' 'COPY . /app' 'ENV RELEASE=${code}' 'ARG VERSION' 'LABEL version=$VERSION' >Dockerfile`;
+  `printf '%s\\n' 'FROM ${image}:base' 'COPY . /app' 'ENV RELEASE=${code}' 'ARG VERSION' 'ENV VERSION=$VERSION' >Dockerfile`;
 
 function createSite(name: string, application: object, others: object = {}) {
   const labels = { "serf.service": `${name}:8000/health` };
@@ -35,91 +36,139 @@ function createSite(name: string, application: object, others: object = {}) {
     deploy: async (words: string) => expect(await deploy(`${name} ${words}`)).toMatch(ok),
     /** Resolves to the output, whose last line has the exit code. */
     serf: (command: string) => run(`code=0; serf ${command} ${name} 2>&1 || code=$?; echo "exit $code"`),
-    servedCode: () => run("docker compose exec -T web cat /health"),
+    servedCode: (composeService = "web") => run(`docker compose exec -T ${composeService} cat /health`),
   };
 }
 
 /** Puts an image that answers with `code` into the registry. The machine's own tag stays as it is. */
-async function publish(tag: string, code: string): Promise<void> {
+async function publish(tag: string, code: string, instruction = ""): Promise<void> {
   const name = `${image}:${tag}`;
   const own = await sh(`docker images --quiet ${name}`);
   if (own) await sh(`docker tag ${name} saved:image`);
-  await build(tag, code);
+  await build(tag, code, instruction);
   await sh(`docker push --quiet ${name}; docker rmi ${name}`);
   if (own) await sh(`docker tag saved:image ${name}; docker rmi saved:image`);
 }
 
+/** Runs `work` while the registry's port refuses connections. */
+async function withoutRegistry<T>(work: () => Promise<T>): Promise<T> {
+  await sh("ip rule add pref 1 table local; ip rule del pref 0; ip rule add pref 0 ipproto tcp dport 5000 prohibit");
+  return work().finally(() => sh("ip rule del pref 0; ip rule add pref 0 table local; ip rule del pref 1"));
+}
+
+const prune = () => sh("docker image prune --all --force");
+
 beforeAll(async () => {
   await startEngine("--iptables=false");
-  await build("base");
-  await sh(`git init --quiet ${repository}; cd ${repository}; git config user.name a; git config user.email a@example.com
-    ${writeCode("good")}; git add .; git commit --quiet -m 1; git tag 1
-    ${writeCode("bad")}; git commit --quiet --all -m 2; git tag 2`);
-  const daemon = launch(`git daemon --export-all --listen=127.0.0.1 --base-path=${projects}`);
-  await until("git ls-remote git://127.0.0.1/repository", /tags/, daemon);
+  await publish("base", "base");
   const script = `serf compose-deploy ${projects}`;
   await startAgent({ event_handlers: [{ events: "run:deploy", script, start_first: names }] });
 });
 
 test.each([
-  ["named", { image: `built:\${VERSION}`, pull_policy: "never" }],
+  ["named", { image: `built:\${VERSION}`, pull_policy: "build" }],
   ["unnamed", { image: undefined }],
-])("a rollback that builds an image (%s) fails until the files are restored", async (name, naming) => {
+])("a rollback starts the image that was built then (%s), after another build and a prune", async (name, naming) => {
   const site = createSite(name, { ...naming, build: { context: ".", args: ["VERSION"] } });
   await site.run(writeCode("good"));
   await site.deploy("1");
-  await site.run(writeCode("bad"));
+  await site.run(`${writeCode("bad")}; docker compose build`);
   await site.deploy("2");
-  if (name === "named") await site.run("docker rmi built:1");
-  expect(await site.serf("rollback")).toMatch(refusal);
-  expect(await site.serf("rollback")).toMatch(refusal);
-  expect(await sh(`serf services ${name}`)).toContain("version=2");
-
-  await site.run(writeCode("good"));
-  expect(await site.serf("rollback")).toMatch(/Building \S+ from the project's present files.*exit 0$/s);
-  expect(await site.servedCode()).toBe("good");
-});
-
-test.each([
-  ["git-named", { image: `from-git:\${VERSION}`, pull_policy: "never" }],
-  ["git-unnamed", { image: undefined }],
-])("a rollback builds the previous version from a git URL (%s)", async (name, naming) => {
-  const site = createSite(name, { ...naming, build: `git://127.0.0.1/repository#\${VERSION}` });
-  for (const version of ["1", "2"]) await site.deploy(version);
-  if (name === "git-named") await site.run("docker rmi from-git:1");
+  await prune();
   expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
+  expect([await site.serf("restart"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
 });
 
-test("a rollback with the same image restores the settings of the previous version", async () => {
-  const withSetting = (RELEASE: string) =>
-    createSite("settings", { image: undefined, build: ".", environment: { RELEASE } });
-  await withSetting("good").run(`echo FROM ${image}:base >Dockerfile`);
-  await withSetting("good").deploy("1");
-  await withSetting("bad").deploy("2");
-  const site = withSetting("good");
-  expect(await site.serf("rollback")).toMatch(/Warning: \S+ is the image that runs now.*exit 0$/s);
-  expect(await site.servedCode()).toBe("good");
-});
+test("a rollback restores two images whose tags have moved, after a prune and without the registry", async () => {
+  const [first, second] = ["web", "worker"].map((tag) => ({ image: `${image}:${tag}`, pull_policy: "always" }));
+  const site = createSite("moved", first!, {
+    worker: worker({ ...second, environment: ["VERSION"], command: undefined }),
+  });
+  for (const [version, code] of [
+    ["1", "good"],
+    ["2", "bad"],
+  ] as const) {
+    for (const tag of ["web", "worker"]) await publish(tag, `${code}-${tag}`);
+    await site.deploy(version);
+  }
+  await prune();
+  await withoutRegistry(async () => {
+    expect(await deploy("moved 3")).toMatch(/set pull_policy: never.*exit 1$/s);
+    for (const command of ["rollback", "restart"]) expect(await site.serf(command)).toMatch(ok);
+  });
+  expect([await site.servedCode(), await site.servedCode("worker")]).toEqual(["good-web", "good-worker"]);
+}, 240_000);
 
-test("a rollback uses the machine's image if its tag has moved in the registry", async () => {
-  const site = createSite("moved", { image: `${image}:moved-\${VERSION}` });
-  await publish("moved-1", "good");
-  await publish("moved-2", "bad");
-  for (const version of ["1", "2"]) await site.deploy(version);
-  await publish("moved-1", "bad");
-  expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
-});
-
-test("a rollback pulls a removed image, and fails while its tag names the bad image", async () => {
+test("after a prune of the whole system, a rollback needs the registry, but not its tag", async () => {
   const site = createSite("pruned", { image: `${image}:pruned-\${VERSION}` });
   await publish("pruned-1", "good");
   await publish("pruned-2", "bad");
   for (const version of ["1", "2"]) await site.deploy(version);
-  const old = `${image}:pruned-1`;
-  await sh(`docker rmi ${old}; docker tag ${image}:pruned-2 ${old}; docker push --quiet ${old}; docker rmi ${old}`);
+  await publish("pruned-1", "untested");
+  await sh("docker system prune --all --force");
+  expect([await withoutRegistry(() => site.serf("rollback")), await site.servedCode()]).toEqual([
+    expect.stringMatching(refusal),
+    "bad",
+  ]);
+  expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
+});
+
+test("a deploy removes old images, unless another container has one", async () => {
+  const site = createSite("old", { image: `${image}:old-\${VERSION}` });
+  const tags = () => sh(`docker images --format '{{.Tag}}' ${image} | grep ^old- | sort | xargs`);
+  for (const version of ["1", "2", "3", "4", "5"]) {
+    await publish(`old-${version}`, version);
+    await site.deploy(version);
+    if (version === "1") await sh(`docker tag ${image}:old-1 mine; docker create --name mine mine`);
+  }
+  expect(await tags()).toBe("old-1 old-3 old-4 old-5");
+  const countImages = () => sh("docker images --all --quiet | sort -u | wc -l");
+  const before = await countImages();
+  await sh("docker rm mine");
+  await publish("old-5", "again");
+  await site.deploy("5 -force");
+  expect([await tags(), await countImages()]).toEqual(["old-3 old-4 old-5", before]);
+  expect(await sh("docker ps --all --quiet --filter label=serf-kept=old-old | wc -l")).toBe("3");
+}, 240_000);
+
+test("the container that protects an image is no instance, and no part of the project", async () => {
+  const site = createSite("held", { image: `${image}:held-\${VERSION}` });
+  const labels = "LABEL serf.service=held:8000/health com.docker.compose.project=held com.docker.compose.service=web";
+  await publish("held-1", "good", `${labels} com.docker.compose.oneoff=False com.docker.compose.config-hash=a`);
+  await site.deploy("1");
+  expect(await sh("serf plugin docker list; serf services held")).not.toContain("serf-kept");
+  await site.run("docker compose down --remove-orphans");
+  expect(await sh("docker ps --all --filter label=serf-kept=held-held --format '{{.State}}'")).toBe("created");
+  await prune();
+  expect(await withoutRegistry(() => site.serf("restart"))).toMatch(ok);
+});
+
+test("a rollback of code that is mounted over a built image changes nothing", async () => {
+  const site = createSite("mounted", { image: undefined, build: ".", volumes: ["./app:/app"] });
+  for (const [version, code] of [
+    ["1", "good"],
+    ["2", "bad"],
+  ] as const) {
+    await site.run(`mkdir -p app; ${writeCode(code)}`);
+    await site.deploy(version);
+  }
+  expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(refusal), "bad"]);
+  await site.run("echo app >.dockerignore");
+  expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
+});
+
+test("without a record, a rollback refuses, a restart works, and a deploy adopts what runs", async () => {
+  const site = createSite("adopted", { image: undefined, build: "." });
+  const forget = () => sh(`rm ${tmpdir()}/data/images/adopted`);
+  await site.run(writeCode("good"));
+  for (const version of ["1", "2"]) await site.deploy(version);
+  await forget();
   expect(await site.serf("rollback")).toMatch(refusal);
-  expect(await site.serf("rollback")).toMatch(refusal);
-  await publish("pruned-1", "good");
+  await site.run(writeCode("bad"));
+  expect([await site.serf("restart"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
+  await forget();
+  await site.deploy("3");
+  await prune();
   expect([await site.serf("rollback"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
 });
 
@@ -129,16 +178,16 @@ test("a restart refuses after a return by hand, and works after the deploy that 
   await build("2", "bad");
   await site.deploy("2");
   await site.run("echo VERSION=1 >.env; docker compose up --detach --wait");
-  expect(await site.serf("restart")).toMatch(/image \S+:1, but a restart would start \S+:2.*exit 1$/s);
+  expect(await site.serf("restart")).toMatch(/has another image.*"serf deploy -force".*exit 1$/s);
   await site.deploy("1");
   expect([await site.serf("restart"), await site.servedCode()]).toEqual([expect.stringMatching(ok), "good"]);
 });
 
-test("a restart goes on beside a worker with a version of its own", async () => {
+test("a restart refuses if only the worker has another image", async () => {
   const site = createSite("worker", {}, { worker: worker() });
   await site.deploy("1");
   await site.run("VERSION=2 docker compose up --detach --no-deps --force-recreate worker");
-  expect(await site.serf("restart")).toMatch(/Warning: worker-worker-1 runs \S+:2.*exit 0$/s);
+  expect(await site.serf("restart")).toMatch(/worker-worker-1 has another image.*exit 1$/s);
 });
 
 test("a rollback works after a deploy with -force has applied an edit", async () => {

@@ -26,6 +26,12 @@ interface Inspected {
   hash?: string;
 }
 
+interface Image {
+  Id: string;
+  RepoDigests?: string[];
+  Config?: { Labels?: object };
+}
+
 const label = (key: string) => `com.docker.compose.${key}`;
 
 class Failure extends Error {}
@@ -35,12 +41,14 @@ export class FakeEngine {
   parts: object = {};
   containers: Inspected[] = [];
   /** By name. The registry has all images that `absent` does not match. */
-  readonly images = new Map<string, { Id: string; RepoDigests?: string[]; RootFS?: { Layers: string[] } }>();
+  readonly images = new Map<string, Image>();
+  /** The containers that only protect an image. They are in neither `containers` nor `steps`. */
+  holders: Inspected[] = [];
+  /** By name: the image that a pull gives. Without an entry, each pull gives a new image. */
+  readonly registry = new Map<string, Image>();
   absent = /absent/;
   /** By name: the labels that an image has once it is pulled. */
   readonly imageLabels = new Map<string, object>();
-  /** If set, each image that is pulled or built has this as its only layer. Otherwise all images differ. */
-  code: string | undefined;
   /** What has changed, in its order. */
   readonly steps: string[] = [];
   /** Each call, with its variables. */
@@ -50,7 +58,9 @@ export class FakeEngine {
   /** By "PART IMAGE": the fields of `State` that a container has once it has started. */
   readonly fates = new Map<string, object>();
   /** The images that were pulled or built. Docker keeps an image that loses its name. */
-  private readonly fetched: { Id: string }[] = [];
+  private fetched: Image[] = [];
+  /** By digest: the images that were ever pulled. */
+  private readonly digests = new Map<string, Image>();
   private count = 0;
 
   readonly run: Engine = async (args, { environment, onLine, signal }) => {
@@ -60,11 +70,12 @@ export class FakeEngine {
     if (answer && onLine) for (const one of answer.stderr?.split("\n") ?? []) onLine(one);
     if (answer) return { code: 0, stdout: "", stderr: "", ...answer };
     if (args[0] === "wait") await new Promise((_, reject) => signal!.addEventListener("abort", reject));
+    if (args[0] === "image") return this.inspectImages(args.slice(2));
     try {
       return { code: 0, stdout: this.answer(args, environment) ?? "", stderr: "" };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      return { code: 1, stdout: args[1] === "inspect" ? "[]" : "", stderr: error.message };
+      return { code: 1, stdout: "", stderr: error.message };
     }
   };
 
@@ -73,6 +84,16 @@ export class FakeEngine {
     this.answer(["compose", "up", "--detach"], { VERSION: version });
     for (const { Config } of this.containers) Config.Labels[label("project.working_dir")] = folder;
     this.steps.length = 0;
+  }
+
+  /** Removes all images that no container has, as `docker image prune --all` does. */
+  pruneImages(): void {
+    for (const { Id } of this.allImages) if (!this.isUsed(Id)) this.deleteImage(Id);
+  }
+
+  /** The images of the machine, with or without a name. */
+  get allImages(): Image[] {
+    return [...new Set([...this.images.values(), ...this.fetched])];
   }
 
   find(name: string): Inspected {
@@ -86,16 +107,21 @@ export class FakeEngine {
 
   private answer([command, ...args]: readonly string[], environment: Environment): string | undefined {
     const words = args.filter((arg) => !arg.startsWith("-"));
-    const named = this.containers.filter(({ Id, Name }) => words.includes(Id) || words.includes(Name));
+    const isNamed = ({ Id, Name }: Inspected) => words.includes(Id) || words.includes(Name);
+    const named = this.containers.filter(isNamed);
     if (command === "compose") return this.compose(args, environment);
     if (command === "ps") return this.list(args);
-    if (command === "container") return JSON.stringify(named);
-    if (command === "image") return JSON.stringify([this.imageOf(words[1]!)]);
+    if (command === "container") return JSON.stringify([...named, ...this.holders.filter(isNamed)]);
+    if (command === "create") return this.createHolder(words[0]!, args);
+    if (command === "rm" && this.holders.some(isNamed)) {
+      this.holders = this.holders.filter((one) => !isNamed(one));
+      return undefined;
+    }
     if (command === "logs") return `log of ${words[0]}`;
     if (command === "exec") throw new Failure("executable file not found");
     if (command === "pull") return this.pull(words[0]!);
     if (command === "tag") this.images.set(words[1]!, this.imageOf(words[0]!));
-    else if (command === "rmi") this.images.delete(words[0]!);
+    else if (command === "rmi") for (const word of words) this.removeImage(word);
     else if (command === "stop") for (const one of named) Object.assign(one.State, { Status: "exited", ExitCode: 143 });
     else if (command === "rm") this.containers = this.containers.filter((one) => !named.includes(one));
     else if (command !== "update") throw new Error(`the fake engine lacks "docker ${command}"`);
@@ -109,30 +135,78 @@ export class FakeEngine {
     const project = filters.find((one) => one.includes("project="))?.split("=")[1];
     const isListed = ({ Config, NetworkSettings, State }: Inspected) =>
       (flags.includes("--all") || State.Status === "running") &&
+      (!filters.some((one) => one.startsWith("label ")) || Boolean(Config.Labels[label("project")])) &&
       (project === undefined || Config.Labels[label("project")] === project) &&
       (networks.length === 0 || networks.some((name) => name in NetworkSettings.Networks));
-    return this.containers.flatMap((one) => (isListed(one) ? one.Id : [])).join("\n");
+    return [...this.containers, ...this.holders].flatMap((one) => (isListed(one) ? one.Id : [])).join("\n");
   }
 
-  private imageOf(name: string) {
-    const image = this.images.get(name) ?? [...this.images.values(), ...this.fetched].find(({ Id }) => Id === name);
+  private findImage(name: string): Image | undefined {
+    return this.images.get(name) ?? this.allImages.find(({ Id }) => Id === name);
+  }
+
+  private imageOf(name: string): Image {
+    const image = this.findImage(name);
     if (image === undefined) throw new Failure(`Error: No such image: ${name}`);
     return image;
   }
 
-  private newImage() {
-    const image = { Id: `sha256:${++this.count}`, ...(this.code && { RootFS: { Layers: [this.code] } }) };
+  private namesOf(id: string): string[] {
+    return [...this.images].flatMap(([name, { Id }]) => (Id === id ? name : []));
+  }
+
+  private inspectImages(names: readonly string[]) {
+    const absent = names.filter((name) => !this.findImage(name));
+    const tagsOf = ({ Id }: Image) => this.namesOf(Id).map((name) => (name.includes(":") ? name : `${name}:latest`));
+    const found = names.flatMap((name) => this.findImage(name) ?? []);
+    const stdout = JSON.stringify(found.map((image) => ({ ...image, RepoTags: tagsOf(image) })));
+    return {
+      code: Math.sign(absent.length),
+      stdout,
+      stderr: absent.map((name) => `No such image: ${name}\n`).join(""),
+    };
+  }
+
+  private isUsed(id: string): boolean {
+    return [...this.containers, ...this.holders].some((one) => one.Image === id);
+  }
+
+  /** As Docker does, it takes a name from an image in use, as long as that image has another name. */
+  private removeImage(name: string): void {
+    const { Id } = this.imageOf(name);
+    if (this.images.has(name) && this.namesOf(Id).length > 1) this.images.delete(name);
+    else if (this.isUsed(Id)) throw new Failure(`conflict: a container is using ${name}`);
+    else this.deleteImage(Id);
+  }
+
+  private deleteImage(id: string): void {
+    for (const name of this.namesOf(id)) this.images.delete(name);
+    this.fetched = this.fetched.filter(({ Id }) => Id !== id);
+  }
+
+  private createHolder(image: string, flags: readonly string[]): undefined {
+    const valuesOf = (flag: string) => flags.flatMap((one) => (one.startsWith(flag) ? one.slice(flag.length) : []));
+    const given = Object.fromEntries(valuesOf("--label=").map((one) => one.split("=")));
+    const Config = { Image: image, Labels: { ...this.imageOf(image).Config?.Labels, ...given } };
+    const holder = this.create("", { image }, valuesOf("--name=")[0]!);
+    this.holders.push({ ...holder, Config, NetworkSettings: { Networks: {} } });
+  }
+
+  private newImage(): Image {
+    const image = { Id: `sha256:${++this.count}` };
     this.fetched.push(image);
     return image;
   }
 
   private pull(name: string): undefined {
     if (this.absent.test(name)) throw new Failure(`manifest for ${name} not found`);
-    const Config = { Labels: this.imageLabels.get(name) };
-    this.images.set(
-      name,
-      Object.assign(this.newImage(), { Config, RepoDigests: [`${name.split(":")[0]}@sha256:digest`] }),
-    );
+    const image = this.digests.get(name) ?? this.registry.get(name) ?? this.newImage();
+    const digest = `${name.split(/[:@]/)[0]}@${image.Id}-digest`;
+    image.Config ??= { Labels: this.imageLabels.get(name) };
+    image.RepoDigests = [digest];
+    this.digests.set(digest, image);
+    this.fetched.push(image);
+    if (!name.includes("@")) this.images.set(name, image);
     this.steps.push(`pull ${name}`);
   }
 

@@ -31,7 +31,10 @@ export function useProjects() {
 function startProject(root: string, parts: object, fates: Record<string, object> = {}) {
   const engine = new FakeEngine();
   const folder = mkdtempSync(join(root, "shop-"));
+  const dataDir = mkdtempSync(join(root, "data-"));
   const said: string[] = [];
+  /** As the agent knows it: the version of the last deploy that has succeeded. */
+  let formerVersion = "1";
   engine.parts = parts;
   for (const [key, state] of Object.entries(fates)) engine.fates.set(key.replace(" ", " example/shop:"), state);
   engine.start("1", folder);
@@ -49,6 +52,8 @@ function startProject(root: string, parts: object, fates: Record<string, object>
       fresh: [],
       healthMs: 3_000,
       down: [],
+      dataDir,
+      formerVersion,
       ...(!inPlace && { plan: {} }),
       ...status,
     });
@@ -66,9 +71,12 @@ function startProject(root: string, parts: object, fates: Record<string, object>
     return readProject(folder, version, script as unknown as DeployScript, { engine: engine.run, variables })
       .then(deployProject)
       .then(
-        () => "ok",
+        () => {
+          formerVersion = version;
+          return "ok";
+        },
         (error) => error.message,
       );
   }
-  return { deploy, engine, folder, said, saved };
+  return { dataDir, deploy, engine, folder, said, saved };
 }

@@ -9,19 +9,22 @@ const prefix = "serf-kept";
 
 export class ImageHolders {
   private readonly project: Project;
-  /** The value of the label serf-kept on the holders of this service. */
+  /** The Docker labels of this service's holders. Two agents can share Docker, so the project counts too. */
+  private readonly labels: Readonly<Record<string, string>>;
+  /** The start of each holder's name, after the prefix. */
   private readonly owner: string;
   /** By the ID of each image that has a holder: the name or ID from which that holder was created. */
   private readonly held: Map<string, string>;
 
   constructor(project: Project, containers: readonly Container[]) {
     this.project = project;
+    this.labels = { [prefix]: project.script.service, [`${prefix}.project`]: project.config.name };
     this.owner = `${project.config.name}-${project.script.service}`;
     this.held = new Map(containers.filter((one) => this.isHolder(one)).map(({ image, imageId }) => [imageId, image]));
   }
 
   isHolder({ labels }: Container): boolean {
-    return labels[prefix] === this.owner;
+    return Object.entries(this.labels).every(([key, value]) => labels[key] === value);
   }
 
   /** Whether `hold` has given an image this name. */
@@ -38,7 +41,8 @@ export class ImageHolders {
       const reference = isInContainerdStore(image) ? `${prefix}:${this.suffixOf(image.id)}` : image.id;
       // A container inherits its image's labels. Clear those that would make it an instance, or part of a project.
       const inherited = Object.keys(image.labels).filter((key) => /^(serf|com\.docker\.compose)\./.test(key));
-      const labels = [`${prefix}=${this.owner}`, ...inherited.map((key) => `${key}=`)].map((one) => `--label=${one}`);
+      const entries = [...Object.entries(this.labels), ...inherited.map((key) => [key, ""])];
+      const labels = entries.map(([key, value]) => `--label=${key}=${value}`);
       const flags = [`--name=${prefix}-${this.suffixOf(image.id)}`, "--network=none", "--entrypoint=/never-starts"];
       try {
         if (reference !== image.id) await docker.read(["tag", image.id, reference]);

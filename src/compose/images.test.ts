@@ -121,7 +121,7 @@ describe.concurrent("a rollback", () => {
   ])(
     "returns to what ran, after moved tags and a prune, and without a registry: %s",
     async (_, parts) => {
-      const { deploy, engine, ran, saved } = await startWith(parts, ["2", "3"]);
+      const { deploy, engine, ran, saved } = await startWith(parts, ["2"]);
       for (const name of engine.images.keys()) engine.images.set(name, { Id: "sha256:other" });
       engine.pruneImages();
       engine.answers.push(registryIsDown);

@@ -176,7 +176,7 @@ test("a project keeps its port, settings and data, and goes back after a migrati
   const tags = () => sh(`docker images --format '{{.Tag}}' ${registry}/shop | sort | xargs`);
   expect(await tags()).toBe("1.1 1.2");
   await sh(`docker tag nginx ${registry}/shop:1.0`);
-  await run(prune.replace(" shop:", ` ${registry}/shop:`));
+  await run(prune);
   expect(await tags()).toBe("1.1 1.2");
 
   expect(await deploy("shop 1.1")).toMatch(/unknown schema.*exit 1$/s);

@@ -93,8 +93,8 @@ test("a rollback restores two images whose tags have moved, after a prune and wi
   }
   await prune();
   await withoutRegistry(async () => {
-    expect(await deploy("moved 3")).toMatch(/set pull_policy: never.*exit 1$/s);
     for (const command of ["rollback", "restart"]) expect(await site.serf(command)).toMatch(ok);
+    expect(await deploy("moved 3")).toMatch(/set pull_policy: never.*exit 1$/s);
   });
   expect([await site.servedCode(), await site.servedCode("worker")]).toEqual(["good-web", "good-worker"]);
 }, 240_000);
@@ -128,7 +128,7 @@ test("a deploy removes old images, unless another container has one", async () =
   await publish("old-5", "again");
   await site.deploy("5 -force");
   expect([await tags(), await countImages()]).toEqual(["old-3 old-4 old-5", before]);
-  expect(await sh("docker ps --all --quiet --filter label=serf-kept=old-old | wc -l")).toBe("3");
+  expect(await sh("docker ps --all --quiet --filter label=serf-kept=old | wc -l")).toBe("3");
 }, 240_000);
 
 test("the container that protects an image is no instance, and no part of the project", async () => {
@@ -138,7 +138,7 @@ test("the container that protects an image is no instance, and no part of the pr
   await site.deploy("1");
   expect(await sh("serf plugin docker list; serf services held")).not.toContain("serf-kept");
   await site.run("docker compose down --remove-orphans");
-  expect(await sh("docker ps --all --filter label=serf-kept=held-held --format '{{.State}}'")).toBe("created");
+  expect(await sh("docker ps --all --filter label=serf-kept=held --format '{{.State}}'")).toBe("created");
   await prune();
   expect(await withoutRegistry(() => site.serf("restart"))).toMatch(ok);
 });

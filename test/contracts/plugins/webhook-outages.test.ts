@@ -17,14 +17,14 @@ async function setUp(...urls: { readonly name: string; readonly [key: string]: u
   const received: { path: string | undefined; type: string | undefined; text: string }[] = [];
   const ids: unknown[] = [];
   /** The answer at /chat. */
-  const chat = { status: 200, headers: {}, body: "" };
+  const chat = { status: 200, headers: {}, body: "", refuses: (_text: string) => false };
   const server = createServer(async (message, response) => {
     let text = "";
     for await (const chunk of message) text += chunk;
     received.push({ path: message.url, type: message.headers["content-type"], text });
     if (message.url === "/chat") {
       ids.push(message.headers["serf-delivery"]);
-      response.writeHead(chat.status, chat.headers).end(chat.body);
+      response.writeHead(chat.refuses(text) ? 400 : chat.status, chat.headers).end(chat.body);
     } else response.writeHead(message.url === "/refuses" ? 400 : 200).end();
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -105,33 +105,38 @@ test("a receiver that was away across a restart gets what it lacks, in order and
   expect(new Set(ids.slice(0, -1)).size).toBe(1);
 });
 
-test("a final answer holds, and a corrected URL gets the open outage", async () => {
+test("a corrected URL gets the open outage", async () => {
   const { base, start, take } = await setUp({ ...outages, name: "refuses" });
-  for (const more of [{}, {}, { urls: [{ ...outages, url: `${base}/chat` }] }]) {
-    const bench = await start(web("down"), more);
-    await pass(bench, 200);
+  const first = await start(web("down"));
+  await pass(first, 70);
+  await first.stop();
+  take();
+  const second = await start(web("down"), { urls: [{ ...outages, url: `${base}/chat` }] });
+  await pass(second, 200);
+  await second.stop();
+  expect(take()).toEqual(["/chat service-down"]);
+});
+
+test.each([302, 400, 401, 404, 413])(
+  "after %d, an alert is tried ever less often, and holds up no event",
+  async (status) => {
+    const { chat, start, take } = await setUp({ name: "chat", events: ["outage", "member-join"] });
+    chat.status = status;
+    const bench = await start(web("down"));
+    await pass(bench, 130);
+    expect(take()).toHaveLength(7);
+    bench.setMember({ name: "new" });
+    await pass(bench, 60);
+    expect(take()).toEqual(["/chat member-join", "/chat service-down"]);
+    expect(bench.problem).toMatch(new RegExp(`^chat: HTTP ${status}.*; chat has 1 waiting alert$`));
+    chat.status = 200;
+    await pass(bench, 130);
+    expect([take(), bench.problem]).toEqual([["/chat service-down"], undefined]);
     await bench.stop();
-  }
-  expect(take()).toEqual(["/refuses service-down", "/chat service-down"]);
-});
+  },
+);
 
-test.each([401, 403, 404])("after %d, an alert is tried ever less often, and holds up no event", async (status) => {
-  const { chat, start, take } = await setUp({ name: "chat", events: ["outage", "member-join"] });
-  chat.status = status;
-  const bench = await start(web("down"));
-  await pass(bench, 130);
-  expect(take()).toHaveLength(7);
-  bench.setMember({ name: "new" });
-  await pass(bench, 60);
-  expect(take()).toEqual(["/chat member-join", "/chat service-down"]);
-  expect(bench.problem).toBe(`chat: HTTP ${status}; chat has 1 waiting alert`);
-  chat.status = 200;
-  await pass(bench, 130);
-  expect([take(), bench.problem]).toEqual([["/chat service-down"], undefined]);
-  await bench.stop();
-});
-
-test("a refused alert is tried at once with new options, and dropped when its outage ends", async () => {
+test("a refused alert is tried at once with new options, and replaced by the end of its outage", async () => {
   const { chat, start, take } = await setUp({ ...outages, retry_min: "1h", retry_max: "1h" });
   chat.status = 401;
   const first = await start(web("down"));
@@ -142,7 +147,7 @@ test("a refused alert is tried at once with new options, and dropped when its ou
   expect(take()).toEqual(["/chat service-down", "/chat service-down"]);
   second.setMember(web("up"));
   await pass(second, 30);
-  expect([take(), second.status]).toEqual([["/chat service-up"], "1 URL: 0 sent, 0 waiting, 2 dropped"]);
+  expect([take(), second.status]).toEqual([["/chat service-up"], "1 URL: 0 sent, 1 waiting, 1 dropped"]);
   await second.stop();
 });
 
@@ -151,7 +156,9 @@ test.each([
   [503, [], 0],
   [404, [{ name: "events" }], 0],
   [404, [{ ...outages, name: "other" }], 2],
-  [400, [], 2],
+  [404, [{ ...outages, name: "other", tags: { role: "elsewhere" } }], 0],
+  [302, [], 0],
+  [400, [], 0],
 ])("if a receiver answers %d beside %j, two minutes have %d heartbeats", async (status, others, count) => {
   const { base, chat, received, start } = await setUp(outages, ...others);
   chat.status = status;
@@ -164,6 +171,73 @@ test.each([
   expect(await beatsIn(120)).toBe(count);
   chat.status = 200;
   expect(await beatsIn(70)).toBeGreaterThan(0);
+  await bench.stop();
+});
+
+test("an outage that has ended while the receiver refused posts is still reported", async () => {
+  const { chat, start, take } = await setUp(outages);
+  chat.status = 302;
+  const bench = await start(web("down"));
+  await pass(bench, 70);
+  bench.setMember(web("up"));
+  await pass(bench, 200);
+  take();
+  chat.status = 200;
+  await pass(bench, 200);
+  expect([take(), bench.problem]).toEqual([["/chat service-up"], undefined]);
+  await bench.stop();
+});
+
+test("a receiver that never accepts the end of an outage pauses the heartbeat for an hour", async () => {
+  const { base, chat, start } = await setUp(outages);
+  chat.refuses = (text) => text.includes("service-up");
+  const bench = await start(web("down"), { heartbeat: `${base}/beat` });
+  await pass(bench, 70);
+  bench.setMember(web("up"));
+  await pass(bench, 3_500);
+  expect(bench.problem).toContain("the heartbeat pauses");
+  await pass(bench, 200);
+  expect(bench.problem).not.toContain("the heartbeat pauses");
+  expect(bench.status).toContain("1 sent, 0 waiting, 1 dropped");
+  await bench.stop();
+});
+
+test("an alert that a chat always refuses holds up none of the alerts that were merged with it", async () => {
+  const { base, chat, received, start } = await setUp({ ...outages, format: "slack" });
+  chat.refuses = (text) => text.includes("c is down");
+  const instances = [..."abcdef"].map((service) => ({ service, id: service, port: 80, verdict: "down" as const }));
+  const bench = await start({ name: "web-1", instances }, { heartbeat: `${base}/beat` });
+  await pass(bench, 200);
+  const accepted = received.flatMap(({ text }) => (chat.refuses(text) ? [] : (text.match(/\w(?= is down)/g) ?? [])));
+  expect(accepted.sort().join("")).toBe("abdef");
+  expect(bench.problem).toContain("chat has 1 waiting alert; the heartbeat pauses");
+  await bench.stop();
+});
+
+test("the heartbeat pauses while an alert waits behind other posts that fail", async () => {
+  const events = ["outage", "member-join"];
+  const { base, chat, received, start } = await setUp({ name: "chat", events, attempts_max: 100 });
+  chat.status = 503;
+  const bench = await start(web("down"), { heartbeat: `${base}/beat` });
+  bench.setMember({ name: "new" });
+  await pass(bench, 70);
+  received.length = 0;
+  await pass(bench, 120);
+  expect(new Set(received.map(({ path, text }) => `${path} ${text.includes("member-join")}`))).toEqual(
+    new Set(["/chat true"]),
+  );
+  await bench.stop();
+});
+
+test("the heartbeat pauses while an alert waits behind a long queue of posts that succeed", async () => {
+  const { base, start } = await setUp({ name: "chat", format: "discord", events: ["outage", "member-join"] });
+  const bench = await start(web("down"), { heartbeat: `${base}/beat` });
+  // Each name fills a message, and Discord gets a message every two seconds.
+  for (let count = 0; count < 70; count++) bench.setMember({ name: String(count).padEnd(600, "x") });
+  await pass(bench, 100);
+  expect(bench.problem).toBe("chat has 1 waiting alert; the heartbeat pauses, because alerts reach no receiver");
+  await pass(bench, 60);
+  expect(bench.problem).toBeUndefined();
   await bench.stop();
 });
 

@@ -63,7 +63,7 @@ export interface Alert {
    * an earlier service of the same name.
    */
   readonly isNew?: boolean;
-  /** The tracker has no status for the service any more. An alert that a receiver has denied is then not retried. */
+  /** The tracker has no status for the service any more. A denied alert then counts as outdated. */
   readonly isRetired?: boolean;
   /** The certificate has been renewed. If the warning has not reached a receiver yet, it is dropped. */
   readonly isObsolete?: boolean;

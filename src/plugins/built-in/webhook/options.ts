@@ -97,7 +97,7 @@ export const webhookOptions = {
   heartbeat: {
     type: secret(text(2048)),
     default: "",
-    doc: "URL of an external monitor. The plugin requests it with GET once a minute, so the monitor notices if this machine dies. The requests also stop if the plugin hangs, or while an alert waits because no receiver accepts it. An alert that the plugin drops, as after status 400, does not stop them. The URL is never shown. Empty: off.",
+    doc: "URL of an external monitor. The plugin requests it with GET once a minute, so the monitor notices if this machine dies. The requests also stop if the plugin hangs, or while an alert waits because no receiver accepts it. The URL is never shown. Empty: off.",
   },
   listen: {
     type: text(64),

@@ -68,7 +68,8 @@ export class OutageWatch {
 
   /** Whether there are receivers, and alerts reach none of them. */
   get areAllReceiversFailing(): boolean {
-    return this.outboxes.size > 0 && [...this.outboxes.values()].every(({ isFailing }) => isFailing);
+    const outboxes = [...this.outboxes.values()].filter(({ wantsAlerts }) => wantsAlerts);
+    return outboxes.length > 0 && outboxes.every(({ backlog }) => backlog !== undefined);
   }
 
   /** Calls `reviewed` after each review. */

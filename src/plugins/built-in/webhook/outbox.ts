@@ -1,7 +1,7 @@
 /**
  * The alerts of one receiver: which it has been sent, and which are still pending. A pending alert is posted again and
- * again, even across restarts, until the receiver accepts it or refuses it permanently. All times are milliseconds
- * since 1970.
+ * again, even across restarts, until the receiver accepts it or it is outdated. All times are milliseconds since
+ * 1970.
  */
 
 import { randomUUID } from "node:crypto";
@@ -13,6 +13,13 @@ import type { WebhookTarget } from "./target.ts";
 
 /** The most pending posts. Members can announce any number of services, so beyond this limit the oldest are dropped. */
 const postsMax = 4_096;
+/** An alert that has waited this long counts as held up, even if the posts before it are accepted. */
+const lateMs = 30_000;
+/**
+ * A denied alert is retried for at least this long, even if its outage is over. By then, the pause of the heartbeat has
+ * warned the operator. Without a limit, a receiver that never accepts "up again" would stop the heartbeat for ever.
+ */
+const deniedMsMin = 3_600_000;
 
 const postSchema = v.object({
   id: v.string(),
@@ -60,16 +67,17 @@ export class Outbox {
     return this.pending.filter((post) => this.attempts.get(post)?.dueMs !== Infinity).length;
   }
 
-  /** Whether the last attempt at a waiting alert has failed. */
-  get isFailing(): boolean {
-    return this.pending.some(({ failure }) => failure !== undefined);
+  /** Whether the receiver's filters let alerts through. Its filter `tags` can exclude this node. */
+  get wantsAlerts(): boolean {
+    return this.target.wants({ kind: "service-down", service: "", cause: "" });
   }
 
-  /** Describes the alerts that a failure holds up, if there are any. */
+  /** Describes the alerts that have failed, or that other posts or a pause hold up, if there are any. */
   get backlog(): string | undefined {
     const { name, problem, retryAtMs } = this.target.delivery;
     const isPaused = Date.now() < retryAtMs;
-    if (this.pending.length === 0 || !(this.isFailing || isPaused || problem)) return undefined;
+    const isHeldUp = ({ atMs, failure }: AlertPost) => failure || problem || isPaused || Date.now() - atMs >= lateMs;
+    if (!this.pending.some(isHeldUp)) return undefined;
     const pause = isPaused ? `, and has asked for a pause until ${new Date(retryAtMs).toISOString()}` : "";
     return `${name} has ${plural(this.pending.length, "waiting alert")}${pause}`;
   }
@@ -80,17 +88,17 @@ export class Outbox {
    */
   update({ open, recovered }: AlertState, repeatMs: number, nowMs: number): void {
     this.adjustToClockChange(nowMs);
-    this.dropDenied(open);
     for (const notice of recovered)
       if (this.raisedAtMs.has(notice.service) && this.target.wants(notice)) this.addPost(notice.service, notice, nowMs);
     const subjects = new Set(open.map(({ subject }) => subject));
     for (const subject of this.raisedAtMs.keys()) if (!subjects.has(subject)) this.raisedAtMs.delete(subject);
     for (const alert of open) this.raiseAlert(alert, repeatMs || Infinity, nowMs);
+    this.dropDenied(open, nowMs);
   }
 
   /**
    * Passes the due posts to the delivery, but only the oldest of each subject. Otherwise "up again" could arrive before
-   * the "down" that it ends. `answered` is called when a post has got its final answer.
+   * the "down" that it ends. `answered` is called when the receiver has accepted a post.
    */
   send(nowMs: number, answered: () => void): void {
     if (nowMs < this.target.delivery.retryAtMs) return;
@@ -121,13 +129,20 @@ export class Outbox {
     for (const tried of this.pending.flatMap((post) => this.attempts.get(post) ?? [])) tried.dueMs -= backMs;
   }
 
-  /** Drops the posts that the receiver has denied, for example with 401, once their outage is over. */
-  private dropDenied(open: readonly Alert[]): void {
+  /**
+   * Drops the posts that the receiver has denied, for example with 400, once their problem is over. If the "up again"
+   * of the same outage waits behind such a post, the post is dropped immediately. Otherwise it stays for `deniedMsMin`.
+   */
+  private dropDenied(open: readonly Alert[], nowMs: number): void {
     const lasting = new Set(open.flatMap(({ isRetired, subject }) => (isRetired ? [] : subject)));
+    const latest = new Map(this.pending.map((post) => [post.subject, post]));
     const isOver = (post: AlertPost) =>
-      post.failure === "denied" && !lasting.has(post.subject) && this.attempts.get(post)?.dueMs !== Infinity;
-    for (const { subject } of this.pending.filter(isOver))
-      this.target.delivery.drop(`it was refused until the outage of ${subject} ended`);
+      post.failure === "denied" &&
+      !lasting.has(post.subject) &&
+      (latest.get(post.subject) !== post || nowMs - post.atMs >= deniedMsMin) &&
+      this.attempts.get(post)?.dueMs !== Infinity;
+    for (const { notice } of this.pending.filter(isOver))
+      this.target.delivery.drop(`the receiver has refused ${notice.kind} for ${notice.service}, which is now outdated`);
     this.pending = this.pending.filter((post) => !isOver(post));
   }
 
@@ -146,7 +161,9 @@ export class Outbox {
   }
 
   private addPost(subject: string, notice: OutageNotice, atMs: number): void {
-    if (this.pending.push({ id: randomUUID(), subject, atMs, notice }) > postsMax) this.pending.shift();
+    if (this.pending.push({ id: randomUUID(), subject, atMs, notice }) <= postsMax) return;
+    this.pending.shift();
+    this.target.delivery.drop(`more than ${postsMax} alerts wait, the oldest is dropped`);
   }
 
   private withdrawAlert(subject: string): void {
@@ -157,11 +174,11 @@ export class Outbox {
   private queuePost(post: AlertPost, answered: () => void): void {
     const earlier = this.attempts.get(post)?.attempts ?? 0;
     this.attempts.set(post, { attempts: earlier, dueMs: Infinity });
-    const onSettled = (isFinal: boolean, attempts: number): void => {
+    const onSettled = (isTaken: boolean, attempts: number): void => {
       const { retryMaxMs, retryMinMs } = this.target.options;
       const waitMs = post.failure === "denied" ? backoffMs(attempts - 1, retryMinMs, retryMaxMs) : retryMaxMs;
       this.attempts.set(post, { attempts, dueMs: Date.now() + waitMs });
-      if (!isFinal) return;
+      if (!isTaken) return;
       this.pending = this.pending.filter((other) => other !== post);
       // Count the time until the next reminder from now. If the post has arrived late, a reminder could otherwise
       // follow it immediately.
@@ -171,11 +188,10 @@ export class Outbox {
     const onFailure = (isDenied: boolean): void => {
       post.failure = isDenied ? "denied" : "other";
     };
-    const isRetriedAfterDenial = post.notice.kind === "service-down";
     this.target.queueAlert(post.notice, post.atMs, {
       id: post.id,
       attempts: earlier,
-      isRetriedAfterDenial,
+      wasDenied: post.failure === "denied",
       onFailure,
       onSettled,
     });

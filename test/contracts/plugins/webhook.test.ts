@@ -187,7 +187,7 @@ describe("incoming webhooks", () => {
       200,
       { query: { name: "load", acks: ["web1"], responses: [{ from: "web1", payload: "0.5" }] } },
     ]);
-    expect(bench.sentEvents).toEqual([{ name: "deploy", payload: "v1", coalesce: true }]);
+    expect(bench.sentEvents).toEqual([{ name: "deploy", payload: "v1", coalesce: false }]);
     expect(bench.log.join("\n")).not.toContain(token);
   });
 

@@ -58,19 +58,19 @@ describe("incoming webhook requests", () => {
       status: 202,
       body: { event: { name: "compile", payload_bytes: 26 } },
     });
-    expect(done).toEqual([["event", "compile", "hello|http://git/hello.git", true]]);
+    expect(done).toEqual([["event", "compile", "hello|http://git/hello.git", false]]);
   });
 
   test("a JSON body sets the payload and options of a webhook event or query", async () => {
     const { ask, done } = receiverOf();
     const contentType = "application/json; charset=utf-8";
-    await ask({ target: "/event/a%7Cb", contentType }, '{"payload_base64": "aGk=", "coalesce": false}');
+    await ask({ target: "/event/a%7Cb", contentType }, '{"payload_base64": "aGk=", "coalesce": true}');
     await ask(
       { target: "/query/load", contentType },
       '{"payload": "1m", "timeout": "2s", "nodes": ["a"], "tags": {"role": "web"}}',
     );
     expect(done).toEqual([
-      ["event", "a|b", "hi", false],
+      ["event", "a|b", "hi", true],
       ["query", "load", "1m", { filterNodes: ["a"], filterTags: { role: "web" }, timeoutMs: 2000 }],
       ["answered", "load"],
     ]);
@@ -80,7 +80,7 @@ describe("incoming webhook requests", () => {
     const { ask, done } = receiverOf();
     const contentType = "application/json";
     await ask({ target: "/event/a", contentType }, '\ufeff{"payload": "ü"}');
-    expect(done).toEqual([["event", "a", "ü", true]]);
+    expect(done).toEqual([["event", "a", "ü", false]]);
     const latin1 = Buffer.from('{"payload": "ü"}', "latin1");
     expect(await ask({ target: "/event/a", contentType }, latin1)).toMatchObject({
       status: 400,

@@ -51,7 +51,7 @@ const tooLargeCodes: readonly string[] = ["USER_EVENT_TOO_LARGE", "QUERY_TOO_LAR
 const eventBody = {
   payload: { type: text(), default: "", doc: "Text." },
   payloadBase64: { type: text(), default: "", doc: "Bytes." },
-  coalesce: { type: boolean(), default: true, doc: "As `serf event -coalesce`." },
+  coalesce: { type: boolean(), default: false, doc: "As `serf event -coalesce`." },
 } as const;
 
 const queryBody = {
@@ -116,7 +116,7 @@ export class Receiver {
   }
 
   private async sendEvent({ name, isJson }: AcceptedRequest, body: Uint8Array): Promise<Reply> {
-    const { coalesce, payload } = isJson ? readBody(eventBody, body) : { coalesce: true, payload: body };
+    const { coalesce, payload } = isJson ? readBody(eventBody, body) : { coalesce: false, payload: body };
     await this.deps.events.send(name, payload, { coalesce });
     return { status: 202, body: { event: { name, payload_bytes: payload.length } } };
   }

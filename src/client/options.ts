@@ -56,10 +56,7 @@ export interface QueryParams {
   readonly signal?: AbortSignal;
 }
 
-/**
- * Regular expressions (RE2), around which the agent adds `^` and `$`. So put choices in parentheses: "web|db" also
- * matches "webhook". An absent expression matches everything.
- */
+/** Regular expressions (RE2) that must match the whole value. An absent expression matches everything. */
 export interface MemberFilter {
   readonly name?: string;
   readonly status?: string;

@@ -301,6 +301,8 @@ describe("an RPC session", () => {
     expect(await filtered({ Name: "(?i)O" })).toEqual(["", []]);
     expect(await filtered({ Name: "(?i)O[[:alpha:]]+" })).toEqual(["", ["one"]]);
     expect(await filtered({ Status: "failed|left" })).toEqual(["", ["two"]]);
+    for (const parts of [{ Name: "on|wo" }, { Status: "fail|live" }, { Tags: { role: "w|b" } }])
+      expect(await filtered(parts)).toEqual(["", []]);
     expect(await filtered({ Tags: { role: "w.*" } })).toEqual(["", ["one"]]);
     expect(await filtered({ Tags: { role: "" } })).toEqual(["", ["two"]]);
     expect(await filtered({ Name: "deb(" })).toEqual([

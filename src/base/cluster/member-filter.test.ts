@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { compileMemberFilter } from "./member-filter.ts";
 
 function matches(expression: string, name: string): boolean | string {
-  const filter = compileMemberFilter({ name: expression }, "anchored");
+  const filter = compileMemberFilter({ name: expression }, "whole");
   return "problem" in filter ? filter.problem : filter.matches({ name, tags: {} });
 }
 
@@ -21,7 +21,6 @@ test("a member filter does not backtrack catastrophically on (a+)+", () => {
 
 test.each([
   ["whole", "web db"],
-  ["anchored", "web db webhook mongodb"],
   ["anywhere", "web db webhook mongodb dbus"],
 ] as const)("in the match mode '%s', the member filter web|db selects the roles %s", (mode, expected) => {
   const filter = compileMemberFilter({ tags: { role: "web|db" } }, mode);

@@ -9,10 +9,11 @@ import { expressionCost, expressionCostMax } from "./expression-cost.ts";
 import { groupAlternatives } from "./whole-expression.ts";
 
 const modes = {
-  /** "web|db" matches "web" and "db". */
+  /**
+   * "web|db" matches "web" and "db". HashiCorp's `serf members` documents the same, but adds no parentheses, so that it
+   * also matches "webhook" and "mongodb".
+   */
   whole: (expression: string) => `^${groupAlternatives(expression)}$`,
-  /** HashiCorp's `serf members`: "web|db" matches what begins with "web" or ends with "db". */
-  anchored: (expression: string) => `^${expression}$`,
   /** HashiCorp's queries: "web|db" matches what contains "web" or "db". */
   anywhere: (expression: string) => expression,
 } as const;
@@ -51,7 +52,7 @@ export function compileMemberFilter(
     return { problem: `the filter is too expensive: it costs ${cost} of ${expressionCostMax}. ${cheaperFilterAdvice}` };
   const compile = (expression: string) => {
     // First check the expression without the parentheses that "whole" adds. They would make the invalid "a)|(b" valid.
-    if (mode === "whole") RE2JS.compile(modes.anchored(expression));
+    if (mode === "whole") RE2JS.compile(`^${expression}$`);
     return RE2JS.compile(modes[mode](expression));
   };
   try {

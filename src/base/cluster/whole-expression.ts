@@ -1,6 +1,7 @@
 /**
- * Makes an expression match the whole value in a filter of `serf members`. That filter only adds anchors, so
- * "web-1|web-2" would also select web-10. This function is not in `member-filter.ts`, so that clients do not load RE2.
+ * Makes an expression match the whole value once it is between `^` and `$`. Otherwise "web-1|web-2" would also select
+ * web-10. Runs call this function before they ask an agent, because an agent of 1.1.0 only adds the anchors. It is not in
+ * `member-filter.ts`, so that clients do not load RE2.
  */
 export function groupAlternatives(expression: string): string {
   return expression.includes("|") ? `(${expression})` : expression;

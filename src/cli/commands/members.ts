@@ -22,7 +22,7 @@ export const membersCommand = defineCommand({
   synopsis: "List the members of the cluster",
   description: [
     "List the members that an agent knows, with address, status and tags.",
-    "Filters are RE2 regular expressions. As in HashiCorp Serf, each filter gets ^ in front and $ at the end. So put alternatives in parentheses: 'web|db' also matches webhook, and '(web|db)' does not.",
+    "Filters are RE2 regular expressions that must match the whole value: 'web|db' selects web and db, but not webhook.",
     "On a terminal, the list has a header, is sorted by name, and shows failed and left members in colour. NO_COLOR=1 turns colours off. In a pipe, it has the format of HashiCorp Serf.",
   ],
   example: "members -status=alive -tag role=web",

@@ -5,6 +5,7 @@ import { byOurAgent, byOurCommand, run, type Stage } from "../step.ts";
 const refused = "Unknown arguments are refused";
 const wrongValue = "Errors about wrong values say which values are valid";
 const anyOrder = { anyOrder: true } as const;
+const wholeValue = "Filters of members match the whole value, even with alternatives";
 
 export const commands: Stage = {
   title: "commands",
@@ -53,6 +54,10 @@ export const commands: Stage = {
     run("members -tag role=web"),
     run("members -tag role=w.* -tag zone=n.*"),
     run("members -tag role=eb"),
+    run("members -tag role=web|db", anyOrder),
+    run("members -tag role=web|b", { ...byOurAgent(wholeValue), ...anyOrder }),
+    run("members -name=main|eer", { ...byOurAgent(wholeValue), ...anyOrder }),
+    run("members -status=failed|live", { ...byOurAgent(wholeValue), ...anyOrder }),
     run("members -tag role"),
     run("members -tag =web"),
     run("members -role=db"),

@@ -30,11 +30,13 @@ type AgentRequest = Extract<
 /** Serves the requests of one plugin, and ends the plugin's open queries when the plugin stops. */
 export class AgentServices {
   private readonly agent: HostedAgent;
+  private readonly leave: (exitCode: number) => Promise<void>;
   private readonly openQueries = new Set<SentQuery>();
   private stopFollowing: (() => void) | undefined;
 
-  constructor(agent: HostedAgent) {
+  constructor(agent: HostedAgent, leave: AgentServices["leave"]) {
     this.agent = agent;
+    this.leave = leave;
   }
 
   serve(request: AgentRequest): Promise<unknown> {
@@ -47,7 +49,7 @@ export class AgentServices {
       case "update-tags":
         return agent.updateTagsForPlugin(request.input.set, request.input.remove);
       case "leave":
-        return agent.leave();
+        return this.leave(request.input.exitCode);
       case "connect":
         return probePort(request.input, request.input.timeoutMs);
       case "listens-here":

@@ -5,6 +5,7 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
+import type { Serf } from "../serf/serf.ts";
 import type { SurveyAnswer } from "../services/consumers/balancer-states.ts";
 import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
 import type { RouteQuestion } from "../services/consumers/routes.ts";
@@ -13,6 +14,7 @@ import type { Catalog, CatalogMember } from "../services/view/catalog.ts";
 
 export interface HostedAgent {
   readonly serf: {
+    readonly state: Serf["state"];
     readonly localMember: SerfMember;
     members(): readonly SerfMember[];
     readonly joining: { readonly isSeekingCluster: boolean; watch(listener: () => void): () => void };

@@ -37,6 +37,8 @@ export interface PluginHostOptions {
 export class PluginHost {
   readonly instances = new Map<string, PluginInstance>();
   readonly options: PluginHostOptions;
+  /** The exit code that a plugin has chosen for the agent's process, or 0. */
+  exitCode = 0;
   private readonly unsubscribers: (() => void)[] = [];
   private isReconciling = false;
   private needsAnotherPass = false;
@@ -187,7 +189,7 @@ export class PluginHost {
     const deps = {
       spawn,
       timers,
-      services: new AgentServices(agent),
+      services: new AgentServices(agent, (exitCode) => this.leave(exitCode)),
       rpcAccess,
       childProcesses: new ChildProcesses(),
       findMember: (name: string) => this.findMember(name),
@@ -229,6 +231,13 @@ export class PluginHost {
       wasSeeking = !wasSeeking;
       this.forEachSession((session) => session.memberChanged(serf.localMember.name));
     });
+  }
+
+  private leave(exitCode: number): Promise<void> {
+    const { agent } = this.options;
+    // If the agent is already leaving, as after `serf leave`, a failure would make its supervisor start it again.
+    if (agent.serf.state === "alive") this.exitCode = exitCode;
+    return agent.leave();
   }
 
   private members(): readonly PluginMember[] {

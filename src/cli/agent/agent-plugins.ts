@@ -24,6 +24,8 @@ export interface AgentPluginsHandle {
   reload(): Promise<void>;
   /** Whether the plugin `process` runs programs. Such programs end with the agent, and may be this node's services. */
   runsPrograms(): boolean;
+  /** The exit code of the program whose end has made the agent leave, or 0. */
+  exitCode(): number;
   /** Stops all plugins, which takes little more than 10 seconds at most. A further signal ends the process at once. */
   stop(): Promise<void>;
 }
@@ -77,6 +79,7 @@ export function startPlugins(
       host.restartHoldersOfOldKey();
     },
     runsPrograms: () => host.findDependency("process") !== undefined,
+    exitCode: () => host.exitCode,
     stop: async () => {
       // A further SIGINT or SIGTERM exits immediately. The exit listener above then kills the plugins' child processes.
       for (const signal of terminationSignals) process.once(signal, () => process.exit(1));

@@ -12,6 +12,8 @@ export interface PluginAgent {
    * sent to the cluster.
    */
   leave(): Promise<void>;
+  /** @internal Like `leave`, but the agent's process then exits with this code. */
+  leaveWithCode(exitCode: number): Promise<void>;
   /**
    * Listens to signals of the agent's process, which the agent handles as well. Returns a function that removes the
    * listener.

@@ -39,7 +39,7 @@ export interface PluginRequests {
     readonly output: readonly SurveyAnswer[];
   };
   readonly "data-directory": { readonly input: undefined; readonly output: string };
-  readonly leave: { readonly input: undefined; readonly output: undefined };
+  readonly leave: { readonly input: { readonly exitCode: number }; readonly output: undefined };
   readonly "rpc-access": { readonly input: undefined; readonly output: RpcAccess };
   readonly run: {
     readonly input: { readonly command: readonly string[]; readonly options: RunOptions };

@@ -181,7 +181,8 @@ export class PluginRuntime {
       tags: { update: (set, remove = []) => link.request("update-tags", { set, remove }) },
       services: { set: (instances) => link.request("set-instances", instances) },
       agent: {
-        leave: () => link.request("leave", undefined),
+        leave: () => link.request("leave", { exitCode: 0 }),
+        leaveWithCode: (exitCode) => link.request("leave", { exitCode }),
         onSignal: listeners.onSignal.bind(listeners),
         rpcAccess: () => link.request("rpc-access", undefined),
       },

@@ -97,10 +97,36 @@ test("the process plugin sets ready=false on a failed check, forwards output, an
   ]);
   const [, pid] = /web: pid (\d+)/.exec(agent.log) ?? [];
   await writeFile(done, "\n");
-  expect(await agent.process.exited).toBe(0);
+  expect(await agent.process.exited).toBe(7);
   expect(agent.log).toContain("job ended with 7: this node leaves the cluster");
   expect(() => readFileSync(`/proc/${pid}/cmdline`)).toThrow("ENOENT");
   await sees(watcher, "web1", { status: "left" });
+});
+
+test.each([
+  [["sh", "-c", "exit 0"], 0],
+  [["sh", "-c", "kill -KILL $$"], 137],
+  [["/no/such/program"], 127],
+])("after the end of %j with on_exit=leave, the agent exits with %d", async (command, code) => {
+  const go = join(await sandbox.folder(), "go");
+  const first = { name: "first", command: ["sleep", "1000"], check: `test -e ${go}`, check_every: "100ms" };
+  const image = await imageOf(sandbox, first, { name: "job", command, on_exit: "leave" });
+  const agent = await sandbox.startAgent({ kind: "ours", name: "web1", args: [`-config-dir=${image}`] });
+  await writeFile(go, "");
+  expect(await agent.process.exited).toBe(code);
+});
+
+test("a program with on_exit=leave that fails during `serf leave` does not change the agent's exit code", async () => {
+  const watcher = await sandbox.startAgent({ kind: fastest, name: "watcher" });
+  const image = await imageOf(sandbox, { name: "job", command: ["sleep", "1000"], on_exit: "leave" });
+  const args = [`-config-dir=${image}`];
+  const agent = await sandbox.startAgent({ kind: "ours", name: "web1", join: [watcher], args });
+  await sees(watcher, "web1", { tags: { ready: "true" } });
+  const left = askAgent(agent, "leave");
+  await waitFor(() => agent.log.includes("requesting graceful leave"), { what: "the leave to begin", intervalMs: 1 });
+  process.kill(Number(/job: runs as process (\d+)/.exec(agent.log)![1]), "SIGKILL");
+  await left;
+  expect(await agent.process.exited).toBe(0);
 });
 
 test("the process plugin stops its programs only after another member has seen the node leave", async () => {

@@ -83,7 +83,7 @@ class ProgramGroup implements RunningPlugin {
           ...context,
           onNewProcesses: () => this.saveProcesses(),
           changed: () => this.update(),
-          onFinalExit: (how) => this.leave(how),
+          onFinalExit: (how, exitCode) => this.leave(how, exitCode),
         }),
     );
   }
@@ -167,10 +167,10 @@ class ProgramGroup implements RunningPlugin {
     }
   }
 
-  private leave(how: string): void {
+  private leave(how: string, exitCode: number): void {
     if (this.isLeaving) return;
     this.isLeaving = true;
     this.context.logger.info(`${how}: this node leaves the cluster`);
-    this.context.agent.leave().catch(this.context.fail);
+    this.context.agent.leaveWithCode(exitCode).catch(this.context.fail);
   }
 }

@@ -28,7 +28,7 @@ export const programOptions = {
   onExit: {
     type: choice("restart", "leave"),
     default: "restart",
-    doc: "What to do when the program ends, with any exit code. `restart`: start it again, after an increasing delay. `leave`: leave the cluster, stop the other programs, and end the agent.",
+    doc: "What to do when the program ends, with any exit code. `restart`: start it again, after an increasing delay. `leave`: leave the cluster, stop the other programs, and end the agent with the program's exit code.",
   },
   output: {
     type: text(),

@@ -6,6 +6,7 @@ import { formatDuration } from "../../../base/go/duration.ts";
 import { Backoff } from "../../../base/limits/backoff.ts";
 import { explainResult } from "../../../base/text/check-result.ts";
 import { catchAsFailure, type Probe, probeCommand, probeHttp, probeTcp } from "../../../checks/probes.ts";
+import { signalNumber } from "../../files/file-commands.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../../plugin.ts";
 import { waitAtMost } from "../../system.ts";
 import { readEndpoint } from "../../text/endpoint.ts";
@@ -31,7 +32,7 @@ export interface ProgramDeps {
   /** Called after each change of state. */
   readonly changed: () => void;
   /** Called when the program ends without a request, and the node must therefore leave. */
-  readonly onFinalExit: (how: string) => void;
+  readonly onFinalExit: (how: string, exitCode: number) => void;
 }
 
 /** Without a check, a program counts as ready after this time. */
@@ -48,6 +49,8 @@ const killedMsMax = 500;
  * the program crashes again.
  */
 const startMsMax = 10_000;
+/** The exit code for a program that cannot be started. Shells and Docker use it for a command that is not found. */
+const notStartedCode = 127;
 
 export class SupervisedProgram {
   readonly name: string;
@@ -109,7 +112,8 @@ export class SupervisedProgram {
       if (this.isCurrentProcess(process))
         this.crashedAfterMs = exitCode !== 0 && ranMs < startMsMax ? ranMs : undefined;
       if (this.isCurrentProcess(process) && exitCode !== 0) this.crashes += 1;
-      this.handleExit(process, `ended with ${exitCode ?? signal}`);
+      // Like a shell, report the signal N as the exit code 128 + N.
+      this.handleExit(process, `ended with ${exitCode ?? signal}`, exitCode ?? 128 + (signalNumber(signal ?? "") ?? 0));
     });
     this.deps.logger.info(`${this.name}: runs as process ${process.pid}`);
     this.setState("starting");
@@ -178,7 +182,7 @@ export class SupervisedProgram {
   private async startOrRetryLater(): Promise<void> {
     await this.start().catch((error: unknown) => {
       this.crashes += 1;
-      this.handleExit(undefined, messageOf(error));
+      this.handleExit(undefined, messageOf(error), notStartedCode);
       // Report the crash loop here: `setState` reports nothing if a start fails in the same way as the previous one.
       if (this.isCrashing) this.deps.changed();
     });
@@ -191,14 +195,14 @@ export class SupervisedProgram {
     if (wasCrashing) this.deps.changed();
   }
 
-  private handleExit(process: StartedProcess | undefined, how: string): void {
+  private handleExit(process: StartedProcess | undefined, how: string, exitCode: number): void {
     if (this.process !== process) return;
     this.process = undefined;
     if (this.stopRequested) return;
     const { onExit } = this.options;
     if (onExit === "leave") {
       this.setState("stopped", how);
-      this.deps.onFinalExit(`${this.name} ${how}`);
+      this.deps.onFinalExit(`${this.name} ${how}`, exitCode);
       return;
     }
     const waitMs = this.backoff.nextMs();

@@ -153,6 +153,15 @@ export class RequestCheck {
     });
   }
 
+  /** Whether the node already runs the deploy's version and is healthy, so that the deploy can skip its script. */
+  hasVersion({ Deploy, Name }: ReceivedRequest): boolean {
+    return (
+      Deploy?.Force === false &&
+      !Deploy.Restart &&
+      this.deps.versions.isHealthyWith(Deploy.Service, Deploy.Version, Name)
+    );
+  }
+
   private hasUnusedTicket(request: ReceivedRequest): boolean {
     const reservation = this.reservations.get(request.ID);
     return (
@@ -162,14 +171,28 @@ export class RequestCheck {
     );
   }
 
-  private async findUnmetRequirement({
-    Deploy,
-    HealthTimeoutMs,
-    Name,
-    RestartTimeoutMs,
-  }: ReceivedRequest): Promise<string | undefined> {
+  /**
+   * Whether a request must be refused if its record cannot be saved. The caller's steps each ask again, so a disk that
+   * fills up while the node waits for its turn is also noticed before the drain.
+   */
+  private needsRecord(request: ReceivedRequest): boolean {
+    const { Deploy, DrainMs, RestartTimeoutMs } = request;
+    if (RestartTimeoutMs > 0) return true;
+    // A plain run may be meant to free the disk.
+    if (Deploy === undefined) return DrainMs > 0;
+    if (["try", "reserve"].includes(stepOf(request)) && this.hasVersion(request)) return false;
+    // A failed deploy may have filled the disk. Its version is saved as unknown, which stays true after a rollback.
+    const last = this.deps.versions.lastDeploys().find(({ service }) => service === Deploy.Service);
+    return !(Deploy.Rollback && last?.isInDoubt);
+  }
+
+  private async findUnmetRequirement(request: ReceivedRequest): Promise<string | undefined> {
+    const { Deploy, HealthTimeoutMs, ID, Name, RestartTimeoutMs } = request;
     const { health, records, versions } = this.deps;
     if (RestartTimeoutMs > 0 && !records.hasFolder) return "-wait-restart needs an agent with -data-dir";
+    const writeProblem = this.needsRecord(request) ? await records.findWriteProblem(ID) : undefined;
+    if (writeProblem !== undefined)
+      return `it cannot save its record. ${writeProblem}. Free some space there, or make the folder writable, and try again`;
     if (Deploy?.Restart) {
       const last = this.listRestartable().find(({ service }) => service === Deploy.Service);
       if (last?.version !== Deploy.Version || last.handler !== Name) return "it has another version or handler by now";

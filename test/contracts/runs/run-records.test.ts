@@ -1,6 +1,6 @@
 /** A run belongs to its target: records, restarts of the agent, the list, cancelling and time limits. */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { withPlugin } from "../../../src/services/own/sources.ts";
@@ -115,7 +115,7 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
     writeFileSync(path("d1/runs"), "in the way");
     expect((await client.run("job")).results).toMatchObject(Array(2).fill({ status: "ok", output: "done\n" }));
     expect((await client.run("job", "", { waitRestart: true })).results).toMatchObject([
-      { status: "refused", reason: expect.stringContaining("cannot be written") },
+      { status: "refused", reason: expect.stringContaining("it cannot save its record") },
       { status: "refused", reason: "-wait-restart needs an agent with -data-dir" },
     ]);
   });
@@ -125,9 +125,10 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
       `touch began; ${gate}; echo a; touch ended`,
       saving,
     );
-    writeFileSync(path("d2/runs"), "in the way");
     const running = client.run("job", "", { ...second, drainMs: 1 });
     await untilFile("began");
+    rmSync(path("d2/runs"), { recursive: true });
+    writeFileSync(path("d2/runs"), "in the way");
     await restart(1);
     expect((await client.run("job", "", second)).results[0]?.reason).toMatch(/^busy with run/);
     expect(agents[1]!.serf.localMember.tags).toHaveProperty(["serf.maint"]);

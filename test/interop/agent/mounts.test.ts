@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../../src/client/connect.ts";
 import { waitForView } from "../../support/agents/agent.ts";
+import { askAgent } from "../../support/agents/ask-agent.ts";
 import { directions } from "../../support/agents/directions.ts";
 import { loopback } from "../../support/network/loopback.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
@@ -59,6 +60,27 @@ describe.skipIf(skip).concurrent("an agent whose snapshot is on a full disk", ()
     });
     expect(seed.log).not.toContain("EventMemberFailed");
     await agent.kill();
+  });
+});
+
+describe.skipIf(whyNoMounts() !== undefined)("an agent whose data directory is on a full disk", () => {
+  const sandbox = useSandbox();
+
+  test("a deploy is refused before its drain, and works after a plain run has freed the disk", async () => {
+    const disk = await sandbox.folder();
+    const handlers = ["-event-handler=run:deploy=true", `-event-handler=run:free=rm ${disk}/filler`];
+    const agent = await sandbox.startAgent({
+      kind: "ours",
+      name: "full",
+      args: [`-data-dir=${disk}`, "-service=shop:9000", ...handlers],
+      ...(await placeWith(sandbox, `mount -t tmpfs -o size=256k,mode=700 none ${disk}`)),
+    });
+    await writeFile(`/proc/${agent.process.pid}/root${disk}/filler`, "x".repeat(1 << 20)).catch(() => undefined);
+    const deploy = () => askAgent(agent, "deploy", "-drain=100ms", "-wait-healthy=false", "shop", "2");
+    const { code, stderr, stdout } = await deploy();
+    expect([code, stdout + stderr]).toEqual([1, expect.stringMatching(/refused.*no space left on device. Free some/)]);
+    expect(await askAgent(agent, "run", "free")).toMatchObject({ code: 0 });
+    expect(await deploy()).toMatchObject({ code: 0 });
   });
 });
 

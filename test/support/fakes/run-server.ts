@@ -109,6 +109,7 @@ export class FakeRecords extends RunRecords {
     return this.isWritable;
   };
   override saveFirst = this.save;
+  override findWriteProblem = async () => (this.isWritable ? undefined : "Cannot write runs: no space left on device");
   override lastingFiles: RunRecords["lastingFiles"] = () => undefined;
 }
 

@@ -7,6 +7,7 @@ import type { PluginMember, PluginQueryResult } from "../plugins/plugin.ts";
 import type { RequestInput } from "../plugins/runtime/link.ts";
 import type { ThreadRequest } from "../plugins/thread/messages.ts";
 import type { SentQuery } from "../serf/queries/open-queries.ts";
+import { hasPort } from "../services/instances.ts";
 import { type HostedAgent, toPluginMember } from "./hosted-agent.ts";
 
 /** Responses and acknowledgements kept for one query. Further ones are dropped. */
@@ -71,14 +72,17 @@ export class AgentServices {
 
   /**
    * Returns the members as `serf services` sees them, but only those that this node's pools see differently, for
-   * example during an announced restart. The plugin already has all others.
+   * example during an announced restart, or because pools omit instances without a port. The plugin has all others.
    */
   private describeMembers(): PluginMember[] {
     const { catalog, serf } = this.agent;
     const fields = ["status", "tags", "instances", "isAwaited"] as const;
     return serf.members().flatMap((member) => {
       const [described, pooled] = [catalog.describe(member), catalog.inPools(member)];
-      return fields.every((field) => described[field] === pooled[field]) ? [] : (toPluginMember(described) ?? []);
+      const { instances } = described;
+      if (fields.every((field) => described[field] === pooled[field]) && (instances ?? []).every(hasPort)) return [];
+      const plain = toPluginMember(described);
+      return plain ? { ...plain, ...(instances && { instances }) } : [];
     });
   }
 

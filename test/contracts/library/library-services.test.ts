@@ -13,6 +13,7 @@ import { createAgent } from "../../../src/agent/index.ts";
 import { formatEndpoint } from "../../../src/base/address.ts";
 import type { ServiceClient } from "../../../src/embed/services/service-client.ts";
 import { type CreateSerfOptions, createSerf } from "../../../src/index.ts";
+import { AgentServices } from "../../../src/plugin-host/agent-services.ts";
 import { toPluginMember } from "../../../src/plugin-host/hosted-agent.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
@@ -223,13 +224,15 @@ test("neither a path nor a redirect leads a request to another host", async () =
   expect(visit).not.toHaveBeenCalled();
 });
 
-test("an instance without a port is listed, but reaches no plugin and no Prometheus", async () => {
+test("an instance without a port is listed, and seen by alerts, but reaches no pool and no Prometheus", async () => {
   const agent = await createAgent({ nodeName: "lb", bind, rpcAddress: bind });
   onTestFinished(() => agent.shutdown());
   const port = await sandbox.port();
   await start({ join: [formatEndpoint(agent.bound)], services: [{ name: "api", port }, { name: "jobs" }] });
   await expect.poll(() => agent.services()).toHaveLength(2);
   expect(toPluginMember(agent.catalog.inPools(agent.serf.member("app")!))?.instances).toMatchObject([{ port }]);
+  const forAlerts = await new AgentServices(agent, () => agent.leave()).serve({ name: "describe-members" });
+  expect(forAlerts).toMatchObject([{ name: "app", instances: [{ port }, { service: "jobs", port: 0 }] }]);
 
   const { url, close } = await serveDashboardOf(
     { address: agent.rpcAddress, authKey: "" },

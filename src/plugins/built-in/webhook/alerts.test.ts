@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { describe, expect, test, vi } from "vitest";
 import type { AnnouncedInstance, UrlResult } from "../../../base/cluster/service-instance.ts";
-import { maintenanceTag } from "../../../base/cluster/services.ts";
+import { maintenanceTag, unknownVersion, versionTag } from "../../../base/cluster/services.ts";
 import { markInstanceDrained } from "../../../services/drain-marks.ts";
 import type { ServiceProvider } from "../../../services/instances.ts";
 import type { PoolHealth } from "../../../services/status/pool-survey.ts";
@@ -112,6 +112,83 @@ describe("outages", () => {
   ])("nothing is posted for %s", (_, members) => {
     const observer = havingSeen(sees(works));
     expect([...observer.watch(600, ...members), ...observer.watch(600, sees(works))]).toEqual([]);
+  });
+
+  describe("of a worker without a port", () => {
+    const worker = (fields?: Partial<AnnouncedInstance>) => web({ port: 0, ...fields });
+    const starting = worker({ verdict: "starting" });
+    const missing = worker({ id: "missing", verdict: "down" });
+    const inDeploy = worker({ id: "missing", verdict: "down", tags: { [versionTag]: unknownVersion } });
+
+    test.each<[string, ServiceProvider]>([
+      ["check fails on web-1", worker({ verdict: "down" })],
+      ["none runs on web-1", worker({ id: "crashed", verdict: "down" })],
+      ["none runs on web-1", missing],
+      ["agent failed on web-1", { ...worker(), status: "failed" }],
+    ])("a failure and its end are posted, even beside a silent balancer: %s", (cause, failed) => {
+      const observer = havingSeen(worker());
+      observer.pools = [{ service: "", state: "unknown", reason: "silent", wasServed: false, hasSilentServer: false }];
+      expect(observer.watch(30, failed)).toEqual([`shop is down: no instance works (${cause})`]);
+      expect(observer.watch(30, worker())).toEqual([expect.stringContaining("up again")]);
+    });
+
+    test.each<[string, [number, ServiceProvider][]]>([
+      ["a removal, or the clean end of a program", [[3_600, empty]]],
+      [
+        "a member that leaves",
+        [
+          [10, { ...worker(), status: "leaving" }],
+          [3_600, { ...worker(), status: "left" }],
+        ],
+      ],
+      [
+        "a restart",
+        [
+          [10, missing],
+          [90, starting],
+        ],
+      ],
+      [
+        "a slow deploy",
+        [
+          [120, inDeploy],
+          [90, starting],
+        ],
+      ],
+      [
+        "a job that runs again later",
+        [
+          [3_600, empty],
+          [60, starting],
+          [3_600, empty],
+        ],
+      ],
+    ])("nothing is posted for %s", (_, states) => {
+      const observer = havingSeen(worker());
+      expect(states.flatMap(([seconds, state]) => observer.watch(seconds, state))).toEqual([]);
+      expect(observer.watch(60, worker())).toEqual([]);
+    });
+
+    test("nothing is posted for a worker that has ended during a restart of the plugin", () => {
+      const observer = havingSeen(worker());
+      observer.restart();
+      expect(observer.watch(600, empty)).toEqual([]);
+    });
+
+    test.each([starting, inDeploy])("a worker that does not return is posted after ten minutes", (state) => {
+      const observer = havingSeen(worker());
+      expect([observer.watch(600, state).length, observer.watch(10, state).length]).toEqual([0, 1]);
+    });
+
+    test("a crash loop is posted, although the worker is starting most of the time", () => {
+      const observer = havingSeen(worker());
+      expect([starting, starting, starting, missing].flatMap((state) => observer.watch(10, state))).toHaveLength(1);
+    });
+
+    test("the first deploy of a service is not posted, however long it takes", () => {
+      const observer = havingSeen(empty);
+      expect([...observer.watch(3_600, inDeploy), ...observer.watch(60, web())]).toEqual([]);
+    });
   });
 
   test("the outage of an empty pool does not end when the balancer's agent stops", () => {

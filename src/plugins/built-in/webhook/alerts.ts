@@ -10,7 +10,13 @@ import { isWithdrawn } from "../../../services/status/service-memory.ts";
 import { hasNoInstance } from "../../../services/status/status.ts";
 import { type Site, sitesOf } from "../../../services/view/sites.ts";
 
-const trackerRules = { confirmMs: 20_000, expectMs: 0, goneMsMax: 7 * 86_400_000, tracksPlanned: false };
+const trackerRules = {
+  confirmMs: 20_000,
+  expectMs: 0,
+  goneMsMax: 7 * 86_400_000,
+  tracksPlanned: false,
+  workerStartMs: 600_000,
+};
 
 export const noticeSchema = v.variant("kind", [
   v.object({
@@ -33,6 +39,7 @@ export const savedAlertsSchema = v.object({
       name: v.string(),
       inMaintenance: v.boolean(),
       hasNeverServed: v.optional(v.boolean()),
+      isWorker: v.optional(v.boolean()),
       goneSinceMs: v.optional(v.number()),
       outage: v.optional(
         v.object({ sinceMs: v.number(), isPosted: v.boolean(), isOfEmptyPool: v.optional(v.boolean()) }),
@@ -97,13 +104,20 @@ export class Alerts {
 
   /** The state to save, and to pass to the constructor after a restart. */
   get saved(): SavedAlerts {
-    const services = [...this.tracker.services.values()].map(({ goneSinceMs, hasServed, name, outage, previous }) => ({
-      name,
-      inMaintenance: isWithdrawn(previous),
-      hasNeverServed: !hasServed || undefined,
-      goneSinceMs,
-      outage: outage && { sinceMs: outage.sinceMs, isPosted: outage.isConfirmed, isOfEmptyPool: outage.isOfEmptyPool },
-    }));
+    const services = [...this.tracker.services.values()].map(
+      ({ goneSinceMs, hasServed, isWorker, name, outage, previous }) => ({
+        name,
+        inMaintenance: isWithdrawn(previous),
+        hasNeverServed: !hasServed || undefined,
+        isWorker: isWorker || undefined,
+        goneSinceMs,
+        outage: outage && {
+          sinceMs: outage.sinceMs,
+          isPosted: outage.isConfirmed,
+          isOfEmptyPool: outage.isOfEmptyPool,
+        },
+      }),
+    );
     return { services, certificates: this.certificates };
   }
 

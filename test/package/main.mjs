@@ -59,6 +59,11 @@ for (const one of [node, agent, client]) {
 }
 console.log((await defineCall<number, string>("name").call(node.service("users"), 7, { key: "7" })).length);
 
+export const { send, on } = defineEvent<string>("said");
+export const { serve, call, callMember } = defineCall<number, string>("name");
+export const { ask, answer } = defineQuery<string, number>("length");
+export const { join, once, ended } = node;
+
 const plugin = definePlugin({
   name: "counter",
   description: "Counts members",
@@ -109,6 +114,7 @@ try {
   const typeRoots = join(root, "node_modules/@types");
   const options = [
     "--noEmit",
+    "--declaration",
     "--strict",
     "--exactOptionalPropertyTypes",
     "--module",

@@ -78,9 +78,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     /** By one connection: a command for each event could take longer than events are held back. */
     const sendQuickly = async (agent: Agent, name: string, isFirstSeen: () => boolean) => {
       const client = await connectSerf({ address: agent.rpcAddress });
-      await client.userEvent(name, "first");
+      await client.userEvent(name, "first", { coalesce: true });
       await waitFor(isFirstSeen, { what: `the first ${name} to arrive`, intervalMs: 5, witnesses: [watcher] });
-      for (const payload of ["second", "third"]) await client.userEvent(name, payload);
+      for (const payload of ["second", "third"]) await client.userEvent(name, payload, { coalesce: true });
       client.close();
     };
 
@@ -106,8 +106,8 @@ describe("coalescing with -coalesce=trailing", () => {
     const args = [`-event-handler=user=${handler.script}`, "-coalesce=trailing"];
     const agent = await sandbox.startAgent({ kind: "ours", name: "patient", args });
     const client = await connectSerf({ address: agent.rpcAddress });
-    await client.userEvent("deploy", "first");
-    await client.userEvent("deploy", "second");
+    await client.userEvent("deploy", "first", { coalesce: true });
+    await client.userEvent("deploy", "second", { coalesce: true });
     client.close();
     await waitFor(async () => (await handler.calls()).length > 0, { what: "the script to run", witnesses: [agent] });
     expect((await handler.calls()).map(({ stdin }) => stdin)).toEqual(["second\n"]);

@@ -37,6 +37,8 @@ const configSchema = v.pipe(
     services: optionalRecord(composeServiceSchema),
     networks: namedResources,
     volumes: namedResources,
+    configs: v.optional(v.unknown()),
+    secrets: v.optional(v.unknown()),
   }),
 );
 

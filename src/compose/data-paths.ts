@@ -3,54 +3,80 @@
  * resolve differently for the agent, whose home, working folder and variables differ from the operator's.
  */
 
-import { readdirSync } from "node:fs";
-import { relative, resolve } from "node:path";
-import * as v from "valibot";
+import { existsSync, readdirSync } from "node:fs";
+import { isAbsolute, relative, resolve } from "node:path";
+import { shellQuote } from "../base/text/shell-quote.ts";
+import type { Container } from "./container.ts";
+import { refuseHazard } from "./hazard.ts";
 import type { Project } from "./project.ts";
-import { findChangedMounts, isMounted } from "./volumes.ts";
+import { readUnexpanded } from "./unexpanded.ts";
+import { findChangedMounts, isMounted, sourceOf } from "./volumes.ts";
 
-const volumesSchema = v.array(
-  v.fallback(v.object({ source: v.string(), target: v.string() }), { source: "", target: "" }),
-);
+type ChangedMount = ReturnType<typeof findChangedMounts>[number];
 
-export async function refuseEmptyDataMounts(project: Project): Promise<void> {
-  const { config, containers, envFile, folder, home, plan, deployStatus } = project;
-  for (const old of containers.filter(({ composeService }) =>
+export async function refuseDataLeftBehind(project: Project): Promise<void> {
+  const { config, containers, plan } = project;
+  const replaced = containers.filter(({ composeService }) =>
     [...plan.versioned, ...plan.followers].includes(composeService),
-  )) {
-    // After the first deploy, the old container was usually started by a deploy too, and not from the operator's shell.
-    // A changed path then means that the operator has edited the Compose file, which is allowed. It is still refused if
-    // the paths differ only in the home folder.
-    const mayBeEdit = plan.versioned.includes(old.composeService) && !deployStatus.isFirst;
-    for (const { next, source, target, type } of findChangedMounts(config, old)) {
-      const wouldLoseData = type === "bind" && !isEmpty(source) && isEmpty(resolve(folder, next));
-      if (!wouldLoseData || (mayBeEdit && !differsOnlyInHome(source, next, home))) continue;
-      const unexpanded = await readUnexpandedSource(project, old.composeService, target).catch(() => undefined);
-      const isRelative = next === resolve(folder, relative(old.folder, source));
-      const dependsOnShell = (path: string) =>
-        mayBeEdit ? /^[~$]/.test(path) : isRelative || canExpandTo(path, source, ["VERSION", ...envFile.names]);
-      if (unexpanded === undefined || dependsOnShell(unexpanded))
-        throw new Error(
-          `${old.name} has its data in ${source}, but would get the empty ${next}. A deploy does not have the home, the folder or the variables of your shell. Write the full path in the Compose file`,
-        );
+  );
+  for (const old of replaced)
+    for (const mount of findChangedMounts(config, old)) {
+      if (mount.type === "bind" && isEmpty(mount.source)) continue;
+      await refusePathOfShell(project, old, mount);
+      await refuseNewPlace(project, old, mount);
     }
-  }
 }
 
-/**
- * Warns of each new mount of an empty folder below `~`. The operator may mean their own home folder, and not the
- * agent's. This only warns, because no earlier container shows where the data is.
- */
-export async function warnOfEmptyHome(project: Project): Promise<void> {
-  const { config, containers, home, plan, script } = project;
+/** This also holds for a rollback. The project has not changed here: only the agent reads its paths in another way. */
+async function refusePathOfShell(project: Project, old: Container, { next, source, target, type }: ChangedMount) {
+  const { envFile, folder, home, plan, deployStatus } = project;
+  // After the first deploy, the old container was usually started by a deploy too, and not from the operator's shell.
+  // A changed path then means that the operator has edited the Compose file, unless the paths differ only in the home
+  // folder.
+  const mayBeEdit = plan.versioned.includes(old.composeService) && !deployStatus.isFirst;
+  const wouldLoseData = type === "bind" && isEmpty(resolve(folder, next));
+  if (!wouldLoseData || (mayBeEdit && !differsOnlyInHome(source, next, home))) return;
+  const unexpanded = await readUnexpandedSource(project, old.composeService, target);
+  const isRelative = next === resolve(folder, relative(old.folder, source));
+  const dependsOnShell = (path: string) =>
+    mayBeEdit ? /^[~$]/.test(path) : isRelative || canExpandTo(path, source, ["VERSION", ...envFile.names]);
+  if (unexpanded === undefined || dependsOnShell(unexpanded))
+    throw new Error(
+      `${old.name} has its data in ${source}, but would get the empty ${next}. A deploy does not have the home, the folder or the variables of your shell. Write the full path in the Compose file`,
+    );
+}
+
+/** Refuses a folder or a volume that Docker would create, as after a typing error. One that exists is meant. */
+async function refuseNewPlace(project: Project, { composeService, name }: Container, mount: ChangedMount) {
+  const { docker, folder, otherVersionConfig } = project;
+  const { next, source, target } = mount;
+  // The operator wants each version to have a place of its own.
+  if (next !== sourceOf(otherVersionConfig, composeService, target)) return;
+  const isFolder = isAbsolute(next);
+  const volumes = isFolder ? "" : (await docker.read(["volume", "ls", "--quiet"])).stdout;
+  if (isFolder ? !isMissing(next) : volumes.split("\n").includes(next)) return;
+  // Only Compose creates a volume with the options in the Compose file.
+  const creation = isFolder
+    ? `"mkdir -p ${shellQuote(next)}"`
+    : `"docker compose run --rm --no-deps --entrypoint true ${composeService}" in ${folder}`;
+  refuseHazard(
+    project,
+    `${name} has its data in ${source}, but would get the empty ${next} at ${target}. If you mean that, create it with ${creation}, and copy the data that you need`,
+  );
+}
+
+/** Refuses a new mount of an empty folder below `~`. The operator may mean their own home folder, and not the agent's. */
+export async function refuseEmptyHome(project: Project): Promise<void> {
+  const { config, containers, home, plan } = project;
   for (const composeService of new Set([...plan.versioned, ...plan.followers]))
     for (const { source, target, type } of config.services[composeService]!.volumes) {
       if (type !== "bind" || isMounted({ source }, containers) || !isInFolder(home, source) || !isEmpty(source))
         continue;
-      const unexpanded = await readUnexpandedSource(project, composeService, resolve("/", target)).catch(() => "");
-      if (/^(~|\$\{?HOME\b)/.test(unexpanded))
-        script.say(
-          `Warning: ${composeService} gets the empty ${source} at ${target}, because a deploy has the agent's home folder. If you mean another folder, write its full path in the Compose file, and deploy with -force.`,
+      const unexpanded = await readUnexpandedSource(project, composeService, resolve("/", target));
+      if (/^(~|\$\{?HOME\b)/.test(unexpanded ?? ""))
+        refuseHazard(
+          project,
+          `${composeService} would get the empty ${source} at ${target}, because a deploy has the agent's home folder. Write the full path in the Compose file`,
         );
     }
 }
@@ -77,10 +103,9 @@ export function canExpandTo(unexpanded: string, source: string, fixed: readonly 
   return shellVariables.length > 0 && source.endsWith(literalEnd);
 }
 
-async function readUnexpandedSource({ compose }: Project, composeService: string, target: string): Promise<string> {
-  const flags = ["--no-interpolate", "--no-path-resolution", "--format=json"];
-  const { stdout } = await compose.read("config", ...flags);
-  const volumes = v.parse(volumesSchema, JSON.parse(stdout).services[composeService].volumes);
+async function readUnexpandedSource(project: Project, composeService: string, target: string) {
+  const volumes = (await readUnexpanded(project))?.services[composeService]?.volumes;
+  if (volumes === undefined) return undefined;
   // An older Compose splits a mount at the colon of ${NAME:-default}. Its `target` is then wrong, and contains "}".
   const split = volumes.find((one) => one.target.includes("}"));
   return (volumes.find((one) => resolve("/", one.target) === target) ?? split)?.source ?? "";
@@ -93,4 +118,8 @@ function isEmpty(path: string): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "ENOENT";
   }
+}
+
+function isMissing(path: string): boolean {
+  return isEmpty(path) && !existsSync(path);
 }

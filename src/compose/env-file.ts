@@ -69,12 +69,12 @@ export class EnvFile {
     return valueIn(this.read(), "VERSION");
   }
 
-  /** Replaces each long value of the file in `text` by the name of its variable. */
-  hideValues(text: string): string {
-    return this.names.reduce((rest, name) => {
-      const value = this.readVariable(name) ?? "";
-      return name === "VERSION" || value.length < 16 ? rest : rest.replaceAll(value, () => `\${${name}}`);
-    }, text);
+  /** The variables with their values as they are written, without the quotes around them. */
+  get entries(): [name: string, value: string][] {
+    return [...this.read().matchAll(assignment)].map(([whole, start, name]) => {
+      const value = Buffer.from(whole.slice(start!.length), "latin1").toString().trim();
+      return [name!, value.replace(/^(["'])(.*)\1$/s, "$2")];
+    });
   }
 
   saveVersion(version: string): Promise<void> {

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../base/errors.ts";
 import { type Container, describeExit } from "./container.ts";
+import { refuseHazard } from "./hazard.ts";
 import { reloadOwnNginx } from "./neighbours.ts";
 import { findEarlyFollowers, findJobs } from "./plan.ts";
 import type { Project } from "./project.ts";
@@ -67,9 +68,11 @@ async function awaitHealthy(project: Project, started: readonly Container[]): Pr
   const jobs = findJobs(project);
   const whyPending = (one: Container) => {
     if (one.isStopped || whyFailed(one)) return false;
-    if (jobs.includes(one.composeService))
-      return `${one.name} still runs. If it is not meant to end, give it restart: unless-stopped`;
-    return healthOf(one) === "starting" && `the HEALTHCHECK of ${one.name} has not passed yet`;
+    if (healthOf(one) === "starting") return `the HEALTHCHECK of ${one.name} has not passed yet`;
+    return (
+      jobs.includes(one.composeService) &&
+      `${one.name} still runs. If it is not meant to end, give it restart: unless-stopped`
+    );
   };
   await sleep(minimumUptimeMs);
   const composeServices = started.map(({ composeService }) => composeService);
@@ -80,7 +83,6 @@ async function awaitHealthy(project: Project, started: readonly Container[]): Pr
   );
   adviseOnJobs(project, jobs, settled);
   for (const one of settled) {
-    if (whyPending(one)) script.say(`Warning: ${whyPending(one)}.`);
     if (!whyFailed(one)) continue;
     await showLog(project, one);
     const remedy = jobs.includes(one.composeService)
@@ -88,19 +90,40 @@ async function awaitHealthy(project: Project, started: readonly Container[]): Pr
       : "";
     throw new Error(`${whyFailed(one)}. ${script.service} already has the new version${remedy}`);
   }
+  for (const one of settled.filter(whyPending)) {
+    // A Compose service that has never ended is probably a new worker without `restart`. It runs, as a worker should.
+    const hasEndedBefore = project.containers.some(
+      (old) => old.composeService === one.composeService && hasSucceeded(old),
+    );
+    if (healthOf(one) !== "starting" && !hasEndedBefore) script.say(`Warning: ${whyPending(one)}.`);
+    else
+      refuseHazard(
+        project,
+        `${whyPending(one)}. ${script.service} already has the new version. To wait longer, raise -health-timeout`,
+      );
+  }
 }
+
+const hasSucceeded = ({ exitCode, status }: Container) => status === "exited" && exitCode === 0;
 
 function adviseOnJobs({ containers, plan, script }: Project, jobs: readonly string[], settled: readonly Container[]) {
   // Give the advice only for jobs that have exited with code 0. A container with another exit code may be a worker that
   // has crashed. If the operator followed the advice for a worker, the cutover would wait forever for its end.
-  const succeeded = [...containers, ...settled].filter(({ exitCode, status }) => status === "exited" && exitCode === 0);
+  const succeeded = [...containers, ...settled].filter(hasSucceeded);
   for (const job of jobs.filter((name) => succeeded.some(({ composeService }) => composeService === name)))
     script.say(
       `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
     );
 }
 
-export async function reportOutdated({ compose, containers, plan, script }: Project): Promise<void> {
+export async function reportOutdated({ compose, config, containers, plan, script }: Project): Promise<void> {
+  const orphans = containers.filter(
+    (one) => !(one.isStopped || one.composeService in config.services || plan.old.includes(one)),
+  );
+  for (const { name } of orphans)
+    script.say(
+      `The Compose file no longer has ${name}, so deploys do not update it. To remove it, run "docker rm --force ${name}".`,
+    );
   let outdated = containers.filter(({ composeService }) => plan.untouched.includes(composeService));
   try {
     // A container counts as outdated only if dry runs with and without --no-deps both say so. An older Compose wrongly

@@ -11,6 +11,7 @@ const restart = { status: { isForced: true, isRestart: true } };
 const rollback = { status: { isRollback: true } };
 const forced = { status: { isForced: true } };
 const latest = { ...shop, image: "example/shop" };
+const named = { environment: { RELEASE: "VERSION" } };
 const built = { labels: shop.labels, build: { context: "https://git.example/shop.git" } };
 const registryIsDown: FakeEngine["answers"][number] = [/pull --quiet/, { code: 1, stderr: "dial tcp: refused" }];
 
@@ -102,8 +103,8 @@ describe.concurrent("a restart", () => {
   });
 
   test("does not give an edited name the image of the previous name", async () => {
-    const { deploy, engine } = await startWith({ shop: { ...shop, image: "node:20" } }, ["2"]);
-    engine.parts = { shop: { ...shop, image: "node:22" } };
+    const { deploy, engine } = await startWith({ shop: { ...shop, image: "node:20", ...named } }, ["2"]);
+    engine.parts = { shop: { ...shop, image: "node:22", ...named } };
     expect(await deploy("2", restart)).toMatch(/node:22, which is not recorded.*"serf deploy -force shop 2"$/);
     expect(engine.steps).toEqual([]);
   });
@@ -252,7 +253,7 @@ describe.concurrent("a rollback", () => {
     const context = mkdtempSync(join(root, "context-"));
     writeFileSync(join(context, ".dockerignore"), "\uFEFFuploads/\r\n\r\n# app\r\n");
     const inFolder = { labels: shop.labels, build: { context } };
-    const runtime = { ...shop, image: "example/runtime" };
+    const runtime = { ...shop, image: "example/runtime", ...named };
 
     /** Rolls back from 2 to 1. The images of the registry named in `unchanged` are the same in both versions. */
     async function rollBack(parts: object, unchanged: readonly string[]) {

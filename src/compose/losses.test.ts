@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { compare, running, volume } from "../../test/support/fakes/compose.ts";
-import { describeLosses } from "./losses.ts";
+import { describeLosses, describeOrphanedVolumes } from "./losses.ts";
 
 const shop = { image: "shop:VERSION" };
 
@@ -30,7 +30,9 @@ test.each([
 
 test("the unnamed volume of a renamed part is named, also if its container has no label", () => {
   const old = running("web", { mounts: [volume("a".repeat(64)), volume("named", "/logs")] });
-  expect(describeLosses(compare({ shop }, [old]))).toEqual([expect.stringMatching(/a{64}.*service web again/)]);
+  expect(describeOrphanedVolumes(compare({ shop }, [old]))).toEqual([
+    expect.stringMatching(/service web again.*a{64}/),
+  ]);
 });
 
 test.each([

@@ -10,16 +10,9 @@ export function describeLosses({ config, containers, plan }: ProjectSnapshot): s
     ({ isStopped, composeService }) => !isStopped && plan.followers.includes(composeService),
   );
   const replaced = [...plan.old, ...followers];
-  // A deployed Compose service without a container may have been renamed. Then check all containers, because
-  // `plan.old` omits a former container that is stopped or lacks the Docker label serf.service.
-  const hasNewComposeService = [...plan.own.keys()].some(
-    (own) => !containers.some(({ composeService }) => composeService === own),
-  );
-  const mayBeRenamed = hasNewComposeService ? containers : plan.old;
   return [
     ...replaced.flatMap((old) => [...describeClosedPorts(config, old), ...describeChangedMounts(config, old)]),
     ...plan.old.flatMap((old) => describeLostName(config, old) ?? []),
-    ...mayBeRenamed.flatMap((old) => describeOrphanedVolumes(config, old)),
     ...[...plan.own.keys(), ...plan.followers, ...plan.dependencies].flatMap(
       (composeService) => describeLowerScale(config, containers, composeService) ?? [],
     ),
@@ -64,9 +57,17 @@ function hostNamesOf({ container_name, networks }: ComposeService): unknown[] {
   return [container_name, ...Object.values(networks).flatMap((one) => one?.["aliases"])];
 }
 
-function describeOrphanedVolumes(config: Config, old: Container): string[] {
-  return findOrphanedVolumes(config, old).map(
-    ({ source, target }) =>
-      `no new container gets the data of ${target}. It stays in the volume ${source} of ${old.name}. To get it back, name the service ${old.composeService} again, and deploy with -force`,
+/** Describes the unnamed volumes of a renamed Compose service, each with the way out. */
+export function describeOrphanedVolumes({ config, containers, plan }: ProjectSnapshot): string[] {
+  // A deployed Compose service without a container may have been renamed. Then check all containers, because
+  // `plan.old` omits a former container that is stopped or lacks the Docker label serf.service.
+  const hasNewComposeService = [...plan.own.keys()].some(
+    (own) => !containers.some(({ composeService }) => composeService === own),
+  );
+  return (hasNewComposeService ? containers : plan.old).flatMap((old) =>
+    findOrphanedVolumes(config, old).map(
+      ({ source, target }) =>
+        `no new container would get the data that ${old.name} has in ${target}. Name the Compose service ${old.composeService} again. Or mount its volume, and declare that with { external: true, name: ${source} }. If you do not need the data, run "docker rm --force ${old.name}"`,
+    ),
   );
 }

@@ -5,6 +5,7 @@
 
 import { messageOf } from "../base/errors.ts";
 import { abridge } from "../base/text/abridge.ts";
+import { refuseHazard } from "./hazard.ts";
 import { readUpstreams, reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
 import { findLostAddresses, hasHostName } from "./proxies.ts";
@@ -25,7 +26,7 @@ export async function reloadOwnNginx(project: Project): Promise<void> {
     const isStale = upstreams.get(one.id)!.some((host) => moved.some((server) => hasHostName(server, host)));
     if (!isStale) continue;
     if (await reloadNginx(docker, one)) script.say(`Reloaded nginx in ${one.name}`);
-    else script.say(`Warning: nginx in ${one.name} was not reloaded, and may use a former address. Restart it.`);
+    else refuseHazard(project, `nginx in ${one.name} was not reloaded, and may use a former address. Restart it`);
   }
 }
 

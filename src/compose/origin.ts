@@ -1,4 +1,4 @@
-/** Refuses a project that was started with a name, files or variables that the deploy would not use. */
+/** Refuses a project that was started with a name or with files that the deploy would not use. */
 
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { relative, resolve, sep } from "node:path";
@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from "node:util";
 import { builtImagesOf, type Config, serviceNamesInLabels } from "./config.ts";
 import { type Container, repositoryOf } from "./container.ts";
 import type { Project } from "./project.ts";
-import { refuseUnsetVariables, warnOfVariables } from "./variables.ts";
 import { sourceOf } from "./volumes.ts";
 
 const defaultFile = /^(docker-)?compose(\.override)?\.ya?ml$/;
@@ -14,15 +13,10 @@ const overrides = ["compose", "docker-compose"].flatMap((name) => [`${name}.over
 const realPathOf = (path: string) => (existsSync(path) ? realpathSync(path) : undefined);
 
 export async function refuseIfStartedDifferently(project: Project): Promise<void> {
-  const { containers, plan, deployStatus } = project;
+  const { containers, plan } = project;
   if (containers.every(({ isStopped }) => isStopped)) await refuseOtherName(project);
   const newest = plan.old.at(-1) ?? containers.findLast(({ composeService }) => plan.own.has(composeService));
-  if (newest === undefined) return;
-  await refuseOtherFiles(project, newest);
-  // Only the first deploy compares variables. Later, a changed variable means that the operator has edited the project.
-  if (!deployStatus.isFirst) return;
-  await refuseUnsetVariables(project);
-  warnOfVariables(project, newest);
+  if (newest) await refuseOtherFiles(project, newest);
 }
 
 /**

@@ -35,7 +35,7 @@ test("a plan leaves a running database and another service alone, also if the ve
     versioned: ["web", "migrate", "worker"],
     dependencies: ["migrate", "db"],
     missingDependencies: [],
-    notRebuilt: [],
+    leftBehind: [],
   });
 });
 

@@ -42,8 +42,11 @@ export interface DeployPlan {
   readonly untouched: readonly string[];
   /** The Compose services that provide another serf-ts service, but not the deployed service. */
   readonly ofOtherServices: readonly string[];
-  /** The dependencies that are built from the deployed service's folder, but do not get the new version. */
-  readonly notRebuilt: readonly string[];
+  /**
+   * The Compose services that may have the deployed service's code, but do not get the new version. They are built
+   * from its folder, or have the image that it runs now.
+   */
+  readonly leftBehind: readonly string[];
   /** The running containers of the deployed service, even if their Compose service was removed from the file. */
   readonly old: readonly Container[];
   /** Whether the Compose file defines the Compose services in `own` identically for every value of VERSION. */
@@ -89,7 +92,9 @@ export function planDeploy(
   const dependencies = findDependencies(config, own);
 
   const usesVersion = (name: string) => !isDeepStrictEqual(composeServices[name], otherVersionConfig.services[name]);
+  const mustStay = (name: string) => !own.includes(name) && composeServices[name]!.labels["serf.versioned"] === "false";
   const hasOwnCode = (name: string) =>
+    !mustStay(name) &&
     ownDefinitions.some((one) => hasCodeOf(one, composeServices[name]!, dependencies.includes(name)));
   const isVersioned = (name: string) => hasOwnCode(name) || usesVersion(name);
   const replaced = names.filter((name) => isVersioned(name) && !ofOtherServices.includes(name));
@@ -109,6 +114,9 @@ export function planDeploy(
   const isBroken = (name: string) => replaced.includes(name) && mayBeBroken(config, name, running);
   const hasOwnFolder = (name: string) => ownDefinitions.some((one) => sharesContext(one, composeServices[name]!));
   const isOfRemovedService = (one: Container) => !names.includes(one.composeService) && instances.includes(one);
+  const old = alive.filter((one) => own.includes(one.composeService) || isOfRemovedService(one));
+  const mayHaveOwnCode = (name: string) =>
+    !mustStay(name) && (hasOwnFolder(name) || old.some(({ image }) => image === composeServices[name]!.image));
   return {
     own: new Map(own.map((name) => [name, scaleOf(composeServices[name]!)])),
     services: [...new Set(own.flatMap(provided))],
@@ -120,8 +128,8 @@ export function planDeploy(
     followers: rest.filter((name) => !untouched.includes(name)),
     untouched,
     ofOtherServices,
-    notRebuilt: rest.filter((name) => !isVersioned(name) && !ofOtherServices.includes(name) && hasOwnFolder(name)),
-    old: alive.filter((one) => own.includes(one.composeService) || isOfRemovedService(one)),
+    leftBehind: rest.filter((name) => !isVersioned(name) && !ofOtherServices.includes(name) && mayHaveOwnCode(name)),
+    old,
     ignoresVersion: !own.some(usesVersion),
     versioned: names.filter((name) => migrations.includes(name) || (isVersioned(name) && !untouched.includes(name))),
   };

@@ -13,6 +13,8 @@ import type { Engine, Environment } from "./engine.ts";
 import { EnvFile } from "./env-file.ts";
 import { readUpstreams } from "./nginx.ts";
 import { planDeploy } from "./plan.ts";
+import { Secrets } from "./secrets.ts";
+import { refuseSharedName } from "./shared-name.ts";
 
 export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
 
@@ -27,7 +29,9 @@ export async function readProject(path: string, version: string, script: DeployS
     throw new Error(`${path} is not a folder. Check the name of the service, or put its compose.yaml there`);
   const folder = realpathSync(path);
   const envFile = new EnvFile(folder);
-  const docker = new Docker(engine, folder, variables, { say: script.say, hide: (text) => envFile.hideValues(text) });
+  const secrets = new Secrets([folder, script.service, version]);
+  secrets.add(envFile.entries);
+  const docker = new Docker(engine, folder, variables, { say: script.say, hide: (text) => secrets.hide(text) });
   const compose = new Compose(docker, { variables: { VERSION: version } });
   const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);
@@ -41,14 +45,16 @@ export async function readProject(path: string, version: string, script: DeployS
   const hidden = running
     .map(({ composeService }) => composeService)
     .filter((composeService) => !(composeService in config.services));
+  let profileProblem: string | undefined;
   if (hidden.length > 0)
     try {
       const [all, otherAll] = await readBoth("*");
       addComposeServices(config, all, hidden);
       addComposeServices(otherVersionConfig, otherAll, hidden);
     } catch (error) {
-      script.say(`Warning: ${[...new Set(hidden)].join(", ")} will not get the version, because ${messageOf(error)}.`);
+      profileProblem = `${[...new Set(hidden)].join(", ")} would keep the old version, because Compose cannot read the file with all profiles: ${messageOf(error)}. Correct that, or stop the containers that you no longer need`;
     }
+  secrets.addConfig(config);
   ignoreEnvFileChanges(otherVersionConfig, config, envFile);
   const imageLabels = await readImageLabels(docker, containers);
   const plan = planDeploy(script.service, config, otherVersionConfig, {
@@ -56,13 +62,11 @@ export async function readProject(path: string, version: string, script: DeployS
     imageLabels,
     isDown: isDown(deployStatus),
   });
+  refuseSharedName({ config, containers, plan }, script.service, folder);
   // Compose sees the old containers of a renamed Compose service as orphans, but must keep them until the cutover.
   const isRenamed = plan.old.some(({ composeService }) => !plan.own.has(composeService));
   const neighbours = running.filter(({ composeService }) => !plan.own.has(composeService));
-  // The machine's other containers are needed only for warnings about ports, so a failure to read them is ignored.
-  const foreign = (await docker.listRunning().catch(() => [])).filter(
-    ({ id }) => !plan.old.some((old) => old.id === id),
-  );
+  const foreign = (await docker.listRunning()).filter(({ id }) => !plan.old.some((old) => old.id === id));
   return {
     script,
     deployStatus,
@@ -84,6 +88,8 @@ export async function readProject(path: string, version: string, script: DeployS
     config,
     /** The Compose file read with another VERSION. A comparison with `config` shows what depends on the version. */
     otherVersionConfig,
+    /** Why running Compose services of other profiles are missing in `config`, with the way out. */
+    profileProblem,
     /** The project's containers as they were before the deploy. */
     containers,
     /** The host ports of the machine's other services. */

@@ -1,48 +1,63 @@
 /** The checks that can refuse a deploy before it changes any container. */
 
-import { listAbridged } from "../base/text/abridge.ts";
-import { findFreeRange, findOverlapping } from "../platform/host-ports.ts";
-import { servicesInLabels } from "./config.ts";
-import { refuseEmptyDataMounts, warnOfEmptyHome } from "./data-paths.ts";
+import { findFreeRange } from "../platform/host-ports.ts";
+import { hasVersionInTag } from "./config.ts";
+import { repositoryOf } from "./container.ts";
+import { refuseDataLeftBehind, refuseEmptyHome } from "./data-paths.ts";
 import type { Image } from "./docker.ts";
-import { describeLosses } from "./losses.ts";
+import { refuseHazard } from "./hazard.ts";
+import { describeLosses, describeOrphanedVolumes } from "./losses.ts";
 import { refuseIfStartedDifferently } from "./origin.ts";
+import { refuseForeignLabels, refuseSharedPorts } from "./other-sites.ts";
 import { whyCannotRunTwice } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { findBehindProxy, findUnreachableContainer, runsProxy } from "./proxies.ts";
+import { refuseUnsetVariables, refuseVariablesOfShell } from "./variables.ts";
 
 export const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
 export async function checkBeforePull(project: Project): Promise<void> {
   await refuseIfStartedDifferently(project);
-  await refuseEmptyDataMounts(project);
+  await refuseUnsetVariables(project);
+  await refuseVariablesOfShell(project);
+  await refuseDataLeftBehind(project);
+  await refuseEmptyHome(project);
+  for (const hazard of describeOrphanedVolumes(project)) refuseHazard(project, hazard);
   refuseUnsupportedProject(project);
-  warnOfRisks(project);
-  await warnOfEmptyHome(project);
+  await refuseOldCode(project);
+  if (project.profileProblem) refuseHazard(project, project.profileProblem, { isOld: true });
+  for (const loss of new Set(describeLosses(project))) project.script.say(`Warning: ${loss}.`);
 }
 
 /**
- * Checks what depends on the labels of the new images. `findImage` is called with the names in the Compose file, and
+ * Checks what depends on the new images. `findImage` is called with the names in the Compose file, and
  * can answer from what the pull has already read.
  */
 export async function checkAfterPull(project: Project, findImage: (name: string) => Promise<Image | undefined>) {
-  const { config, plan, script, takenPorts } = project;
-  for (const composeService of plan.own.keys()) {
-    const { image, labels, ports } = config.services[composeService]!;
-    const services = servicesInLabels({ ...(await findImage(image))?.labels, ...labels });
-    const own = ports
-      .filter(({ target }) => services.some(({ port }) => port === target))
-      .map((one) => ({
-        site: services[0]!.name,
-        address: String(one["host_ip"] ?? ""),
-        ports: `${one.published ?? ""}`,
-      }));
-    const others = findOverlapping(takenPorts, own);
-    if (others.length > 0)
-      script.say(
-        `Warning: the host ports of ${script.service} overlap with those of ${listAbridged(others, 5)}, so a power cut can send one site's visitors to another. Write the free range ${findFreeRange(takenPorts)} in its ports, and deploy with -force.`,
-      );
+  const { config, plan } = project;
+  for (const composeService of new Set([...plan.versioned, ...plan.followers])) {
+    const { image } = config.services[composeService]!;
+    if (image === "") continue;
+    const found = await (plan.versioned.includes(composeService)
+      ? findImage(image)
+      : fetchIfMissing(project, composeService));
+    refuseForeignLabels(project, composeService, found?.labels ?? {});
+    if (!plan.own.has(composeService)) continue;
+    refuseFixedImage(project, composeService, found);
+    refuseSharedPorts(project, composeService, found?.labels ?? {});
   }
+}
+
+/** Gets the image of a Compose service without the version now. `up` would start it before its labels are checked. */
+async function fetchIfMissing({ compose, config, deployStatus, docker }: Project, composeService: string) {
+  const { build, image } = config.services[composeService]!;
+  const present = await docker.findImage(image);
+  if (present || deployStatus.isRestart) return present;
+  // If the pull fails, the image may come from a build. Otherwise `up` reports the failure.
+  await compose.read("pull", "--quiet", composeService).catch(() => undefined);
+  if (build && !deployStatus.isRollback && !(await docker.findImage(image)))
+    await compose.show("build", composeService);
+  return docker.findImage(image);
 }
 
 function refuseUnsupportedProject(project: Project): void {
@@ -73,21 +88,51 @@ function refuseUnsupportedProject(project: Project): void {
     );
 }
 
-function warnOfRisks(project: Project): void {
-  const { config, plan, script, startsFirst, version } = project;
-  const hasTag = [...plan.own.keys()].some((composeService) =>
-    config.services[composeService]!.image.endsWith(`:${version}`),
-  );
-  if (plan.ignoresVersion && !hasTag && findBehindProxy(project).length === 0)
-    script.say(
-      `Warning: the Compose file does not use \${VERSION} for ${script.service}, so ${version} is only a name.`,
-    );
-  // The warning below advises giving a Compose service the version. If the deployed service is a proxy in front of it,
+async function refuseOldCode(project: Project): Promise<void> {
+  const { config, containers, docker, plan, script, startsFirst } = project;
+  // The advice is to give a Compose service the version. If the deployed service is a proxy in front of it,
   // `refuseUnsupportedProject` would then refuse a start-first deploy. So the advice must mention that too.
   const inPlace = startsFirst && plan.old.some(runsProxy) ? `, and take ${script.service} out of start_first` : "";
-  for (const composeService of plan.notRebuilt)
-    script.say(
-      `Warning: ${composeService} is not built again, because it has a Dockerfile of its own, as a database can. If it runs the code of ${script.service}, give it image: ${config.name}-${composeService}:\${VERSION}${inPlace}.`,
+  for (const composeService of plan.leftBehind) {
+    const { build, image } = config.services[composeService]!;
+    const hasContainer = containers.some((one) => one.composeService === composeService);
+    const isFirstBuild = build && !hasContainer && !(await docker.findImage(image));
+    if (isFirstBuild) continue;
+    const cause = build ? "a Dockerfile of its own" : `the fixed image ${image}`;
+    refuseHazard(
+      project,
+      `${composeService} would keep its old code, because it has ${cause}. If it runs the code of ${script.service}, give it image: ${repositoryOf(image)}:\${VERSION}${inPlace}. If it must stay, as a database must, give it the label serf.versioned: "false"`,
+      { isOld: true },
     );
-  for (const loss of new Set(describeLosses(project))) script.say(`Warning: ${loss}.`);
+  }
+}
+
+/**
+ * Refuses an image whose name ignores the version. The tag "latest" is meant to move, so it passes unless the pull has
+ * brought the image of the previous version again.
+ */
+function refuseFixedImage(project: Project, composeService: string, pulled: Image | undefined): void {
+  const { config, envFile, plan, version } = project;
+  const getsNewCode = (name: string) => {
+    const { build, image } = config.services[name]!;
+    return Boolean(build) || image.endsWith(`:${version}`) || hasVersionInTag(project, name);
+  };
+  // If the label is on a proxy, the code is in a Compose service behind it.
+  const backends = plan.dependencies.filter((name) => plan.versioned.includes(name) && !plan.migrations.includes(name));
+  if (
+    !plan.ignoresVersion ||
+    findBehindProxy(project).length > 0 ||
+    [...plan.own.keys(), ...backends].some(getsNewCode)
+  )
+    return;
+  const { image } = config.services[composeService]!;
+  const isLatest = !/:[^/]*$/.test(image.replace(/:latest$/, ""));
+  const isUnchanged =
+    (envFile.version ?? version) !== version && plan.old.some(({ imageId }) => imageId === pulled?.id);
+  if (isLatest && !isUnchanged) return;
+  refuseHazard(
+    project,
+    `${composeService} gets the same image ${image} in each version, so ${version} would be only a name. Write \${VERSION} as the image's tag. If you mean to keep the image, add environment: { VERSION: "\${VERSION}" }`,
+    { isOld: true },
+  );
 }

@@ -67,5 +67,8 @@ export function findChangedMounts(config: Config, { mounts, composeService }: Co
 
 /** Returns the unnamed volumes that nothing will inherit, because the Compose file lacks the container's service. */
 export function findOrphanedVolumes(config: Config, { mounts, composeService }: Container): Mount[] {
-  return composeService in config.services ? [] : mounts.filter(({ source }) => unnamedVolume.test(source));
+  const isDeclared = (source: string) => Object.values(config.volumes).some((one) => one?.name === source);
+  return composeService in config.services
+    ? []
+    : mounts.filter(({ source }) => unnamedVolume.test(source) && !isDeclared(source));
 }

@@ -10,7 +10,7 @@ import { realEngine } from "../../src/compose/engine.ts";
 import { readProject } from "../../src/compose/project.ts";
 import { jsonFile, launch, sh, until } from "../engines/programs.ts";
 import { ask } from "../support/network/web.ts";
-import { build, deploy, image, inGuide, projects, startMachine, writeProject } from "./machine.ts";
+import { build, deploy, image, inGuide, portRangeOf, projects, startMachine, writeProject } from "./machine.ts";
 
 const count = Number(process.env["DEPLOYS"]);
 const versioned = `${image}:\${VERSION}`;
@@ -18,7 +18,7 @@ const ok = /^1 ok: web-1\nexit 0$/m;
 
 const web = (name: string, more = {}) => ({
   image: versioned,
-  ports: ["8000"],
+  ports: [`${portRangeOf(name)}:8000`],
   labels: { "serf.service": `${name}:8000/health` },
   ...more,
 });
@@ -49,7 +49,7 @@ let crashAgent: () => Promise<void>;
 
 beforeAll(async () => {
   crashAgent = await startMachine(["full", "moved", "fixed", "hidden", "killed", "double", "worker", "team", "crash"]);
-  for (const tag of ["1", "2", "exits", "fails"]) await build(tag);
+  for (const tag of ["1", "2", "db", "exits", "fails"]) await build(tag);
 });
 
 test(
@@ -113,7 +113,7 @@ test("a migration runs first, a database and another service stay, and a worker 
       volumes: [".:/data"],
       depends_on: ["db"],
     },
-    db: { image: `${image}:1` },
+    db: { image: `${image}:db` },
     worker: { image: versioned },
   };
   writeProject("full", { services });
@@ -123,7 +123,7 @@ test("a migration runs first, a database and another service stay, and a worker 
   expect(await deploy("full fails")).toMatch(/migrating fails.*exit 1$/s);
   expect(await deploy("full 2")).toMatch(ok);
   expect(readFileSync(log, "utf8")).toBe("1\nfails\n2\n");
-  const running = ["full-db-1 1", "full-web-3 2", "full-web-4 2", "full-worker-1 2"];
+  const running = ["full-db-1 db", "full-web-3 2", "full-web-4 2", "full-worker-1 2"];
   expect([await containers("full", undefined, ""), await containers("full-db", "{{.ID}}")]).toEqual([
     running,
     database,
@@ -215,7 +215,7 @@ test("a container's second service is drained with it", async () => {
 });
 
 test("a deploy follows a renamed part, and fails for a worker that crashes or a database in another network", async () => {
-  const db = { image: `${image}:1` };
+  const db = { image: `${image}:db` };
   writeProject("team", { services: { first: web("team"), db } });
   expect(await deploy("team 1")).toMatch(ok);
   const worker = {
@@ -225,7 +225,7 @@ test("a deploy follows a renamed part, and fails for a worker that crashes or a 
   };
   writeProject("team", { services: { second: web("team"), db, worker } });
   expect(await deploy("team 2")).toMatch(ok);
-  expect(await containers("team")).toEqual(["team-db-1 1", "team-second-1 2", "team-worker-1 2"]);
+  expect(await containers("team")).toEqual(["team-db-1 db", "team-second-1 2", "team-worker-1 2"]);
   expect(await deploy("team 1")).toMatch(/no queue\n.*team-worker-1 has exited.*exit 1$/s);
   expect(await deploy("team 1")).toMatch(/team-worker-1 has exited.*exit 1$/s);
   const networks = ["back"];

@@ -80,9 +80,20 @@ export async function build(tag: string, release = tag, instruction = ""): Promi
   await sh(`tar -C ${tmpdir()}/image -c . | docker import ${changes} - ${image}:${tag}`);
 }
 
+const sites: string[] = [];
+
+/** Returns the site's own range of host ports. A deploy refuses two sites whose ranges overlap. */
+export function portRangeOf(site: string): string {
+  if (!sites.includes(site)) sites.push(site);
+  const first = 22_000 + 20 * sites.indexOf(site);
+  return `${first}-${first + 19}`;
+}
+
+/** "@range" stands for the site's host ports. */
 export function writeProject(name: string, compose: string | object): void {
   mkdirSync(join(projects, name), { recursive: true });
-  writeFileSync(join(projects, name, "compose.yaml"), typeof compose === "string" ? compose : JSON.stringify(compose));
+  const text = typeof compose === "string" ? compose : JSON.stringify(compose);
+  writeFileSync(join(projects, name, "compose.yaml"), text.replaceAll("@range", portRangeOf(name)));
 }
 
 /** Resolves to the output, whose last line has the exit code. */

@@ -185,15 +185,17 @@ test("a database comes without a lost request, and the migration gets its passwo
   await query("create table orders as select 'a book' as item");
 });
 
-test("a third site gets a free range of ports, and an overlapping one gets a warning and a note", async () => {
+test("a third site gets a free range of ports, and an overlapping one is refused", async () => {
   // The site's folder is a link, as after an adoption.
   await run("web-1", "mkdir /opt/my-wiki; ln -s /opt/my-wiki /srv/site-wiki; chown serf: /opt/my-wiki");
   await follow(stepsOf(/^Add a second site/).slice(0, 1), forWiki);
   expect(await run("web-1", "cat /opt/my-wiki/compose.yaml")).toContain(":20200-20299:");
   const overlap = "sed -i s/20200-20299/20100-20199/ /srv/site-wiki/compose.yaml; serf deploy -force site-wiki 1.0";
-  const output = await run("web-1", overlap);
-  expect(output).toMatch(/Warning: the host ports of site-wiki overlap with those of site-blog.* 20200-20299 /);
-  expect(await run("web-1", "serf doctor")).toMatch(/site-blog, site-wiki from overlapping ranges.*20200-20299/s);
+  await expect(run("web-1", overlap)).rejects.toThrow(/site-wiki overlap with those of site-blog.* 20200-20299 /);
+  await run("web-1", "cd /srv/site-wiki; docker compose up -d; serf plugin docker list");
+  expect(await run("web-1", "serf doctor || true")).toMatch(
+    /site-blog, site-wiki from overlapping ranges.*20200-20299/s,
+  );
   const repair = "sed -i s/20100-20199/20200-20299/ /srv/site-wiki/compose.yaml; serf deploy -force site-wiki 1.0";
   expect(await run("web-1", `exec 2>&1; ${repair}; serf doctor`)).not.toMatch(/overlap/);
   sites.push("wiki");

@@ -71,15 +71,14 @@ test("data below ~ or a variable is refused until its path is written out", asyn
   expect(await run("docker compose exec -T shop cat /uploads/a /files/b")).toBe("a\nb");
 });
 
-test("the data of a renamed service outlasts a prune, and returns with the name", async () => {
+test("a renamed service is refused until it has its name back", async () => {
   await startWith({ shop: { volumes: ["/data"], restart: "always" } });
   await run("docker compose exec -T shop sh -c 'echo kept >/data/file'");
   expect(await deploy("shop 1.1")).toMatch(ok);
   for (const file of ["compose.yaml", "compose.prod.yaml"]) edit(file, "shop", "renamed");
-  expect(await deploy("shop 1.2")).toMatch(/name the service shop again.*exit 0$/s);
-  expect(await sh("docker volume prune --force; serf services shop")).not.toContain("my-site-shop");
+  expect(await deploy("shop 1.2")).toMatch(/Name the Compose service shop again.*exit 1$/s);
   for (const file of ["compose.yaml", "compose.prod.yaml"]) edit(file, "renamed", "shop");
-  expect(await deploy("-force shop 1.2")).toMatch(ok);
+  expect(await deploy("shop 1.2")).toMatch(ok);
   expect(await run("docker compose exec -T shop cat /data/file")).toBe("kept");
 });
 

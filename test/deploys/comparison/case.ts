@@ -10,7 +10,7 @@ export type Mode = (typeof modes)[number];
 export type Files = Readonly<Record<string, string | object>>;
 
 /**
- * A project, which runs in version 1, and its update. Each copy replaces `@name`, `@port` and `@subnet` in files and
+ * A project, which runs in version 1, and its update. Each copy replaces `@name`, `@port`, `@range` and `@subnet` in files and
  * scripts by values of its own. Scripts run in the copy's folder.
  */
 export interface Case {
@@ -42,7 +42,7 @@ export const journal = "./journal:/journal";
 
 export const web = (more = {}) => ({
   image: versioned,
-  ports: ["8000"],
+  ports: ["@range:8000"],
   labels: { "serf.service": "@name:8000/health" },
   ...more,
 });

@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { sh } from "../../engines/programs.ts";
-import { deploy, projects } from "../machine.ts";
+import { deploy, portRangeOf, projects } from "../machine.ts";
 import type { Case, Files } from "./case.ts";
 import { askDocker, findByName } from "./docker-api.ts";
 import { type Container, type Facts, factsOf, fillVolumes } from "./facts.ts";
@@ -24,7 +24,13 @@ export class Copy {
     this.original = original;
     this.folder = join(projects, name);
     this.compose = original.compose ?? "docker compose";
-    this.values = Object.entries({ "@name": name, "@port": `${2100 + copies}`, "@subnet": `10.${copies}.7` });
+    this.values = Object.entries({
+      "@name": name,
+      "@range": portRangeOf(name),
+      "@second-range": portRangeOf(`${name}-second`),
+      "@port": `${2100 + copies}`,
+      "@subnet": `10.${copies}.7`,
+    });
   }
 
   /** Starts version 1, puts data into its volumes, and edits the files. */
@@ -80,7 +86,11 @@ export class Copy {
   private async inspect(): Promise<Container[]> {
     for (const path of await findByName("containers", `${this.name}-job`)) await askDocker("POST", `${path}/wait`);
     const paths = await findByName("containers", this.name);
-    return Promise.all(paths.map(async (path) => JSON.parse(await askDocker("GET", `${path}/json`))));
+    const all: Container[] = await Promise.all(
+      paths.map(async (path) => JSON.parse(await askDocker("GET", `${path}/json`))),
+    );
+    // These containers never start. They only protect the images of a rollback from a prune.
+    return all.filter(({ Config }) => !("serf-kept" in Config.Labels));
   }
 
   private write(files: Files): void {

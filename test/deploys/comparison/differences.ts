@@ -71,11 +71,6 @@ export const differences: readonly Difference[] = [
     guide: "it can replace some containers: those that the deploy left running",
   },
   {
-    cases: ["shell"],
-    lines: /^(deploy: web \$STAGE is "development"|up: web fate is "new")/,
-    guide: "does not see the variables of your shell",
-  },
-  {
     cases: ["networks"],
     lines: /^deploy: proxy fate is "new", not "restarted"/,
     guide: "reloads, restarts or replaces proxies",
@@ -136,6 +131,18 @@ export const refusals: readonly Refusal[] = [
   lacksInEnv("no-override", "COMPOSE_FILE=compose.yaml"),
   lacksInEnv("name-flag", "COMPOSE_PROJECT_NAME=@name-live"),
   {
+    cases: ["shell"],
+    message: /other values for STAGE/,
+    remedy: "echo STAGE=production >>.env",
+    guide: "does not see the variables of your shell",
+  },
+  {
+    cases: ["edited-volumes"],
+    message: /has its data in.*would get the empty/,
+    remedy: "docker compose run --rm --no-deps --entrypoint sh web -c exit </dev/null",
+    guide: "a folder or volume that does not exist yet",
+  },
+  {
     cases: ["env-flag"],
     message: /prod\.env.*\/\.env/,
     remedy: "cp prod.env .env; ln -sf .env prod.env",
@@ -145,6 +152,6 @@ export const refusals: readonly Refusal[] = [
     cases: ["directory-flag"],
     message: /has its data in \S+\/live\/data/,
     remedy: 'sed -i "s#\\./data#$PWD/live/data#" compose.yaml',
-    guide: "has its data in",
+    guide: "Write the full paths of mounted folders",
   },
 ];

@@ -21,7 +21,10 @@ const fall = 2;
 
 /** Returns the `serf.*` Docker labels that are not empty. So an empty value cancels a label from the image. */
 function ownLabels(labels: Labels) {
-  return Object.entries(labels).filter(([key, value]) => key.startsWith("serf.") && value !== "");
+  // Only a Compose deploy reads serf.versioned.
+  return Object.entries(labels).filter(
+    ([key, value]) => key.startsWith("serf.") && key !== "serf.versioned" && value !== "",
+  );
 }
 
 /** Whether a container has `serf.*` labels. False for one-off tasks of `docker compose run`, which inherit labels. */

@@ -4,7 +4,7 @@ import { image } from "../../machine.ts";
 import { type Case, completed, connected, job, journal, project, record, steady, web, worker } from "../case.ts";
 
 const started = { condition: "service_started" };
-const admin = web({ labels: { "serf.service": "@name-admin:8000/health" } });
+const admin = web({ ports: ["@second-range:8000"], labels: { "serf.service": "@name-admin:8000/health" } });
 const stopsSlowly = `trap 'sleep 1; echo $$RELEASE >>/journal/stopped; exit' USR1; sh /server & wait`;
 
 export const lifecycle = {

@@ -11,7 +11,7 @@ const inNetworks = (networks: object) =>
     {
       web: web({
         networks: { default: {}, back: { aliases: ["shop"] }, ...networks },
-        ports: ["8000", "127.0.0.1::8001", "8002/udp", "@port0-@port9:8003"],
+        ports: ["@range:8000", "127.0.0.1::8001", "8002/udp", "@port0-@port9:8003"],
         links: ["db:database"],
         external_links: ["@name-db-1:legacy"],
       }),
@@ -53,7 +53,7 @@ export const networks = {
     title: "the service is in the network of another one",
     files: project({
       web: web({ network_mode: "service:tunnel", ports: [] }),
-      tunnel: steady({ ...connected, ports: ["8000"] }),
+      tunnel: steady({ ...connected, ports: ["@range:8000"] }),
     }),
     shows: { "web HostConfig.NetworkMode": "container:ID of tunnel", "tunnel fate": "kept" },
   },

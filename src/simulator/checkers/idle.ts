@@ -107,7 +107,7 @@ class Idle implements Checker {
       [
         `new connections in ${Math.round(seconds)} s`,
         added("connections"),
-        running.length * connectionsPerNode + seedPings(senders.filter(isMissing)),
+        running.length * connectionsPerNode + seedPings(senders.filter(isMissing)) + sum(countSearches),
       ],
       [
         "open connections",
@@ -119,6 +119,11 @@ class Idle implements Checker {
     const [what, count, max] = levels.find(([, count, max]) => count > max) ?? [];
     return what && `the cluster has ${Math.round(count!)} ${what}, an idle one at most ${Math.round(max!)}`;
   }
+}
+
+/** A restarted node that is still alone tries up to eight of its former members, at most twice in a window. */
+function countSearches({ serf: { joining } }: SimulatedNode): number {
+  return joining.hasJoined ? 0 : 2 * Math.min(joining.missingFormerMembers.length, 8);
 }
 
 export const idle: CheckerFactory = { name: "idle", create: (world, report) => new Idle(world, report) };

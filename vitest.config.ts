@@ -8,7 +8,7 @@ const slowSimulations = [
   "test/simulation/{bursts,coordinates,crowd,dissemination,drains,experiments,fast-failure,instances}.test.ts",
   "test/simulation/{machines,member-streams,mutants,overload,scenarios,serf-reach,serf-seed-restart,serf-seeds}.test.ts",
   "test/simulation/{call-load,campaign-record,channels,congestion,library-services,membership-guards,programs}.test.ts",
-  "test/simulation/{runs,serf-autoscaled,serf-large-messages,serf-snapshot,serf-succession}.test.ts",
+  "test/simulation/{runs,serf-autoscaled,serf-catch-up,serf-large-messages,serf-snapshot,serf-succession}.test.ts",
   "test/simulation/{tcp-fallback,watch-streams}.test.ts",
 ];
 const slowProperties = "test/properties/fuzz.test.ts";

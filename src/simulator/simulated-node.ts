@@ -58,7 +58,7 @@ export class SimulatedNode {
   readonly agelessEvents = new Set<string>();
   /** The snapshot file that a previous process left. Undefined if there was none. */
   readonly formerSnapshot: Uint8Array | undefined;
-  /** False if the snapshot may be incomplete: after a disk fault, a power failure, or a crash during a pause. */
+  /** False if the snapshot may be incomplete, because the disk had a fault. */
   hasSoundDisk: boolean;
   /** @internal Stops the node's call client and call server. Called when the node shuts down. */
   stopCalls: (() => void) | undefined;

@@ -194,7 +194,6 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     const hit = losesPower ? this.lives.filter(({ host }) => host.address === address) : [node];
     for (const one of hit) {
       if (one.endedMs !== undefined) continue;
-      if (one.host.isPaused || losesPower) one.hasSoundDisk = false;
       if (losesPower) one.host.losePower();
       else one.host.crash();
       this.end(one, "down");

@@ -270,6 +270,7 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: asSaved(
       "alive: a b 10.0.0.1:7946\n# failed: c [fe80::1]:1\nnot-alive: a b\nclock: 7\nleave\nclock: 9",
       "alive: a 10.0.0.1:7946\nclock: 5\0\0\0\0alive: b 10.0.0.2:7946\nclock: 3clock: 4\n",
+      "event-clock: 2\n# event: 3 2166136261\nevent-clock: 3\n# present: 1800000000000 1799999400000 2\n# present: no\n",
     ),
     decode: (input) => readSnapshot(input, false),
     isRefusal: (result) => (result as { warnings: readonly string[] }).warnings.length > 0,

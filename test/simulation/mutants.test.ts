@@ -19,6 +19,7 @@ import { CallClient } from "../../src/serf/calls/call-client.ts";
 import { CallLink } from "../../src/serf/calls/call-link.ts";
 import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
+import { ReportedEvents } from "../../src/serf/events/reported-events.ts";
 import { GossipDelegate } from "../../src/serf/gossip-delegate.ts";
 import { HeldEvents } from "../../src/serf/join/held-events.ts";
 import { SeedPingLoop } from "../../src/serf/join/seed-ping-loop.ts";
@@ -263,12 +264,13 @@ describe("planted bugs", () => {
   });
 
   test("the checkers detect a snapshot that does not record the event clock", () => {
-    mutate(Snapshot.prototype, "recordEventTime", () => undefined);
+    mutate(Snapshot.prototype, "recordEvent", () => undefined);
     expect(complaints()).toContain("snapshots");
   });
 
-  test("the checkers detect a snapshot that delays its writes by half a second before a kill", () => {
+  test("the checkers detect a node that reports an event before its snapshot has it", () => {
     mutate(SnapshotWriter.prototype, "scheduleWrite", (real, self) => void self.host.timers.after(500, real));
+    mutate(Snapshot.prototype, "whenSynced", (_real, _self, [report]) => report());
     const killed: Scenario = {
       snapshots: true,
       steps: [
@@ -281,6 +283,22 @@ describe("planted bugs", () => {
       ],
     };
     expectOnlyWithBug("snapshots", killed);
+  });
+
+  test("the checkers detect a node that repeats events when it catches up", () => {
+    mutate(ReportedEvents.prototype, "has", () => false);
+    const restarted: Scenario = {
+      snapshots: true,
+      steps: [
+        { kind: "addNodes", count: 3 },
+        { kind: "wait", ms: 5_000 },
+        { kind: "event", node: "n1", count: 3 },
+        { kind: "wait", ms: 1_000 },
+        { kind: "restart", nodes: ["n3"] },
+        { kind: "calm" },
+      ],
+    };
+    expectOnlyWithBug("snapshots", restarted);
   });
 
   test("the checkers detect a restarted node that does not restore its event clock", () => {

@@ -47,6 +47,7 @@ test("a node that has not joined delivers its events locally, warns, and sends t
   cluster.network.partition([node.host], [seed.host]);
   keep(node, seed.host.address);
   node.serf.userEvent("one", new Uint8Array(), false);
+  cluster.network.run(50);
   expect(userEvents(node)).toEqual(["one"]);
   expect([send(cluster, node, "two"), send(cluster, node, "two")]).toEqual(["sent", "sent"]);
   expect(warnings(node)).toEqual([expect.stringContaining("reached only this node")]);

@@ -154,14 +154,14 @@ describe("snapshots", () => {
   });
 
   test.each([true, false])(
-    "a node with a snapshot delivers missed events only with replayOnRejoin (%s)",
+    "a node with a snapshot delivers the events of a long absence only with replayOnRejoin (%s)",
     (replayOnRejoin) => {
       const cluster = new SerfCluster(1);
       const [a, b] = cluster.startJoined(2, { snapshotPath });
       cluster.network.run(1_000);
       crash(cluster, b!);
       a!.serf.userEvent("missed", noPayload, false);
-      cluster.network.run(30_000);
+      cluster.network.run(11 * 60_000);
       const again = restart(cluster, b!, { replayOnRejoin });
       cluster.expectSoon(() => statusOf(again, "node-1") === "alive", "it is back");
       cluster.network.run(120_000);

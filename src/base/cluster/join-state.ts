@@ -23,7 +23,10 @@ export interface JoinStatus {
   readonly lastFailure: string;
 }
 
-/** How long a node that has not joined yet keeps its own user events, to send them after the join. */
+/**
+ * How long a user event is kept for a node that cannot take it yet. A node keeps its own events for this time until it
+ * has joined, and continues with waiting and missed events if it restarts within this time.
+ */
 export const heldEventsMs = 10 * 60_000;
 
 export interface JoinFacts {

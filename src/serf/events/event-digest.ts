@@ -9,6 +9,11 @@ const runsMax = 8_192;
 const headBytes = 8;
 const sumBytes = 4;
 
+/** The hash of an event, as push/pulls and snapshots use it. */
+export function hashEvent(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">): number {
+  return fnv1a(payload, fnv1a(utf8Encode(name), 0x811c9dc5 ^ (time % timesPerRun)) ^ payload.length);
+}
+
 /**
  * A checksum for each run of Lamport times. In a push/pull, the checksums show which user events a node lacks, without
  * a list of all events. docs/dev/PROTOCOL.md describes the format, under `EventSums`.
@@ -27,10 +32,9 @@ export class EventDigest {
   }
 
   /** Adds an event to the checksum of its run, or removes it if `sign` is -1. The order of events does not matter. */
-  add(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">, sign: 1 | -1 = 1): void {
-    const hash = fnv1a(payload, fnv1a(utf8Encode(name), 0x811c9dc5 ^ (time % timesPerRun)) ^ payload.length);
+  add(time: number, event: Pick<RecentEvent, "name" | "payload">, sign: 1 | -1 = 1): void {
     const run = Math.floor(time / timesPerRun);
-    const sum = (this.sumOf(run) + sign * hash) >>> 0;
+    const sum = (this.sumOf(run) + sign * hashEvent(time, event)) >>> 0;
     this.sums.set(run % this.runCount, { run, sum });
   }
 

@@ -19,6 +19,16 @@ interface KnownEvent {
   readonly payload: Uint8Array;
   /** When the event was sent, on this node's monotonic clock. Undefined if a push/pull brought it without its age. */
   readonly sentAtMs?: number | undefined;
+  /** True if this node has sent the event. */
+  readonly isOwn?: boolean | undefined;
+}
+
+/** An event that this node has sent, with the moment of that on the node's monotonic clock. */
+export interface SentEvent {
+  readonly lamportTime: number;
+  readonly name: string;
+  readonly payload: Uint8Array;
+  readonly atMs: number;
 }
 
 /** The latest user events, to recognize duplicates and to give them to members that missed them. */
@@ -40,7 +50,7 @@ export class EventHistory {
   }
 
   /** Remembers an event. Returns a copy that is safe to keep, or undefined if the event is known or too old. */
-  add(lamportTime: number, { name, payload, sentAtMs }: KnownEvent): KnownEvent | undefined {
+  add(lamportTime: number, { name, payload, sentAtMs, isOwn }: KnownEvent): KnownEvent | undefined {
     const { buffer, clock } = this;
     clock.witness(lamportTime);
     const admission = buffer.admissionOf(lamportTime, clock.time, { name, payload });
@@ -52,7 +62,7 @@ export class EventHistory {
     }
     if (admission !== "new") return undefined;
     // Copy the payload. A view would keep its whole packet in memory.
-    const event = { name, payload: payload.slice(), sentAtMs };
+    const event = { name, payload: payload.slice(), sentAtMs, isOwn };
     buffer.remember(lamportTime, event);
     this.eventDigest.add(lamportTime, event);
     this.missingFrom ??= lamportTime;
@@ -108,6 +118,15 @@ export class EventHistory {
       };
     };
     return this.select(digest).map(({ time, items }) => ({ time, items: items.map(withAge) }));
+  }
+
+  /** Returns this node's own events among those that each push/pull carries. */
+  recentOwn(): SentEvent[] {
+    return this.select(emptyBytes).flatMap(({ time: lamportTime, items }) =>
+      items.flatMap(({ name, payload, sentAtMs: atMs = 0, isOwn }) =>
+        isOwn ? { lamportTime, name, payload, atMs } : [],
+      ),
+    );
   }
 
   private select(digest: Uint8Array): LamportSlot<KnownEvent>[] {

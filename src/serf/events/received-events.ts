@@ -8,7 +8,8 @@ import type { UserEventMessage } from "../messages.ts";
 import { NamedCounter } from "../named-counter.ts";
 import type { PushPullMessage, RecentEvent } from "../push-pull-message.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
-import { EventHistory } from "./event-history.ts";
+import { describePresence, type FormerEvents, findCatchUpStart, type Presence } from "./catch-up.ts";
+import { EventHistory, type SentEvent } from "./event-history.ts";
 import { EventOrder } from "./event-order.ts";
 import type { SerfEvent, UserEvent } from "./events.ts";
 import {
@@ -49,6 +50,11 @@ export class ReceivedEvents {
   private readonly counter: NamedCounter;
   private readonly host: Host;
   private cutoff: ReplayCutoff = noCutoff;
+  /** Set if this node has restarted after a short absence, and so gets the events that it has missed. */
+  private former: FormerEvents | undefined;
+  private hasMerged = false;
+  /** The events that this node has skipped as old are from before this moment and this Lamport time. */
+  private readonly skippedBefore = { atMs: Number.NEGATIVE_INFINITY, time: 0 };
   /**
    * Gossiped events that were ignored as old, but arrived before the end of the period `cutoff.reserve`. If the members
    * turn out to send no ages, that period applies, and these events are checked again and may count as new.
@@ -72,7 +78,7 @@ export class ReceivedEvents {
 
   /** Reports an event that this node sends. */
   addOwn(message: UserEventMessage): void {
-    const event = this.add(message, this.host.clock.monotonicMs());
+    const event = this.add(message, this.host.clock.monotonicMs(), true);
     if (event !== undefined) this.order.take(event.lamportTime, event, true);
   }
 
@@ -84,7 +90,7 @@ export class ReceivedEvents {
 
   /** Remembers an event that this node sends now, but has already reported to its own listener. */
   addReported({ lamportTime, name, payload }: UserEventMessage): void {
-    this.history.add(lamportTime, { name, payload, sentAtMs: this.host.clock.monotonicMs() });
+    this.history.add(lamportTime, { name, payload, sentAtMs: this.host.clock.monotonicMs(), isOwn: true });
     this.order.take(lamportTime, undefined, true);
   }
 
@@ -111,6 +117,8 @@ export class ReceivedEvents {
     this.applyCutoff(moveCutoff(this.cutoff, context, { eventTime, events }));
     const by = isIntroduction(context) ? "introduction" : "push-pull";
     const nowMs = this.host.clock.monotonicMs();
+    this.hasMerged = true;
+    if (by === "introduction" && events.length > 0) this.skippedBefore.atMs = nowMs;
     const isFirst = this.history.beginAt(eventTime);
     // HashiCorp Serf sends its ring of events as it is in memory, not in order.
     const sorted = events.toSorted((a, b) => a.time - b.time);
@@ -134,12 +142,42 @@ export class ReceivedEvents {
     this.antiEntropy.recordPushPull();
   }
 
-  /** Continues after the last event that a former process of this node reported. */
-  resumeAfter(lamportTime: number): void {
+  /** Continues after the last event that a former process of this node reported, or catches up on all that it missed. */
+  resumeAfter(lamportTime: number, former?: FormerEvents): void {
+    const catchUpSinceMs = former && findCatchUpStart(former.presence, this.host.clock);
+    if (former !== undefined && catchUpSinceMs !== undefined) {
+      this.prepareCatchUp(former, catchUpSinceMs);
+      return;
+    }
     if (lamportTime === 0) return;
     this.clock.witness(lamportTime);
     this.cutoff = { ...this.cutoff, restoredTime: Math.max(this.cutoff.restoredTime, lamportTime) };
     this.skipBefore(lamportTime + 1);
+  }
+
+  /** True if this node has restarted after a short absence, so that even its joins ask for missed events. */
+  get catchesUp(): boolean {
+    return this.former !== undefined;
+  }
+
+  /** What the next process of this node needs to catch up. Undefined if this node was never in a cluster. */
+  presence(): Presence | undefined {
+    if (!this.hasMerged) return this.former?.presence;
+    const sinceMs = Math.max(this.cutoff.sinceMs, this.skippedBefore.atMs);
+    const sinceTime = Math.max(this.cutoff.sinceTime, this.skippedBefore.time);
+    return describePresence({ sinceMs, sinceTime }, this.host.clock);
+  }
+
+  /** This node's latest events. If the node stops right after sending one, no other member may have it yet. */
+  recentOwn(): readonly SentEvent[] {
+    return this.history.recentOwn();
+  }
+
+  /** Takes over `recentOwn` of a former process, so that push/pulls bring those events to members that lack them. */
+  restoreOwn(events: readonly SentEvent[]): void {
+    if (!this.catchesUp) return;
+    for (const { lamportTime, name, payload, atMs } of events)
+      this.history.add(lamportTime, { name, payload, sentAtMs: atMs, isOwn: true });
   }
 
   /** The digest for a push/pull that this node begins. */
@@ -158,11 +196,23 @@ export class ReceivedEvents {
     this.order.flush();
   }
 
+  private prepareCatchUp(former: FormerEvents, catchUpSinceMs: number): void {
+    const { floorTime, newestTime } = former.reported;
+    const { sinceTime } = former.presence;
+    this.former = former;
+    this.cutoff = { ...this.cutoff, restoredTime: floorTime, sinceTime, catchUpSinceMs };
+    this.clock.witness(Math.max(newestTime, sinceTime - 1));
+    // Ask also for the Lamport times of reported events. Another event of such a time may have been missed.
+    this.history.ignoreGapsBefore(Math.max(floorTime, sinceTime - 1));
+    this.order.settleBefore(this.clock.time);
+  }
+
   private receiveGossiped(message: UserEventMessage, arrivedMs: number): UserEvent | undefined {
     const arrival = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
     if (isOld(arrival, this.cutoff)) {
       if (arrivedMs <= (this.cutoff.reserve?.untilMs ?? -1) && this.undecidedEvents.length < undecidedEventsMax)
         this.undecidedEvents.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
+      this.recordSkipped(message.lamportTime);
       this.cutoff = recordRepeat(this.cutoff, message.lamportTime, arrivedMs);
       return undefined;
     }
@@ -198,8 +248,15 @@ export class ReceivedEvents {
     const sentAtMs = ageMs === undefined ? undefined : nowMs - ageMs;
     const message = { kind: "user-event", lamportTime, name, payload, coalesce: false } as const;
     if (!isOld({ by, lamportTime, sentAtMs }, this.cutoff)) return this.receiveFrom("push-pull", message, sentAtMs);
-    if (sentAtMs !== undefined) this.history.add(lamportTime, { name, payload, sentAtMs });
+    // An event that is already known may have been reported, and is then no sign of what this node skips.
+    const isUnknown =
+      sentAtMs === undefined || this.history.add(lamportTime, { name, payload, sentAtMs }) !== undefined;
+    if (isUnknown) this.recordSkipped(lamportTime);
     return undefined;
+  }
+
+  private recordSkipped(lamportTime: number): void {
+    this.skippedBefore.time = Math.max(this.skippedBefore.time, lamportTime + 1);
   }
 
   private receiveFrom(source: EventSource, message: UserEventMessage, sentAtMs?: number): UserEvent | undefined {
@@ -210,10 +267,11 @@ export class ReceivedEvents {
     return event;
   }
 
-  /** Returns undefined if the event is known or too old. */
-  private add({ lamportTime, coalesce, name, payload }: UserEventMessage, sentAtMs?: number): UserEvent | undefined {
-    const event = this.history.add(lamportTime, { name, payload, sentAtMs });
-    if (event === undefined) return undefined;
+  /** Returns undefined if the event is known or too old, or if a former process of this node has reported it. */
+  private add(message: UserEventMessage, sentAtMs?: number, isOwn?: boolean): UserEvent | undefined {
+    const { lamportTime, coalesce, name, payload } = message;
+    const event = this.history.add(lamportTime, { name, payload, sentAtMs, isOwn });
+    if (event === undefined || this.former?.reported.has(lamportTime, event)) return undefined;
     this.counter.increment(event.name);
     return { kind: "user", lamportTime, name, payload: event.payload, coalesce };
   }

@@ -16,7 +16,7 @@ const silenceSeconds = 6;
 
 export interface UserEventsDeps extends SerfDeps {
   /** Called when an event that was first reported only locally is sent, with the Lamport time that it has now. */
-  renumbered(lamportTime: number): void;
+  renumbered(event: UserEventMessage): void;
 }
 
 /** Sends the user events of this node, and connects the modules that handle other members' events. */
@@ -91,7 +91,7 @@ export class UserEvents {
       this.lone.add({ ...event, payload: event.payload.slice(), atMs: this.host.clock.monotonicMs() });
     if (isReported) {
       this.received.addReported(event);
-      renumbered(event.lamportTime);
+      renumbered(event);
     } else this.received.addOwn(event);
     this.hashicorpPeers.recordSent();
   }

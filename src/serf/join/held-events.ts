@@ -37,6 +37,11 @@ export class HeldEvents {
    */
   private nextTime = 0;
   private expiry: Timer | undefined;
+  /** The held events of a former process. They join `held` when the node meets its first members. */
+  private restored: readonly OwnEvent[] = [];
+  /** The number of events that are no longer held, but still wait for their turn in a burst. */
+  private sendingCount = 0;
+  private keep: ((event: OwnEvent) => void) | undefined;
 
   constructor(deps: HeldEventsDeps, host: Host) {
     this.deps = deps;
@@ -45,7 +50,21 @@ export class HeldEvents {
   }
 
   get count(): number {
-    return this.held.size;
+    return this.held.size + this.restored.length;
+  }
+
+  /** True if the node has joined, and has sent all events that its own listener has got. */
+  get isIdle(): boolean {
+    return this.deps.joining().hasJoined && !this.mustHold && this.count + this.sendingCount === 0;
+  }
+
+  /**
+   * Carries accepted events over a restart. `restored` are those of the former process, whose listener has had them.
+   * When the node stops, `keep` gets each event that is still unsent, although its caller was told of success.
+   */
+  carryOver(restored: readonly OwnEvent[], keep: (event: OwnEvent) => void): void {
+    this.restored = restored;
+    this.keep = keep;
   }
 
   /** Implements `Serf.userEvent`: sends the event, or holds it until the node has joined. */
@@ -78,7 +97,8 @@ export class HeldEvents {
    * it sent while alone are queued to be sent again.
    */
   recordFirstContact(wasListed: boolean): void {
-    this.held = new Set([...this.deps.events.lone.end(wasListed), ...this.held]);
+    this.held = new Set([...this.takeRestored(), ...this.deps.events.lone.end(wasListed), ...this.held]);
+    this.dropExpired();
   }
 
   /** After the first attempt to join: sends the held events, or only calls their `done` if they must still wait. */
@@ -94,12 +114,12 @@ export class HeldEvents {
     }
   }
 
-  /** Called when the node leaves or shuts down. Sends the held events if the node has joined, or else drops them. */
+  /** Called when the node leaves or shuts down. Sends the held events if the node has joined, or else gives up. */
   stop(): void {
     this.expiry?.cancel();
     if (this.deps.joining().hasJoined) this.sendHeld();
     const reason = new SerfError("NOT_RUNNING", "the node stopped before it had joined");
-    this.drop([...this.held], reason);
+    this.giveUp([...this.takeRestored(), ...this.held], reason);
   }
 
   /**
@@ -115,8 +135,12 @@ export class HeldEvents {
     for (const event of this.held) {
       this.held.delete(event);
       mark("a held event is sent after the join");
-      const done = this.takeCaller(event) ?? ((error) => error && this.logDropped([event], error));
-      this.deps.events.sendReported(event, done);
+      const done = this.takeCaller(event) ?? ((error) => error && this.giveUp([event], error));
+      this.sendingCount += 1;
+      this.deps.events.sendReported(event, (error) => {
+        this.sendingCount -= 1;
+        done(error);
+      });
     }
     assert(this.callers.size === 0, "only callers of held events wait");
   }
@@ -128,10 +152,26 @@ export class HeldEvents {
     // Wait at least a second, so that expired events cause at most one log line a second.
     this.expiry = timers.after(Math.max(1_000, oldest.atMs + heldEventsMs - clock.monotonicMs()), () => {
       this.expiry = undefined;
-      const expired = [...this.held].filter(({ atMs }) => clock.monotonicMs() - atMs >= heldEventsMs);
-      this.drop(expired, new SerfError("NOT_JOINED", `the node did not join within ${formatDuration(heldEventsMs)}`));
+      this.dropExpired();
       this.awaitExpiry();
     });
+  }
+
+  private dropExpired(): void {
+    const expired = [...this.held].filter(({ atMs }) => this.host.clock.monotonicMs() - atMs >= heldEventsMs);
+    this.drop(expired, new SerfError("NOT_JOINED", `the node did not join within ${formatDuration(heldEventsMs)}`));
+  }
+
+  /** Drops the events, except those that can be kept for the next process. */
+  private giveUp(events: readonly OwnEvent[], reason: SerfError): void {
+    const keep = reason.code === "NOT_RUNNING" ? this.keep : undefined;
+    const dropped: OwnEvent[] = [];
+    for (const event of events) {
+      this.held.delete(event);
+      if (keep === undefined || this.callers.has(event)) dropped.push(event);
+      else keep(event);
+    }
+    this.drop(dropped, reason);
   }
 
   private drop(events: readonly OwnEvent[], reason: SerfError): void {
@@ -145,6 +185,12 @@ export class HeldEvents {
     mark("a held event is dropped");
     const what = `the user event ${JSON.stringify(first.name)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
     this.host.logger.log("WARN", `serf: dropped ${what}, which no other member got: ${reason.message}`);
+  }
+
+  private takeRestored(): readonly OwnEvent[] {
+    const { restored } = this;
+    this.restored = [];
+    return restored;
   }
 
   private takeCaller(event: OwnEvent): EventAccepted | undefined {

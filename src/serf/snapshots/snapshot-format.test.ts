@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { utf8Encode } from "../../base/bytes.ts";
-import { readSnapshot, renderSnapshot, type SnapshotState } from "./snapshot-format.ts";
+import { emptySnapshot, readSnapshot, renderSnapshot, type SnapshotState } from "./snapshot-format.ts";
 
 function read(text: string, keepsOnLeave = false) {
   return readSnapshot(utf8Encode(text), keepsOnLeave);
@@ -12,11 +12,17 @@ describe("reading a snapshot", () => {
     const text =
       "alive: a 10.0.0.1:7946\nalive: b 10.0.0.2:7946\nclock: 3\nevent-clock: 4\nquery-clock: 5\n" +
       "not-alive: a\nalive: b 10.0.0.9:7000\nclock: 7\n";
-    expect(read(text)).toEqual({
+    expect(read(text)).toMatchObject({
       state: { alive: new Map([["b", "10.0.0.9:7000"]]), failed: new Map(), clock: 7, eventClock: 4, queryClock: 5 },
       isTorn: false,
       warnings: [],
     });
+  });
+
+  test("a snapshot lists the latest 1,024 events, and counts all earlier Lamport times as reported", () => {
+    const lines = Array.from({ length: 1_030 }, (_, index) => `# event: ${index + 1} 7\nevent-clock: ${index + 1}\n`);
+    const { reported } = read(lines.join("")).state;
+    expect([reported.floorTime, [...reported.all].length, reported.newestTime]).toEqual([6, 1_024, 1_030]);
   });
 
   test("the snapshot reader splits name and address at the last space", () => {
@@ -32,8 +38,8 @@ describe("reading a snapshot", () => {
 
   test("a leave line in a snapshot clears all earlier state, unless rejoin after leave is enabled", () => {
     const text = "alive: a 1.1.1.1:1\nclock: 3\nevent-clock: 4\nquery-clock: 5\n# failed: b 1.1.1.1:2\nleave\n";
-    expect(read(text).state).toEqual({ alive: new Map(), failed: new Map(), clock: 0, eventClock: 0, queryClock: 0 });
-    expect(read(text, true).state).toEqual({
+    expect(read(text).state).toEqual(emptySnapshot());
+    expect(read(text, true).state).toMatchObject({
       alive: new Map([["a", "1.1.1.1:1"]]),
       failed: new Map([["b", "1.1.1.1:2"]]),
       clock: 3,
@@ -76,7 +82,7 @@ describe("reading a snapshot", () => {
     ["in UTF-16", Uint8Array.from(Buffer.from(`\ufeff${sample}`, "utf16le"))],
   ])("a snapshot file %s is read and marked for rewriting", (_, bytes) => {
     expect(readSnapshot(bytes, false)).toEqual({
-      state: { alive, failed: new Map(), clock: 7, eventClock: 0, queryClock: 0 },
+      state: { ...emptySnapshot(), alive, clock: 7 },
       isTorn: true,
       warnings: [],
     });
@@ -107,7 +113,7 @@ describe("reading a snapshot", () => {
     ["in a line of their own", `\0\0\0\n${sample}`],
   ])("the snapshot reader warns about zero bytes %s, and reads the intact lines", (_, text) => {
     expect(read(text)).toEqual({
-      state: { alive, failed: new Map(), clock: 7, eventClock: 0, queryClock: 0 },
+      state: { ...emptySnapshot(), alive, clock: 7 },
       isTorn: true,
       warnings: ["The snapshot has zero bytes, as a power failure leaves them"],
     });
@@ -155,10 +161,21 @@ describe("rendering a snapshot", () => {
     .map((all) => new Map(all));
 
   test("a rendered snapshot is read back as the same state", () => {
-    const record = { alive: addresses, failed: addresses, clock: time, eventClock: time, queryClock: time };
+    const presence = fc.option(fc.record({ atMs: time, sinceMs: time, sinceTime: time }), { nil: undefined });
+    const events = fc.array(fc.tuple(fc.integer({ min: 10, max: 20 }), fc.nat()));
+    const record = {
+      alive: addresses,
+      failed: addresses,
+      clock: time,
+      queryClock: time,
+      presence,
+    };
     fc.assert(
-      fc.property(fc.record(record), (given) => {
-        const state: SnapshotState = given;
+      fc.property(fc.record(record), fc.nat(9), events, (given, floorTime, listed) => {
+        const { reported } = emptySnapshot();
+        reported.addAllUntil(floorTime);
+        for (const [eventTime, hash] of listed) reported.add(eventTime, hash);
+        const state: SnapshotState = { ...given, reported, eventClock: reported.newestTime };
         for (const both of state.failed.keys()) state.alive.delete(both);
         const text = renderSnapshot(state, false);
         expect(read(text)).toEqual({ state, isTorn: false, warnings: [] });
@@ -171,7 +188,7 @@ describe("rendering a snapshot", () => {
   test("a rendered snapshot has HashiCorp Serf's format, with failed members as comments", () => {
     const alive = new Map([["a", "10.0.0.1:7946"]]);
     const failed = new Map([["b", "10.0.0.2:7946"]]);
-    expect(renderSnapshot({ alive, failed, clock: 7, eventClock: 3, queryClock: 1 }, true)).toBe(
+    expect(renderSnapshot({ ...emptySnapshot(), alive, failed, clock: 7, eventClock: 3, queryClock: 1 }, true)).toBe(
       "alive: a 10.0.0.1:7946\nnot-alive: b\n# failed: b 10.0.0.2:7946\nclock: 7\nevent-clock: 3\nquery-clock: 1\nleave\n",
     );
   });

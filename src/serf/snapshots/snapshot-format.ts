@@ -1,6 +1,6 @@
 /**
  * The snapshot file: lines of text, of which later ones replace earlier ones. HashiCorp Serf can read it, and takes the
- * lines of failed members for comments.
+ * lines with # for comments.
  *
  *     alive: NAME ADDRESS        member, at an address that may be joined
  *     not-alive: NAME
@@ -8,11 +8,15 @@
  *     clock: 7                   the newest Lamport times seen, of membership, user events and queries
  *     event-clock: 3
  *     query-clock: 1
+ *     # event: 3 2166136261      a reported user event: its Lamport time and its hash
+ *     # present: AT SINCE TIME   the node was in its cluster: see `Presence`. "# present: no" withdraws such a line
  *     leave                      this node left on purpose
  */
 
 import { hasStrayBytes, utf8Decode, utf8Length } from "../../base/bytes.ts";
 import { decodeText } from "../../base/text/text-encoding.ts";
+import type { Presence } from "../events/catch-up.ts";
+import { ReportedEvents } from "../events/reported-events.ts";
 
 /** Where members were last reachable, as "10.0.0.1:7946", by name. */
 type Addresses = Map<string, string>;
@@ -23,6 +27,8 @@ export interface SnapshotState {
   clock: number;
   eventClock: number;
   queryClock: number;
+  reported: ReportedEvents;
+  presence: Presence | undefined;
 }
 
 export interface ReadSnapshot {
@@ -47,11 +53,15 @@ export const snapshotLine = {
   clock: (time: number) => `clock: ${time}\n`,
   eventClock: (time: number) => `event-clock: ${time}\n`,
   queryClock: (time: number) => `query-clock: ${time}\n`,
+  event: (time: number, hash: number) => `# event: ${time} ${hash}\n`,
+  present: (last: Presence | undefined) =>
+    `# present: ${last === undefined ? "no" : `${last.atMs} ${last.sinceMs} ${last.sinceTime}`}\n`,
   leave: "leave\n",
 } as const;
 
 export function emptySnapshot(): SnapshotState {
-  return { alive: new Map(), failed: new Map(), clock: 0, eventClock: 0, queryClock: 0 };
+  const clocks = { clock: 0, eventClock: 0, queryClock: 0 };
+  return { alive: new Map(), failed: new Map(), ...clocks, reported: new ReportedEvents(), presence: undefined };
 }
 
 /** Returns the shortest file for this state. */
@@ -60,8 +70,11 @@ export function renderSnapshot(state: SnapshotState, hasLeft: boolean): string {
   for (const [name, address] of state.alive) lines.push(snapshotLine.alive(name, address));
   for (const [name, address] of state.failed) lines.push(snapshotLine.failed(name, address));
   lines.push(snapshotLine.clock(state.clock));
+  const events = [...state.reported.all].map(({ time, hash }) => snapshotLine.event(time, hash));
+  if (events.length > 0) lines.push(snapshotLine.eventClock(state.reported.floorTime), ...events);
   lines.push(snapshotLine.eventClock(state.eventClock));
   lines.push(snapshotLine.queryClock(state.queryClock));
+  if (state.presence !== undefined) lines.push(snapshotLine.present(state.presence));
   if (hasLeft) lines.push(snapshotLine.leave);
   return lines.join("");
 }
@@ -141,15 +154,11 @@ function afterZeros(line: string): string | undefined {
 function readLeave(state: SnapshotState, keepsOnLeave: boolean): boolean {
   if (keepsOnLeave) return false;
   const hadMembers = state.alive.size > 1;
-  state.alive.clear();
-  state.failed.clear();
-  state.clock = 0;
-  state.eventClock = 0;
-  state.queryClock = 0;
+  Object.assign(state, emptySnapshot());
   return hadMembers;
 }
 
-const linePattern = /^(alive|not-alive|# failed|clock|event-clock|query-clock|coordinate): (.*)$/s;
+const linePattern = /^(alive|not-alive|# failed|# event|# present|clock|event-clock|query-clock|coordinate): (.*)$/s;
 
 /** Detects two lines that have run together. That happens if an agent appends to a file whose last line was cut off. */
 const joinedLines = /(alive|failed|clock): /;
@@ -183,7 +192,19 @@ function readLine(state: SnapshotState, line: string): string | undefined {
     case "event-clock":
       return readTime(value, "event clock time", (time) => {
         state.eventClock = time;
+        // HashiCorp Serf and older releases list no events, so it is not known which ones they have reported.
+        if (time > state.reported.newestTime) state.reported.addAllUntil(time);
       });
+    case "# event": {
+      const [time, hash] = readNumbers(value);
+      if (time !== undefined && hash !== undefined) state.reported.add(time, hash);
+      return undefined;
+    }
+    case "# present": {
+      const [atMs = 0, sinceMs = 0, sinceTime] = readNumbers(value);
+      state.presence = sinceTime === undefined ? undefined : { atMs, sinceMs, sinceTime };
+      return undefined;
+    }
     case "query-clock":
       return readTime(value, "query clock time", (time) => {
         state.queryClock = time;
@@ -211,4 +232,10 @@ function readTime(value: string, what: string, take: (time: number) => void): st
   if (!Number.isSafeInteger(time)) return `Failed to convert ${what}: ${value}`;
   take(time);
   return undefined;
+}
+
+/** Returns an empty list unless all words are whole numbers, because the line may be a real comment. */
+function readNumbers(value: string): readonly number[] {
+  const numbers = /^\d+( \d+)*$/.test(value) ? value.split(" ").map(Number) : [];
+  return numbers.every(Number.isSafeInteger) ? numbers : [];
 }

@@ -2,10 +2,7 @@ import { utf8Encode } from "../../base/bytes.ts";
 import type { Host, StoredFile, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 
-/**
- * Lines are written together after this time. If the process is killed meanwhile, it reports the events of these lines
- * again after its restart.
- */
+/** Lines are written together after this time. */
 const flushIntervalMs = 20;
 /** The time between two attempts after a failure. */
 const recoveryIntervalMs = 30_000;
@@ -64,8 +61,14 @@ export class SnapshotWriter {
     this.isFinished = true;
   }
 
+  /** Like `flushNow`, but does not try again early after a failure. Calls `done` once, perhaps synchronously. */
+  sync(done: () => void): void {
+    if (this.isRecovering) done();
+    else this.flushNow(done);
+  }
+
   /** Writes the waiting lines now, durably. */
-  flushNow(): void {
+  flushNow(done?: () => void): void {
     this.timer?.cancel();
     this.timer = undefined;
     // A file runs its operations in order, so the following write comes after any write under way.
@@ -73,6 +76,7 @@ export class SnapshotWriter {
     else if (this.pending !== "") this.appendPending();
     this.deps.file.sync((error) => {
       if (error !== undefined) this.log("ERR", `failed to sync snapshot: ${error}`);
+      done?.();
     });
   }
 

@@ -13,13 +13,19 @@ function createMachine(content?: string) {
   const network = new SimulatedNetwork({ seed: 1 });
   const disk = network.disk("10.0.0.1");
   if (content !== undefined) disk.write(path, utf8Encode(content));
-  const text = () => utf8Decode(disk.read(path)!);
+  // The lines of single events, and the clock before them, are tested with the format.
+  const text = () => utf8Decode(disk.read(path)!).replace(/^(event-clock: 0\n)?# event: .*\n/gm, "");
   let process: SimulatedHost | undefined;
   const open = (rejoinAfterLeave = false) => {
     process?.crash();
     const host = network.createHost({ address: "10.0.0.1" });
     process = host;
-    const clocks = { membership: new LamportClock(), queries: new LamportClock() };
+    const clocks = {
+      membership: new LamportClock(),
+      queries: new LamportClock(),
+      presence: () => undefined,
+      mayCatchUpAfterCrash: () => true,
+    };
     const snapshot = Snapshot.open({ path, rejoinAfterLeave }, clocks, host);
     const tell = (kind: MemberEventKind, name: string, address = "10.0.0.2") => {
       const versions = createVersionVector(2, { min: 2, max: 5, current: 5 });
@@ -231,7 +237,7 @@ describe("snapshot compaction", () => {
     const { network, disk, open, text } = createMachine(`${"# filler of a file that is long\n".repeat(5_000)}`);
     const { event, log } = open();
     // The disk has space to append a line, but not for the second file that a compaction writes.
-    disk.capacityBytes = text().length + 40;
+    disk.capacityBytes = text().length + 80;
     event(1);
     network.run(1_000);
     event(2);

@@ -5,7 +5,9 @@ import { isMissingPathText } from "../../base/go/file-failure.ts";
 import type { Host, OpenedFile } from "../../base/host.ts";
 import { Ticker } from "../../base/limits/ticker.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import type { SerfEvent } from "../events/events.ts";
+import type { FormerEvents, Presence } from "../events/catch-up.ts";
+import { hashEvent } from "../events/event-digest.ts";
+import type { SerfEvent, UserEvent } from "../events/events.ts";
 import type { LamportClock } from "../lamport-clock.ts";
 import type { SerfMember } from "../members/member.ts";
 import {
@@ -17,9 +19,12 @@ import {
   snapshotLine,
 } from "./snapshot-format.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
+import { SyncGate } from "./sync-gate.ts";
 
 /** The time between two checks whether the clocks have moved. */
 const clockIntervalMs = 500;
+/** How often a node notes that it is in its cluster. After a crash, its absence counts from the last note. */
+const presenceIntervalMs = 60_000;
 /** Longer lines of the file are cut in the log. */
 const logLineLengthMax = 300;
 
@@ -29,10 +34,13 @@ export interface SnapshotOptions {
   readonly rejoinAfterLeave: boolean;
 }
 
-/** The clocks of the running node. The snapshot stores their times. */
-export interface SnapshotClocks {
+/** The parts of the running node whose state the snapshot stores. */
+export interface SnapshotSources {
   readonly membership: LamportClock;
   readonly queries: LamportClock;
+  presence(): Presence | undefined;
+  /** False while the snapshot must not store `presence` before the node's orderly stop. */
+  mayCatchUpAfterCrash(): boolean;
 }
 
 /** A member from before the restart of this node. */
@@ -44,31 +52,49 @@ export interface PreviousMember {
 
 /**
  * Stores the members and the Lamport clocks of a node in a file. After a restart, the node can join its cluster again,
- * and does not report old events again.
+ * and reports the events that it has missed, but none of the earlier ones again.
  */
 export class Snapshot {
   /** The clocks of the former process. */
   readonly former: Readonly<Pick<SnapshotState, "clock" | "eventClock" | "queryClock">>;
   readonly formerAlive: readonly PreviousMember[];
   readonly formerFailed: readonly PreviousMember[];
+  /** Undefined if it is not known when the former process stopped, or which user events it has reported. */
+  readonly formerEvents: FormerEvents | undefined;
   /** True if the former process left a cluster on purpose, and this process does not rejoin it. */
   readonly hadLeftMembers: boolean;
 
   private readonly state: SnapshotState;
-  private readonly clocks: SnapshotClocks;
+  private readonly sources: SnapshotSources;
   private readonly writer: SnapshotWriter;
+  private readonly gate: SyncGate;
   private readonly ticker: Ticker;
+  private readonly options: SnapshotOptions;
+  private readonly host: Host;
+  private nextPresenceMs = Number.NEGATIVE_INFINITY;
   private hasLeft = false;
 
-  private constructor(opened: OpenedFile, read: ReadSnapshot, clocks: SnapshotClocks, host: Host) {
+  private constructor(
+    options: SnapshotOptions,
+    opened: OpenedFile,
+    read: ReadSnapshot,
+    sources: SnapshotSources,
+    host: Host,
+  ) {
     const { state, isTorn, hadLeftMembers = false } = read;
     this.hadLeftMembers = hadLeftMembers;
     this.state = state;
-    this.clocks = clocks;
+    this.sources = sources;
+    this.options = options;
+    this.host = host;
     const { clock, eventClock, queryClock } = state;
     this.former = { clock, eventClock, queryClock };
     this.formerAlive = toMemberList(state.alive);
     this.formerFailed = toMemberList(state.failed);
+    const { presence, reported } = state;
+    // A last line that is cut off suggests a full disk, so the file may lack events that were reported.
+    const isComplete = read.cutLine === undefined && state.alive.size + state.failed.size > 1;
+    this.formerEvents = presence && isComplete ? { presence, reported: reported.copy() } : undefined;
     this.writer = new SnapshotWriter(
       {
         file: opened.file,
@@ -79,13 +105,15 @@ export class Snapshot {
       },
       host,
     );
+    this.gate = new SyncGate((done) => this.writer.sync(done), host);
     const { timers, random } = host;
-    const handleTick = () => this.recordClocks();
+    const handleTick = () => this.handleTick();
     this.ticker = new Ticker({ timers, random, intervalMs: () => clockIntervalMs, handleTick });
   }
 
   /** Throws SNAPSHOT_FAILED if the file cannot be opened or created, or is not a snapshot. */
-  static open({ path, rejoinAfterLeave }: SnapshotOptions, clocks: SnapshotClocks, host: Host): Snapshot {
+  static open(options: SnapshotOptions, sources: SnapshotSources, host: Host): Snapshot {
+    const { path, rejoinAfterLeave } = options;
     const opened = host.storage.open(path);
     if ("error" in opened) {
       const isFolderMissing = isMissingPathText(opened.error);
@@ -99,15 +127,17 @@ export class Snapshot {
     for (const warning of read.warnings) host.logger.log("WARN", `serf: ${shortLine(warning)}`);
     if (read.cutLine !== undefined)
       host.logger.log("INFO", `serf: Left out the last snapshot line, which has no end: ${shortLine(read.cutLine)}`);
-    return new Snapshot(opened, read, clocks, host);
+    return new Snapshot(options, opened, read, sources, host);
   }
 
   start(): void {
+    this.recordPresence(undefined);
     this.ticker.start();
   }
 
-  /** Stores the change that an event reports. Pass events before they are coalesced. Does nothing after a leave. */
+  /** Stores the change that an event reports. Pass events before they are coalesced. */
   record(event: SerfEvent): void {
+    if (event.kind === "user") this.recordEvent(event);
     if (this.hasLeft) return;
     switch (event.kind) {
       case "member-join":
@@ -120,13 +150,15 @@ export class Snapshot {
       case "member-reap":
         for (const { name } of event.members) this.forget(name);
         break;
-      case "user":
-        this.recordEventTime(event.lamportTime);
-        return;
       default:
         return;
     }
     this.recordClocks();
+  }
+
+  /** Calls `report` when all that was recorded would survive a power failure, or when the disk has failed. */
+  whenSynced(report: () => void): void {
+    this.gate.pass(report);
   }
 
   /** Removes a member that the node no longer tries to reach. */
@@ -140,6 +172,7 @@ export class Snapshot {
   leave(): void {
     this.ticker.stop();
     this.recordClocks();
+    if (!this.options.rejoinAfterLeave) this.recordPresence(undefined);
     this.hasLeft = true;
     this.writer.append(snapshotLine.leave);
     this.writer.flushNow();
@@ -148,7 +181,27 @@ export class Snapshot {
   stop(): void {
     this.ticker.stop();
     if (!this.hasLeft) this.recordClocks();
+    if (this.mayRejoin) this.recordPresence(this.sources.presence());
     this.writer.finish();
+    this.gate.stop();
+  }
+
+  private get mayRejoin(): boolean {
+    return !this.hasLeft || this.options.rejoinAfterLeave;
+  }
+
+  private handleTick(): void {
+    this.recordClocks();
+    const nowMs = this.host.clock.monotonicMs();
+    if (nowMs < this.nextPresenceMs || !this.sources.mayCatchUpAfterCrash()) return;
+    this.nextPresenceMs = nowMs + presenceIntervalMs;
+    this.recordPresence(this.sources.presence());
+  }
+
+  private recordPresence(presence: Presence | undefined): void {
+    if (presence === this.state.presence) return;
+    this.state.presence = presence;
+    this.writer.append(snapshotLine.present(presence));
   }
 
   private recordAlive(member: SerfMember): void {
@@ -169,8 +222,13 @@ export class Snapshot {
     this.writer.append(snapshotLine.failed(name, address));
   }
 
-  /** Stores the Lamport time of a reported user event, so that a restart does not repeat the event. */
-  recordEventTime(lamportTime: number): void {
+  /** Stores a user event, so that a restart does not repeat it. A node still gets events while it leaves. */
+  recordEvent(event: Pick<UserEvent, "lamportTime" | "name" | "payload">): void {
+    if (!this.mayRejoin) return;
+    const { lamportTime } = event;
+    const hash = hashEvent(lamportTime, event);
+    this.state.reported.add(lamportTime, hash);
+    this.writer.append(snapshotLine.event(lamportTime, hash));
     if (this.hasLeft || lamportTime <= this.state.eventClock) return;
     this.state.eventClock = lamportTime;
     this.writer.append(snapshotLine.eventClock(lamportTime));
@@ -181,12 +239,12 @@ export class Snapshot {
    * 1, because a clock is one ahead of the newest time that it has seen.
    */
   private recordClocks(): void {
-    const clock = this.clocks.membership.time - 1;
+    const clock = this.sources.membership.time - 1;
     if (clock > this.state.clock) {
       this.state.clock = clock;
       this.writer.append(snapshotLine.clock(clock));
     }
-    const queryClock = this.clocks.queries.time - 1;
+    const queryClock = this.sources.queries.time - 1;
     if (queryClock > this.state.queryClock) {
       this.state.queryClock = queryClock;
       this.writer.append(snapshotLine.queryClock(queryClock));

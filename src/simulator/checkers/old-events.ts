@@ -1,3 +1,4 @@
+import { heldEventsMs } from "../../base/cluster/join-state.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
@@ -8,7 +9,8 @@ import { Drift } from "./drift.ts";
 const earlyGossipMs = 100;
 
 /**
- * Checks that a node without replay reports no user event that had spread before it started.
+ * Checks that a node without replay reports no user event that had spread before it started. A short restart
+ * with a snapshot does not count as a start, because the node then gets the events that it has missed.
  *
  * Nodes measure the age of an event with their own clocks, and the age omits the time in transit. So the check
  * tolerates events from up to one stream timeout before the start.
@@ -22,6 +24,8 @@ class OldEvents implements Checker {
   private readonly counts: Deliveries = { required: 0, excused: {} };
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
   private readonly exchangedMs = new Map<SimulatedNode, number>();
+  /** For a node after a short restart: the start of its first process. */
+  private readonly firstStartMs = new Map<SimulatedNode, number>();
   /** By the name of an event: when a node last reported it, and the drift of all clocks until then. */
   private readonly reported = new Map<string, { readonly atMs: number; readonly driftMs: number }>();
 
@@ -29,6 +33,12 @@ class OldEvents implements Checker {
     this.world = world;
     this.report = report;
     this.drift = new Drift(world);
+  }
+
+  nodeStarted(node: SimulatedNode, former: SimulatedNode | undefined): void {
+    if (former?.endedMs === undefined || node.formerSnapshot === undefined) return;
+    if (node.startedMs - former.endedMs < heldEventsMs)
+      this.firstStartMs.set(node, this.firstStartMs.get(former) ?? former.startedMs);
   }
 
   turned(node: SimulatedNode): void {
@@ -44,7 +54,7 @@ class OldEvents implements Checker {
     const now = { atMs: this.world.nowMs, driftMs: this.drift.totalMs };
     const last = this.reported.get(event.name) ?? now;
     this.reported.set(event.name, now);
-    const earlierMs = node.startedMs - last.atMs;
+    const earlierMs = (this.firstStartMs.get(node) ?? node.startedMs) - last.atMs;
     if (earlierMs <= node.serf.memberlist.options.streamTimeoutMs) return;
     const excuse = this.findExcuse(node, event.name, last.atMs, earlierMs - (now.driftMs - last.driftMs));
     if (excuse !== undefined) countDelivery(this.counts, excuse, false);

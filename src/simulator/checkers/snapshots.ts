@@ -1,32 +1,22 @@
 import { utf8Decode } from "../../base/bytes.ts";
-import type { SerfEvent } from "../../serf/events/events.ts";
+import type { SerfEvent, UserEvent } from "../../serf/events/events.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Checker, CheckerFactory, Report } from "./checker.ts";
 
 /**
- * The time within which a reported event must be in the snapshot file. Lines are batched for up to 20 ms, a write takes
- * time, and the node's clock can drift.
- */
-const writtenWithinMs = 100;
-
-interface ReportedEvent {
-  readonly atMs: number;
-  readonly lamportTime: number;
-}
-
-/**
- * Checks that a node continues from its snapshot after a restart:
+ * Checks that a node continues from its snapshot after a restart, a kill or a power cut:
  * - The node's Lamport clocks are ahead of the clocks in the snapshot.
- * - The node does not repeat the events that the snapshot contains.
- * - The snapshot contains all events that were reported more than `writtenWithinMs` before a crash, unless the disk had
- *   a fault.
+ * - The snapshot's event clock covers all events that the former process has reported.
+ * - The node repeats no event that an earlier process with this snapshot has reported.
+ *
+ * The reports of a process whose disk had a fault do not count.
  */
 class Snapshots implements Checker {
   readonly name = "snapshots";
   private readonly report: Report;
-  private readonly reportedBy = new WeakMap<SimulatedNode, ReportedEvent[]>();
-  /** By process: the time of the latest event in its snapshot. Events up to this time must not be reported again. */
-  private readonly snapshotTimes = new WeakMap<SimulatedNode, number>();
+  private readonly reportedBy = new WeakMap<SimulatedNode, UserEvent[]>();
+  /** By process: the names of the events that its earlier processes have reported. */
+  private readonly reportedBefore = new WeakMap<SimulatedNode, ReadonlySet<string>>();
 
   constructor(report: Report) {
     this.report = report;
@@ -35,7 +25,6 @@ class Snapshots implements Checker {
   nodeStarted(node: SimulatedNode, former: SimulatedNode | undefined): void {
     const written = readClocks(node.formerSnapshot);
     if (written === undefined) return;
-    this.snapshotTimes.set(node, written.eventClock);
     const { membership, events, queries } = node.serfInside;
     for (const [what, clock, time] of [
       ["membership", membership.clock.time, written.clock],
@@ -44,28 +33,21 @@ class Snapshots implements Checker {
     ] as const)
       if (clock <= time)
         this.report(`began with the clock of ${what} at ${clock}, and its snapshot says ${time}`, node);
-    if (former?.hasSoundDisk) this.checkEventsSaved(former, written.eventClock);
+    if (former === undefined) return;
+    const reported = former.hasSoundDisk ? (this.reportedBy.get(former) ?? []) : [];
+    const lost = reported.find(({ lamportTime }) => lamportTime > written.eventClock);
+    if (lost !== undefined) this.report(`its snapshot lost an event of time ${lost.lamportTime}`, former);
+    const names = reported.map(({ name }) => name);
+    this.reportedBefore.set(node, new Set([...(this.reportedBefore.get(former) ?? []), ...names]));
   }
 
   told(node: SimulatedNode, event: SerfEvent): void {
     if (event.kind !== "user") return;
-    const { lamportTime } = event;
-    if (lamportTime <= (this.snapshotTimes.get(node) ?? 0))
-      this.report(`received an event of time ${lamportTime} again, which its snapshot contains`, node);
+    if (this.reportedBefore.get(node)?.has(event.name))
+      this.report(`received the event ${event.name} again after a restart`, node);
     const reported = this.reportedBy.get(node) ?? [];
     this.reportedBy.set(node, reported);
-    reported.push({ atMs: node.host.clock.monotonicMs(), lamportTime });
-  }
-
-  private checkEventsSaved(former: SimulatedNode, eventClock: number): void {
-    const endedMs = former.endedMs ?? 0;
-    for (const { atMs, lamportTime } of this.reportedBy.get(former) ?? []) {
-      if (Math.max(atMs, former.host.resumedMs) < endedMs - writtenWithinMs && lamportTime > eventClock)
-        this.report(
-          `its snapshot lost an event of time ${lamportTime}, received ${endedMs - atMs} ms before the crash`,
-          former,
-        );
-    }
+    reported.push(event);
   }
 }
 

@@ -19,15 +19,17 @@ export interface StateFile<T> {
   readonly schema: v.GenericSchema<unknown, T>;
   /** Advice for the operator if the file is damaged. */
   readonly hint: string;
+  /** The size limit, for a file that can be larger than a configuration. */
+  readonly bytesMax?: number;
 }
 
 /** Returns undefined if the file does not exist. Throws STATE_FILE_FAILED. */
-export function readStateFile<T>(path: string, { what, schema, hint }: StateFile<T>): T | undefined {
+export function readStateFile<T>(path: string, { what, schema, hint, bytesMax }: StateFile<T>): T | undefined {
   const failed = (problem: string, next = hint) =>
     new SerfError("STATE_FILE_FAILED", `Failed to read the ${what}: ${problem}`, { hint: next });
   let json: ReturnType<typeof readJsonFile>;
   try {
-    json = readJsonFile(path);
+    json = readJsonFile(path, bytesMax);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") return undefined;

@@ -9,8 +9,18 @@ function handler(script: string): EventScript {
   return { filter: { event: "*", name: "" }, script };
 }
 
-function userTask(number: number): Task {
-  const event: SerfEvent = { kind: "user", name: "a", payload: Buffer.of(), lamportTime: number, coalesce: false };
+function createQueue(eventsMax: number, bytesMax = 1_000): ScriptQueue<Task> {
+  return new ScriptQueue({ eventsMax, memberEventsMax: eventsMax, bytesMax });
+}
+
+function userTask(number: number, bytes = 0): Task {
+  const event: SerfEvent = {
+    kind: "user",
+    name: "a",
+    payload: Buffer.alloc(bytes),
+    lamportTime: number,
+    coalesce: false,
+  };
   return { handler: handler("user.sh"), event };
 }
 
@@ -32,7 +42,7 @@ function drain(queue: ScriptQueue<Task>): string[] {
 
 describe("a full script queue", () => {
   test("a full script queue drops the oldest user event, however many member events are queued", () => {
-    const queue = new ScriptQueue<Task>(2);
+    const queue = createQueue(2);
     for (const name of ["a", "b", "c"]) queue.push(memberTask("member-join", name));
     const dropped = [1, 2, 3].flatMap((number) => queue.push(userTask(number)));
     expect(dropped.map(describeTask)).toEqual(["user 1"]);
@@ -40,7 +50,7 @@ describe("a full script queue", () => {
   });
 
   test("a full script queue removes a member from an earlier event that a later event repeats", () => {
-    const queue = new ScriptQueue<Task>(2);
+    const queue = createQueue(2);
     const tasks = [
       memberTask("member-join", "a", "b"),
       memberTask("member-leave", "a"),
@@ -52,8 +62,16 @@ describe("a full script queue", () => {
     expect(drain(queue)).toEqual(["member-join b", "member-join a", "member-leave a,b"]);
   });
 
+  test("a script queue drops its oldest user events until their payloads fit", () => {
+    const queue = createQueue(10, 100);
+    const dropped = [40, 40, 20, 70].flatMap((bytes, index) => queue.push(userTask(index + 1, bytes)));
+    expect(dropped.map(describeTask)).toEqual(["user 1", "user 2"]);
+    expect(drain(queue)).toEqual(["user 3", "user 4"]);
+    expect(queue.push(userTask(5, 100))).toEqual([]);
+  });
+
   test("an emptied script queue accepts runs again without dropping any", () => {
-    const queue = new ScriptQueue<Task>(1);
+    const queue = createQueue(1);
     queue.push(userTask(1));
     queue.clear();
     expect(queue.push(userTask(2))).toEqual([]);
@@ -72,7 +90,7 @@ test("a member list that scripts keep from joins and leaves ends up correct, how
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 4 }), (steps, lengthMax) => {
-      const queue = new ScriptQueue<Task>(lengthMax);
+      const queue = createQueue(lengthMax);
       const truth = new Set<string>();
       const list = new Set<string>();
       const runNext = (): boolean => {

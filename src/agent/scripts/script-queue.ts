@@ -9,22 +9,36 @@ export interface Task {
   readonly event: SerfEvent;
 }
 
+export interface QueueLimits {
+  /** The limit on user events and queries. */
+  readonly eventsMax: number;
+  /** The limit on the bytes of their payloads. */
+  readonly bytesMax: number;
+  /** From this number of member events on, repeated ones are dropped. */
+  readonly memberEventsMax: number;
+}
+
+/** A queue takes as many events as a sender accepts, if they have the default size limit. */
+export const queueLimits: QueueLimits = { eventsMax: 65_536, bytesMax: 32 * 1024 * 1024, memberEventsMax: 1_024 };
+
 /**
  * When the queue is full, it drops the oldest user events and queries. A member event is dropped only if a later one
  * repeats it: the same kind of event, for the same script and member. So a script that keeps a list of members always
  * gets the last event of each member.
  */
 export class ScriptQueue<T extends Task> {
-  private readonly eventsMax: number;
+  private readonly limits: QueueLimits;
   /** The remaining tasks of the event whose scripts have begun. They are never dropped. */
   private currentEventTasks: T[] = [];
   /** The tasks of each later event. No list is empty. */
   private events: (readonly T[])[] = [];
   /** The number of user events and queries in `events`. */
   private userEventAndQueryCount = 0;
+  /** The size of their payloads. */
+  private bytes = 0;
 
-  constructor(eventsMax: number) {
-    this.eventsMax = eventsMax;
+  constructor(limits: QueueLimits) {
+    this.limits = limits;
   }
 
   /** The number of events with waiting tasks. */
@@ -38,20 +52,24 @@ export class ScriptQueue<T extends Task> {
 
   /** Adds the tasks of one event. Returns the tasks that were dropped. */
   push(...tasks: readonly T[]): readonly T[] {
-    const repeated = this.events.length >= this.eventsMax ? tasks.flatMap((task) => this.removeRepeated(task)) : [];
+    const { eventsMax, bytesMax, memberEventsMax } = this.limits;
+    const isCrowded = this.events.length - this.userEventAndQueryCount >= memberEventsMax;
+    const dropped = isCrowded ? tasks.flatMap((task) => this.removeRepeated(task)) : [];
     this.events.push(tasks);
-    if (isAboutMembers(tasks)) return repeated;
-    this.userEventAndQueryCount += 1;
-    if (this.userEventAndQueryCount <= this.eventsMax) return [];
-    this.userEventAndQueryCount -= 1;
-    const oldest = this.events.findIndex((earlier) => !isAboutMembers(earlier));
-    return this.events.splice(oldest, 1).flat();
+    this.count(tasks, 1);
+    while (this.userEventAndQueryCount > eventsMax || this.bytes > bytesMax) {
+      const index = this.events.findIndex((earlier) => !isAboutMembers(earlier));
+      const oldest = this.events.splice(index, 1).flat();
+      this.count(oldest, -1);
+      dropped.push(...oldest);
+    }
+    return dropped;
   }
 
   shift(): T | undefined {
     if (this.currentEventTasks.length === 0 && this.events.length > 0) {
       this.currentEventTasks = [...this.events.shift()!];
-      if (!isAboutMembers(this.currentEventTasks)) this.userEventAndQueryCount -= 1;
+      this.count(this.currentEventTasks, -1);
     }
     return this.currentEventTasks.shift();
   }
@@ -59,7 +77,15 @@ export class ScriptQueue<T extends Task> {
   /** Returns the tasks that were waiting. */
   clear(): readonly T[] {
     this.userEventAndQueryCount = 0;
+    this.bytes = 0;
     return [...this.currentEventTasks.splice(0), ...this.events.splice(0).flat()];
+  }
+
+  private count(tasks: readonly T[], sign: 1 | -1): void {
+    const { event } = tasks[0]!;
+    if ("members" in event) return;
+    this.userEventAndQueryCount += sign;
+    this.bytes += sign * event.payload.length;
   }
 
   /** Removes the new event's members from earlier events of the same kind. Drops and returns the emptied tasks. */

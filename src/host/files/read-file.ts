@@ -9,12 +9,12 @@ const textBytesMax = 16 * 1024 * 1024;
 const chunkBytes = 64 * 1024;
 
 /** Reads a text file. Returns a problem if its content is invalid. Throws the errors of the system. */
-export function readTextFile(path: string): DecodedText {
+export function readTextFile(path: string, bytesMax = textBytesMax): DecodedText {
   const descriptor = openSync(path, "r");
   try {
-    const bytes = readToEnd(descriptor, textBytesMax);
+    const bytes = readToEnd(descriptor, bytesMax);
     return bytes === undefined
-      ? { problem: `the file has more than ${textBytesMax / 1024 / 1024} MiB` }
+      ? { problem: `the file has more than ${bytesMax / 1024 / 1024} MiB` }
       : decodeText(bytes);
   } finally {
     closeSync(descriptor);

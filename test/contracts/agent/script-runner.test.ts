@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { parseEventHandler } from "../../../src/agent/scripts/event-handler.ts";
 import { startScript } from "../../../src/agent/scripts/script-process.ts";
+import { type QueueLimits, queueLimits } from "../../../src/agent/scripts/script-queue.ts";
 import { ScriptRunner } from "../../../src/agent/scripts/script-runner.ts";
 import type { LogLevel } from "../../../src/base/host.ts";
 import { describeSession } from "../../../src/host/processes/processes.ts";
@@ -32,6 +33,8 @@ function query(name: string, payload: string, bytesMax = 1024): SerfEvent & { re
   return { ...common, name, payload: Buffer.from(payload), respond, answers };
 }
 
+const queueOf = (eventsMax: number) => ({ ...queueLimits, eventsMax, memberEventsMax: eventsMax });
+
 /** A handler with a log that tests can wait for. */
 class Harness {
   readonly lines: string[] = [];
@@ -41,7 +44,7 @@ class Harness {
 
   constructor(
     handlers: readonly string[],
-    limits: { queueLengthMax?: number; slowMs?: number } = {},
+    limits: { limits?: QueueLimits; slowMs?: number } = {},
     tags: Readonly<Record<string, string>> = self.tags,
   ) {
     const scripts = handlers.flatMap((text) => {
@@ -330,7 +333,7 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
 
   test("the limit counts events, however many scripts listen to them", async () => {
     const scripts = [..."abc"].map((letter) => `*=read word rest; echo $word ${letter}`);
-    const harness = new Harness(scripts, { queueLengthMax: 4 });
+    const harness = new Harness(scripts, { limits: queueOf(4) });
     for (const word of ["running", "one"]) harness.handler.handle(userEvent("a", word));
     for (const name of ["m", "m"]) harness.handler.handle({ kind: "member-update", members: [serfMember(name)] });
     const expected = ["running", "one", "m", "m", "two"].flatMap((word) => [..."abc"].map((one) => `${word} ${one}\n`));
@@ -338,15 +341,15 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
   });
 
   test("a dropped event is dropped for all its scripts, and each warning names at most ten events", async () => {
-    const harness = new Harness(["true", ":"], { queueLengthMax: 1 });
+    const harness = new Harness(["true", ":"], { limits: queueOf(1) });
     for (let number = 0; number < 14; number++) harness.handler.handle(userEvent(`e${number}`));
-    await harness.handler.stop(0);
+    await harness.handler.stop({ graceMs: 0 });
     const warning = expect.stringMatching(/12 events were dropped \(user-event: e1, .* e10, and others\)$/);
     expect(harness.matching(/is behind/)).toEqual([warning, warning]);
   });
 
   test("a handler script that falls too far behind loses its oldest events, with a warning", async () => {
-    const harness = new Harness(["*=read word; echo $word"], { queueLengthMax: 2 });
+    const harness = new Harness(["*=read word; echo $word"], { limits: queueOf(2) });
     for (const word of ["one", "two", "three", "four", "five"]) harness.handler.handle(userEvent("a", word));
     await harness.logged(/five/);
     expect(harness.lines.map((line) => line.replace(/.*output: /, ""))).toEqual([
@@ -367,10 +370,10 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
   test("stopping the script runner still runs queued scripts, but ignores later events", async () => {
     const harness = new Harness(["*=read word; echo $word", "*=echo second"]);
     harness.handler.handle(userEvent("a", "one"));
-    const stopped = harness.handler.stop(10_000);
+    const stopped = harness.handler.stop({ graceMs: 10_000 });
     harness.handler.handle(userEvent("a", "two"));
     await stopped;
-    await harness.logged(/second/);
+    await harness.logged(/output: second/);
     expect(harness.matching(/script output/)).toHaveLength(2);
   });
 
@@ -378,7 +381,7 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
     const hanging = new Hanging();
     const harness = new Harness([hanging.wait, "echo second"]);
     harness.handler.handle(userEvent("a"));
-    await harness.handler.stop(50);
+    await harness.handler.stop({ graceMs: 50 });
     await new Harness([hanging.end]).outputs(userEvent("a"));
     await harness.logged(/script output: go/);
     // Waits with a run in another harness, which takes as long as a second run here would.
@@ -388,19 +391,37 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
   });
 
   test("a script runner that stops names each event whose script has not run", async () => {
-    const harness = new Harness(["true"], { queueLengthMax: 1 });
+    const harness = new Harness(["true"], { limits: queueOf(1) });
     harness.handler.handle(userEvent("running"));
     for (const name of ["running", "load"]) harness.handler.handle(query(name, ""));
     for (const name of ["displaced", "new\nline"]) harness.handler.handle(userEvent(name));
     harness.handler.handle({ kind: "member-failed", members: [serfMember("a"), serfMember("b")] });
-    await harness.handler.stop(0);
+    await harness.handler.stop({ graceMs: 0 });
     const dropped = "[WARN] agent: Script 'true' did not run before the agent stopped. Dropped";
     expect(harness.matching(/WARN/)).toEqual([
       "[WARN] agent: Script 'true' is behind, 1 events were dropped (user-event: displaced)",
+      expect.stringContaining("Script 'true' still runs for user-event: running (LTime 7), and may be interrupted"),
+      expect.stringContaining("Script 'true' still runs for query: running (LTime 7), and may be interrupted"),
+      `${dropped} query: load (LTime 7)`,
       `${dropped} user-event: new\\nline (LTime 7)`,
       `${dropped} member-failed (a, b)`,
-      `${dropped} query: load (LTime 7)`,
     ]);
+  });
+
+  test("in a restart, a running script gets time to end, and the next runner starts only the scripts after it", async () => {
+    const scripts = ["echo first $(cat)", "echo second $(cat)", "user:b=echo removed"];
+    const harness = new Harness(scripts);
+    for (const name of ["a", "b"]) harness.handler.handle(userEvent(name, name));
+    const save = vi.fn();
+    await harness.handler.stop({ graceMs: 10_000, isRestart: true, save });
+    expect(harness.matching(/script output|WARN/)).toEqual([expect.stringContaining("first a")]);
+    const next = new Harness(scripts.slice(0, 2));
+    expect(next.handler.resume(save.mock.calls[0]![0])).toEqual([
+      { event: userEvent("b", "b"), scripts: ["echo removed"] },
+    ]);
+    expect(await next.outputs(userEvent("c", "c"), 5)).toEqual(
+      ["second a", "first b", "second b", "first c", "second c"].map((line) => `${line}\n`),
+    );
   });
 });
 

@@ -47,7 +47,7 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
     const events = face().events({ waitingMax: 100 });
     await settled();
     await face().userEvent("text", "über", { coalesce: true });
-    await face().userEvent("bytes", Uint8Array.of(1, 2), { coalesce: false });
+    await face().userEvent("bytes", Uint8Array.of(1, 2));
     const seen: unknown[] = [];
     for await (const event of events) {
       if (event.kind !== "user") continue;

@@ -20,6 +20,18 @@ export async function improveDeclarations(folder, entries) {
     writeFileSync(file, describeOptions(readFileSync(file, "utf8"), type, declarations, options));
   }
   removeUnreachable(folder, entries);
+  exportLocalTypes(folder);
+}
+
+/**
+ * With `declaration: true`, the compiler must be able to name each type of a value that a program exports. For a type
+ * that no entry point exports, it uses the path "serf-ts/internal/*" of package.json. So each file exports its types.
+ */
+function exportLocalTypes(folder) {
+  for (const name of readdirSync(folder, { recursive: true }).filter((one) => one.endsWith(".d.ts"))) {
+    const file = join(folder, name);
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^interface /gm, "export interface "));
+  }
 }
 
 /** Replaces a derived type and removes its declarations, which programs cannot import. */

@@ -52,7 +52,7 @@ function update(name, text) {
 }
 
 async function generate(target) {
-  const entries = Object.entries(manifest.exports).filter(([name]) => !name.endsWith(".json"));
+  const entries = Object.entries(manifest.exports).filter(([name]) => !name.endsWith(".json") && !name.endsWith("*"));
   const names = new Map(
     entries.map(([name, { types }]) => [types.replace(/^\.\/dist\/(.*?)(\/?index)?\.d\.ts$/, "$1") || "index", name]),
   );

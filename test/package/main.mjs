@@ -63,6 +63,8 @@ export const { send, on } = defineEvent<string>("said");
 export const { serve, call, callMember } = defineCall<number, string>("name");
 export const { ask, answer } = defineQuery<string, number>("length");
 export const { join, once, ended } = node;
+export const { clock, transport } = host;
+export const { serf, plugins } = agent;
 
 const plugin = definePlugin({
   name: "counter",
@@ -98,7 +100,7 @@ try {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "sample", private: true, type: "module" }));
   installQuietly(tarball);
   for (const name of Object.keys(manifest.exports)) {
-    if (name.endsWith(".json")) continue;
+    if (name.endsWith(".json") || name.endsWith("*")) continue;
     const specifier = JSON.stringify(name.replace(/^\./, manifest.name));
     const count = `import { createRequire } from "node:module";
       const required = createRequire(import.meta.url)(${specifier});

@@ -83,8 +83,8 @@ interface Exported {
 }
 
 test("the package has exactly the expected entry points", () => {
-  const entries = Object.keys(manifest.exports).filter((entry) => entry !== "./package.json");
-  expect(entries).toEqual(Object.keys(promised));
+  // The compiler needs "./internal/*" to name types in a program's declarations. It has no code, and promises nothing.
+  expect(Object.keys(manifest.exports)).toEqual([...Object.keys(promised), "./internal/*", "./package.json"]);
 });
 
 describe.each(Object.entries(promised))("entry point %s", (entry, names) => {

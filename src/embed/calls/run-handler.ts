@@ -42,11 +42,9 @@ function createAbortSignal(job: Job, { context }: CallingDeps): AbortSignal {
 
 function toHandlerError(error: unknown): HandlerError {
   try {
-    // Some clients of databases reject with a plain object that has these two fields.
-    const { code, message } = Object(error) as { readonly code?: unknown; readonly message?: unknown };
+    const { code } = Object(error) as { readonly code?: unknown };
     const hasCode = typeof code === "string" || (typeof code === "number" && Number.isFinite(code));
-    const hasMessage = typeof message === "string" && message !== "";
-    return { message: hasMessage ? message : String(messageOf(error)), code: hasCode ? code : undefined };
+    return { message: String(messageOf(error)), code: hasCode ? code : undefined };
   } catch {
     return { message: "the handler threw a value that has no text" };
   }

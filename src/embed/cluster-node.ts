@@ -68,7 +68,7 @@ export abstract class ClusterNode extends CallingNode {
    * member or may be the only member: `joinStatus` shows which. Without seeds and snapshot, it resolves at once.
    *
    * While no seed answers, the promise stays pending and the node tries the addresses again. The promise also resolves
-   * when the node leaves or ends. A node of `createSerf` also waits up to 3 seconds for the instances of the members.
+   * when the node leaves or ends. It also waits up to 3 seconds for the instances of the members.
    */
   get joined(): Promise<void> {
     this.joinSettled ??= this.untilJoined();
@@ -87,8 +87,7 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /**
-   * Returns the instances of a service, or of all, as far as the node knows them now. On a node of `createSerf`, await
-   * `joined` first. An agent fetches other members' instances only from the first call on, so await `fetchServices` first.
+   * Returns the instances of a service, or of all, as far as the node knows them now. Await `joined` first.
    */
   services(name?: string): readonly ListedInstance[] {
     if (name !== undefined) expectServiceName(name);
@@ -198,12 +197,13 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /** Implements `joined`. */
-  protected untilJoined(): Promise<void> {
+  protected async untilJoined(): Promise<void> {
     const { joining } = this.serf;
-    return new Promise((resolve) => {
+    await new Promise<void>((resolve) => {
       if (joining.isSettled) resolve();
       else joining.watch(() => joining.isSettled && resolve());
     });
+    await this.untilListsArrive();
   }
 
   /** Waits up to 3 seconds for the lists of instances that are now due. */

@@ -94,3 +94,11 @@ test.each([10, 5_000])(
     }
   },
 );
+
+test.each(["startJoin", "retryJoin"])("an agent with %s knows all instances as soon as it has joined", async (how) => {
+  const services = Array.from({ length: 60 }, (_, index) => `service-${index}:${9000 + index}`);
+  const { address, port } = (await start("provider", { services })).bound;
+  const agent = await start("reader", { [how]: [`${address}:${port}`] });
+  if (how === "retryJoin") await agent.joined;
+  expect(agent.services()).toHaveLength(60);
+});

@@ -109,9 +109,65 @@ export const adaptations: readonly Change[] = [
     ],
   ),
   [["1.1.0"], "contracts/agent/agent.test.ts", /(\.join\(\[.*\]), (true|false)\)/g, "$1, { replay: $2 })"],
+  // A client's events are coalesced only on request.
+  [
+    ["1.1.0"],
+    "interop/events/coalescing.test.ts",
+    /(client\.userEvent\((?:name|"deploy"), (?:"first"|"second"|payload))\)/g,
+    "$1, { coalesce: true })",
+  ],
 ];
 
 export const differences: readonly Difference[] = [
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "The webhook's receiver does not coalesce, and the agent exits with the code of a program with on_exit=leave.",
+    failures: [
+      [
+        "test/contracts/plugins/webhook.test.ts > incoming webhooks > the webhook plugin turns incoming",
+        '"coalesce": false',
+      ],
+      ["test/interop/plugins/process.test.ts > the process plugin sets ready=false", "expected 7 to be +0"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "A run that drains or waits for a restart is refused at once if its record cannot be saved.",
+    failures: [
+      [
+        "test/contracts/runs/run-records.test.ts > run records > a run works without a writable record",
+        "it cannot save its record",
+      ],
+      [
+        "test/contracts/runs/run-records.test.ts > run records > without a writable run record",
+        "in vain for the file began",
+      ],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "Events of programs, plugins and the HTTP API are not coalesced by default.",
+    failures: [
+      ["test/contracts/dashboard/dashboard-http.test.ts > the dashboard accepts absolute request URLs", "'userEvent'"],
+      ["test/contracts/dashboard/dashboard-sending.test.ts > the HTTP API sends user events", "to deeply equal"],
+      ["test/contracts/library/vocabulary.test.ts > common API: node > a node, agent or client sends", "'text'"],
+      ["test/contracts/library/vocabulary.test.ts > common API: client > a node, agent or client sends", "'text'"],
+      ["test/contracts/library/vocabulary.test.ts > common API: agent > a node, agent or client sends", "'text'"],
+      ["test/contracts/rpc/rpc.test.ts > RPC over a socket > RPC carries member, join, event", "to deeply equal"],
+      ["test/interop/dashboard/dashboard-page.test.ts", "serf event deploy"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "`createSerf` refuses a list of seeds without a valid address.",
+    failures: [
+      ["test/contracts/agent/seed-commands.test.ts > a client, -join and the library", "join has no valid address"],
+    ],
+  },
   {
     versions: ["1.1.0"],
     reason: "an announced change",

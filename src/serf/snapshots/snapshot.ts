@@ -43,6 +43,8 @@ export interface SnapshotSources {
   mayCatchUpAfterCrash(): boolean;
 }
 
+type RecordedEvent = Pick<UserEvent, "lamportTime" | "name" | "payload">;
+
 /** A member from before the restart of this node. */
 export interface PreviousMember {
   readonly name: string;
@@ -222,8 +224,14 @@ export class Snapshot {
     this.writer.append(snapshotLine.failed(name, address));
   }
 
+  /** Stores the new Lamport time of an event that was reported before it was sent, and syncs that soon. */
+  recordRenumbered(event: RecordedEvent): void {
+    this.recordEvent(event);
+    this.whenSynced(() => undefined);
+  }
+
   /** Stores a user event, so that a restart does not repeat it. A node still gets events while it leaves. */
-  recordEvent(event: Pick<UserEvent, "lamportTime" | "name" | "payload">): void {
+  private recordEvent(event: RecordedEvent): void {
     if (!this.mayRejoin) return;
     const { lamportTime } = event;
     const hash = hashEvent(lamportTime, event);

@@ -30,8 +30,8 @@ export function localState(
     eventTime: events.clock.time,
     events: events.recent(askedDigest),
     queryTime: queries.clock.time,
-    // A join does not ask for old events, unless the node has missed them during a restart.
-    eventSums: (join && !events.catchesUp) || askedDigest !== undefined ? emptyBytes : events.digest(),
+    // A join does not ask for old events.
+    eventSums: join || askedDigest !== undefined ? emptyBytes : events.digest(),
   };
 }
 

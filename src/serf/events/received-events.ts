@@ -155,11 +155,6 @@ export class ReceivedEvents {
     this.skipBefore(lamportTime + 1);
   }
 
-  /** True if this node has restarted after a short absence, so that even its joins ask for missed events. */
-  get catchesUp(): boolean {
-    return this.former !== undefined;
-  }
-
   /** What the next process of this node needs to catch up. Undefined if this node was never in a cluster. */
   presence(): Presence | undefined {
     if (!this.hasMerged) return this.former?.presence;
@@ -175,7 +170,7 @@ export class ReceivedEvents {
 
   /** Takes over `recentOwn` of a former process, so that push/pulls bring those events to members that lack them. */
   restoreOwn(events: readonly SentEvent[]): void {
-    if (!this.catchesUp) return;
+    if (this.former === undefined) return;
     for (const { lamportTime, name, payload, atMs } of events)
       this.history.add(lamportTime, { name, payload, sentAtMs: atMs, isOwn: true });
   }

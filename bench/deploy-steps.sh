@@ -68,13 +68,13 @@ END
   PATH=$HOME/bin:$PATH serf "$1" agent -node=web -bind="10.0.0.1:1794$1" -encrypt="$(serf "$1" keygen)" \
     -rpc-addr="127.0.0.1:1737$1" -data-dir="data$1" -config-file="$service.json" >"$service.log" 2>&1 &
   await serf "$1" members
-  serf "$1" plugin install docker >/dev/null
+  serf "$1" plugin install docker >/dev/null 2>&1
 }
 
 # publish NAME: only the registry gets the image. Its server starts and stops immediately.
 publish() {
   echo "$1" >image/health
-  tar -C image -c . | docker import -c 'CMD ["/busybox", "httpd", "-f", "-p", "8000"]' -c 'STOPSIGNAL KILL' - "$1"
+  tar -C image -c . | docker import -c 'CMD ["/busybox", "sh", "-c", "trap exit TERM; /busybox httpd -f -p 8000 & wait"]' - "$1"
   docker push "$1"
   docker rmi "$1"
 }
@@ -88,6 +88,7 @@ measure() {
   awk -v began="$began" -v ended="$EPOCHREALTIME" -v trace="trace$1" '
     { printf "%5d to %5d ms: %.90s\n", ($1 - began) * 1000, ($2 - began) * 1000, substr($0, index($0, $3)) >trace }
     $3 == "compose" && ($4 == "pull" || $4 == "up") { excluded += $2 - $1 }
+    END { printf "%5d ms: the command ends\n", (ended - began) * 1000 >trace }
     END { printf "%d %d %d\n", NR, (ended - began) * 1000, (ended - began - excluded) * 1000 }' <(sort -n calls)
 }
 

@@ -149,7 +149,7 @@ export class Images {
     if (!build)
       throw new Error(withLoginAdvice(refusedLogin.test(failure) ? `${failure}. Check the name` : failure, image));
     // A registry that cannot be asked may well have this version, and the project's files may be much older.
-    if (failure !== notFromRegistry && !absentImage.test(failure) && this.isFromRegistry(composeService, undefined))
+    if (!absentImage.test(failure) && this.isFromRegistry(composeService, failure))
       throw new Error(`${withLoginAdvice(failure, image)}. To build the image on this machine, set pull_policy: never`);
     // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
     this.restoreCommands.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
@@ -164,7 +164,7 @@ export class Images {
     const { config, deployStatus, script } = this.project;
     const { build, image, pull_policy } = config.services[composeService]!;
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
-    const usesRegistry = failure !== notFromRegistry && this.isFromRegistry(composeService, tagged);
+    const usesRegistry = this.isFromRegistry(composeService, failure, tagged);
     const canBuild = hasSource && (!usesRegistry || absentImage.test(failure));
     // An image whose tag names the version is the right one. A build would give today's code an old version's tag.
     const isMeant = hasVersionInTag(this.project, composeService) && !deployStatus.isForced;
@@ -191,16 +191,17 @@ export class Images {
    * Whether the operator expects the image of a Compose service to come from a registry. That is not so if the image
    * with that name, `tagged`, was built or loaded on this machine. Without such an image, the running one decides.
    */
-  private isFromRegistry(composeService: string, tagged: Image | undefined): boolean {
+  private isFromRegistry(composeService: string, failure: string, tagged?: Image): boolean {
     const { config, containers } = this.project;
     const { build, image: name } = config.services[composeService]!;
     const running = containers.findLast((one) => one.composeService === composeService);
     const image = tagged ?? this.kept.present.get(running?.imageId ?? "");
-    if (image === undefined) return false;
+    if (image === undefined || failure === notFromRegistry) return false;
     if (this.kept.isPulled(name, image)) return true;
     // The image store of containerd does not show the origin of an image. If the name has got a new image since the
     // last start, the operator means that one. A name without a slash, such as "shop", is usually a local one.
-    return isInContainerdStore(image) && !build && image.id === running?.imageId && repositoryOf(name).includes("/");
+    const mayBePulled = !build && !absentImage.test(failure) && repositoryOf(name).includes("/");
+    return isInContainerdStore(image) && mayBePulled && image.id === running?.imageId;
   }
 }
 

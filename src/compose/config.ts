@@ -78,6 +78,11 @@ export function scaleOf({ deploy, scale }: ComposeService): number {
   return deploy?.replicas ?? scale ?? 1;
 }
 
+/** Whether `docker compose up` pulls or builds the image even if the machine has it. */
+export function isFetchedAtEachStart({ pull_policy = "missing" }: ComposeService): boolean {
+  return !["missing", "if_not_present", "never"].includes(String(pull_policy));
+}
+
 export function isFixedPort(published: unknown): boolean {
   return /^[1-9]\d*$/.test(String(published));
 }

@@ -47,6 +47,8 @@ function toContainer(inspected: v.InferOutput<typeof inspectedSchema>) {
     project: label("project"),
     /** The name of the container's service in the Compose file. */
     composeService: label("service"),
+    /** False only for the containers that `docker compose up` creates. */
+    isOneOff: label("oneoff") !== "False",
     folder: label("project.working_dir"),
     files: label("project.config_files").split(",").filter(Boolean),
     envFiles: label("project.environment_file").split(",").filter(Boolean),

@@ -37,6 +37,22 @@ describe.concurrent("the order of the steps", () => {
     ]);
   });
 
+  test("a deploy of one container calls docker 14 times, and 3 more times to keep and remove images", async () => {
+    const { deploy, engine } = startProject({ shop });
+    for (const version of ["2", "3", "4"]) await deploy(version);
+    engine.calls.length = 0;
+    expect(await deploy("5")).toBe("ok");
+    const lines = engine.calls.map(({ line }) => line);
+    expect([lines.length, lines.filter((line) => /serf-kept|^rmi/.test(line)).length]).toEqual([17, 3]);
+  });
+
+  test("a pull_policy does not make the start pull another image than the one that was checked", async () => {
+    const { deploy, engine } = startProject({ shop: { ...shop, pull_policy: "always" } });
+    engine.parts = { shop: { ...shop, pull_policy: "always", ...needs("cache") }, cache: { image: "redis" } };
+    expect([await deploy("2"), engine.steps.slice(0, 2)]).toEqual(["ok", ["pull example/shop:2", "pull redis"]]);
+    expect(engine.calls.filter(({ line }) => /^compose up(?!.* --pull=never$)/.test(line))).toEqual([]);
+  });
+
   test("in place, the old container serves until the migration has ended", async () => {
     const { deploy, engine } = startProject(full, migrates);
     expect(await deploy("2", { inPlace: true })).toBe("ok");
@@ -96,6 +112,14 @@ describe.concurrent("failures", () => {
   test("an image that cannot be pulled changes nothing", async () => {
     const { deploy, engine } = startProject({ shop });
     expect([await deploy("absent"), engine.steps]).toEqual([expect.stringContaining("not found"), []]);
+  });
+
+  test("a container of another site that Docker cannot inspect does not stop a deploy", async () => {
+    const { deploy, engine } = startProject({ shop });
+    const damaged = { ...engine.find("shop-shop-1"), Id: "damaged", Name: "damaged", State: ended(1) };
+    engine.containers.push({ ...damaged, Config: { Image: "", Labels: {} } });
+    engine.answers.push([/inspect.* damaged/, { code: 1, stderr: "RWLayer is unexpectedly nil" }]);
+    expect(await deploy("2")).toBe("ok");
   });
 
   test("an engine that cannot show an image is not taken for one that lacks it", async () => {

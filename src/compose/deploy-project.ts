@@ -40,11 +40,14 @@ export async function deployProject(project: Project): Promise<void> {
   );
   if (result.kind !== "done") return cleanUpFailedDeploy(project, images, result);
   await envFile.saveVersion(version);
-  await removeOld(project);
-  await updateFollowers(project).finally(async () => {
-    await reportOtherProjects(project);
-    await kept.record(await images.findStarted(added), images.pulled);
-  });
+  const finish = async () => {
+    await removeOld(project);
+    await updateFollowers(project).finally(() => reportOtherProjects(project));
+  };
+  // The new version serves now. So neither step may be cut short because the other one has failed.
+  const steps = [finish(), kept.record(images.fetched, images.pulled)];
+  await Promise.allSettled(steps);
+  await Promise.all(steps);
   await Promise.all([reportOutdated(project), kept.removeRetired()]);
 }
 
@@ -69,7 +72,7 @@ async function fetchImagesAndCheckNetworks(project: Project, images: Images): Pr
   // This first dry run can fail if an image is not pulled or built yet.
   const earlyTry = findStopped("--no-build", "--pull=never").catch(() => undefined);
   const [early] = await Promise.all([earlyTry, images.fetch()]);
-  await checkAfterPull(project, async (image) => images.fetched.get(image));
+  checkAfterPull(project, images.fetched);
   // If the deploy has drained all serving containers, Compose may stop them without harm. The dry run then decides only
   // the order of steps, so its failure is ignored.
   const tryAgain = () => (serving.some(isUndrained) ? findStopped() : findStopped().catch(() => []));

@@ -72,16 +72,11 @@ export class Docker {
     return { stdout, stderr };
   }
 
-  /** Returns the containers of one project or of all, without those of `docker compose run`. */
-  async list(project?: string): Promise<Container[]> {
-    const labels = [project ? `project=${project}` : "project", "oneoff=False"];
+  /** Returns the containers of a project, without those of `docker compose run`. */
+  async list(project: string): Promise<Container[]> {
+    const labels = [`project=${project}`, "oneoff=False"];
     const filters = labels.map((one) => `--filter=label=com.docker.compose.${one}`);
     return this.listWith("--all", ...filters);
-  }
-
-  /** Returns the running containers in any of these networks, including containers that do not belong to Compose. */
-  async listInNetworks(networks: readonly string[]): Promise<Container[]> {
-    return networks.length === 0 ? [] : this.listWith(...networks.map((name) => `--filter=network=${name}`));
   }
 
   /** Returns all containers of the machine. */

@@ -16,11 +16,12 @@ export class ImageHolders {
   /** By the ID of each image that has a holder: the name or ID from which that holder was created. */
   private readonly held: Map<string, string>;
 
-  constructor(project: Project, containers: readonly Container[]) {
+  constructor(project: Project) {
     this.project = project;
     this.labels = { [prefix]: project.script.service, [`${prefix}.project`]: project.config.name };
     this.owner = `${project.config.name}-${project.script.service}`;
-    this.held = new Map(containers.filter((one) => this.isHolder(one)).map(({ image, imageId }) => [imageId, image]));
+    const holders = project.allContainers.filter((one) => this.isHolder(one));
+    this.held = new Map(holders.map(({ image, imageId }) => [imageId, image]));
   }
 
   isHolder({ labels }: Container): boolean {

@@ -405,7 +405,7 @@ describe.concurrent("old images", () => {
   });
 });
 
-describe.concurrent("a deploy while the registry is down", () => {
+describe.concurrent("a deploy whose pull fails", () => {
   const buildable = { ...shop, build: built.build };
 
   test.each([
@@ -426,6 +426,14 @@ describe.concurrent("a deploy while the registry is down", () => {
     const { deploy, engine, ran } = await startWith({ shop }, ["2", "3"]);
     engine.answers.push(registryIsDown);
     expect([await deploy("2"), imagesInUse(engine)]).toEqual(["ok", ran[2]]);
+  });
+
+  test("goes on with -force if the registry lacks a tag of containerd's store", async () => {
+    const { deploy, engine } = startProject({ shop });
+    const image = engine.images.get("example/shop:1")!;
+    image.RepoDigests = [`example/shop@${image.Id}`];
+    engine.absent = /shop/;
+    expect(await deploy("1", forced)).toBe("ok");
   });
 
   test("goes on with an image that the operator has loaded", async () => {

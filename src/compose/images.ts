@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { messageOf } from "../base/errors.ts";
-import { builtImagesOf, hasVersionInTag } from "./config.ts";
+import { builtImagesOf, hasVersionInTag, isFetchedAtEachStart } from "./config.ts";
 import { type Container, repositoryOf } from "./container.ts";
 import { type Image, isInContainerdStore } from "./docker.ts";
 import type { KeptImages } from "./kept-images.ts";
@@ -16,12 +16,10 @@ import { chooseRecordedImages, refusalToRepeat } from "./same-code.ts";
  */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const absentImage = /not found|manifest unknown|no matching manifest|no match for platform/i;
-/** With these values of `pull_policy`, `docker compose pull` skips an image that the machine has, and succeeds. */
-const skippingPolicies = ["missing", "if_not_present", "never"];
 const notFromRegistry = "it is not from a registry";
 
 export class Images {
-  /** After `fetch`: the images of the version, by their names in the Compose file. */
+  /** After `fetch`: the images that the deploy starts, by their names in the Compose file. */
   fetched: ReadonlyMap<string, Image> = new Map();
   /** The names of the images that this deploy has got from a registry. */
   readonly pulled = new Set<string>();
@@ -35,30 +33,25 @@ export class Images {
     this.kept = kept;
   }
 
+  /** Gets all images that the deploy will start, so that their labels can be checked before any container changes. */
   async fetch(): Promise<void> {
-    if (this.usesRecord) await this.restoreRecorded();
+    const { deployStatus, docker } = this.project;
+    if (deployStatus.isRestart || deployStatus.isRollback) await this.restoreRecorded();
     else await this.build(await this.pullAll());
-    this.fetched = await this.project.docker.findImages(this.kept.names);
+    const unversioned = await this.fetchUnversioned();
+    this.fetched = await docker.findImages([...this.kept.names, ...unversioned]);
   }
 
-  /** Throws if a rollback or a restart has started another image, as when another site's deploy has moved the tag. */
+  /** Throws if a new container has another image than `fetch` got, as when another site's deploy has moved the tag. */
   refuseOthers(added: readonly Container[]): void {
-    const recorded = this.kept.imagesOf(this.project.version) ?? [];
-    const other = added.find((one) => recorded.some(({ id, name }) => name === one.image && id !== one.imageId));
-    if (this.usesRecord && other)
-      throw new Error(`the tag ${other.image} was moved while ${other.name} was created. Repeat the command`);
-  }
-
-  /** Resolves to the images that the version runs, by their names. `added` has the service's new containers. */
-  async findStarted(added: readonly Container[]): Promise<ReadonlyMap<string, Image>> {
-    const { docker, plan } = this.project;
-    // With a `pull_policy` such as "always", each `docker compose up` has pulled or built once more.
-    const areAsFetched = added.every(({ image, imageId }) => this.fetched.get(image)?.id === imageId);
-    if (areAsFetched && plan.versioned.every((composeService) => plan.own.has(composeService))) return this.fetched;
-    const referenceOf = (name: string) => added.find(({ image }) => image === name)?.imageId ?? name;
-    const found = await docker.findImages(this.kept.names.map(referenceOf));
-    const started = this.kept.names.filter((name) => found.has(referenceOf(name)));
-    return new Map(started.map((name) => [name, found.get(referenceOf(name))!]));
+    const { config, deployStatus, version } = this.project;
+    const recorded = deployStatus.isRestart || deployStatus.isRollback ? this.kept.imagesOf(version) : undefined;
+    for (const { composeService, imageId, name } of added) {
+      const { image } = config.services[composeService]!;
+      const wanted = recorded?.find((one) => one.name === image) ?? this.fetched.get(image);
+      if (wanted && wanted.id !== imageId)
+        throw new Error(`the tag ${image} was moved while ${name} was created. Repeat the command`);
+    }
   }
 
   /** Restores the image tags after a failure. Otherwise the next `docker compose up` would start the failed image. */
@@ -66,14 +59,9 @@ export class Images {
     for (const command of this.restoreCommands) await this.project.docker.read(command).catch(() => undefined);
   }
 
-  private get usesRecord(): boolean {
-    const { isRestart, isRollback } = this.project.deployStatus;
-    return isRestart || isRollback;
-  }
-
   /** Gives each name of the Compose file the image that it had in this version. It pulls only by digests. */
   private async restoreRecorded(): Promise<void> {
-    const { compose, config, docker, plan } = this.project;
+    const { config, docker } = this.project;
     const { present } = this.kept;
     const recorded = chooseRecordedImages(this.project, this.kept);
     // A name with a digest cannot be given by `docker tag`, but only by a pull.
@@ -93,12 +81,31 @@ export class Images {
       if (former) this.restoreCommands.push(["tag", former.id, name]);
       await docker.read(["tag", id, name]);
     }
-    // `up` fetches nothing now. But it may have to start a Compose service without a version, such as a new cache.
-    for (const composeService of new Set([...plan.missingDependencies, ...plan.followers])) {
-      const { build, image } = config.services[composeService]!;
-      if (image !== "" && !plan.versioned.includes(composeService) && !(await docker.findImage(image)))
-        await compose.show(build ? "build" : "pull", composeService);
+  }
+
+  /** Gets the images of the Compose services that start without the version, such as a new cache. Returns their names. */
+  private async fetchUnversioned(): Promise<string[]> {
+    const { compose, config, deployStatus, docker, plan } = this.project;
+    const imageOf = (composeService: string) => config.services[composeService]!.image;
+    const starting = [...new Set([...plan.missingDependencies, ...plan.followers])].filter(
+      (composeService) => !plan.versioned.includes(composeService) && imageOf(composeService) !== "",
+    );
+    const names = starting.map(imageOf);
+    const present = await docker.findImages(names);
+    const isDeploy = !deployStatus.isRestart && !deployStatus.isRollback;
+    for (const composeService of starting) {
+      const definition = config.services[composeService]!;
+      if (present.has(definition.image) && !(isDeploy && isFetchedAtEachStart(definition))) continue;
+      // Another Compose service may build the image of this one.
+      if (!definition.build && starting.some((one) => config.services[one]!.build && imageOf(one) === definition.image))
+        continue;
+      const failure = await this.whyNotPulled(composeService);
+      if (failure !== undefined && definition.build) await compose.show("build", composeService);
+      // A rollback goes on, because the service itself may start without this image.
+      else if (failure !== undefined && !deployStatus.isRollback)
+        throw new Error(withLoginAdvice(failure, definition.image));
     }
+    return names;
   }
 
   /** Pulls the images of the new version. Resolves to the Compose services whose images must be built instead. */
@@ -122,13 +129,15 @@ export class Images {
   }
 
   private async pull(composeService: string): Promise<"present" | "build"> {
-    const { image, pull_policy } = this.project.config.services[composeService]!;
+    const definition = this.project.config.services[composeService]!;
+    const { image, pull_policy } = definition;
     const former = this.kept.present.get(image) ?? (await this.restoreName(composeService));
     if (former) this.restoreCommands.push(["tag", former.id, image]);
     const failure = await this.whyNotPulled(composeService);
     if (failure !== undefined)
       return former ? this.buildOrKeep(composeService, failure, former) : this.buildAbsent(composeService, failure);
-    if (!former || !skippingPolicies.includes(String(pull_policy))) this.pulled.add(image);
+    // With a `pull_policy` such as "never", `docker compose pull` skips an image that the machine has, and succeeds.
+    if (!former || pull_policy === undefined || isFetchedAtEachStart(definition)) this.pulled.add(image);
     return "present";
   }
 

@@ -24,14 +24,12 @@ export class KeptImages {
   private readonly project: Project;
   private readonly path: string;
   private readonly holders: ImageHolders;
-  /** All containers of the machine, before the deploy. */
-  private readonly everywhere: readonly Container[];
   private state: ImageRecord = { kept: [], retired: [] };
 
   /** Reads the record. Without a record, the images that run now become those of the previous version. */
   static async open(project: Project): Promise<KeptImages> {
     const { deployStatus, docker, script } = project;
-    const images = new KeptImages(project, await docker.listAll());
+    const images = new KeptImages(project);
     const saved = readRecord(images.path, (problem) =>
       script.say(`Warning: the images of earlier versions are not known, because ${problem}.`),
     );
@@ -47,12 +45,11 @@ export class KeptImages {
     return images;
   }
 
-  private constructor(project: Project, everywhere: readonly Container[]) {
+  private constructor(project: Project) {
     const { config, plan } = project;
     this.project = project;
-    this.everywhere = everywhere;
     this.path = recordPathOf(project);
-    this.holders = new ImageHolders(project, everywhere);
+    this.holders = new ImageHolders(project);
     const composeServices = [...plan.own.keys(), ...plan.versioned];
     this.names = [...new Set(composeServices.map((one) => config.services[one]!.image))].filter(Boolean);
   }
@@ -74,12 +71,13 @@ export class KeptImages {
     return wasPulled || (digestOf(name, image) !== undefined && !isInContainerdStore(image));
   }
 
-  /** Saves `started` as the images of the deployed version. `pulled` has the names that the deploy has pulled. */
-  async record(started: ReadonlyMap<string, Image>, pulled: ReadonlySet<string>): Promise<void> {
+  /** Records the images of the deployed version, which are in `fetched`. `pulled` has the names that the deploy has pulled. */
+  async record(fetched: ReadonlyMap<string, Image>, pulled: ReadonlySet<string>): Promise<void> {
     const { deployStatus, script, version } = this.project;
     const { formerVersion, isRestart, isRollback } = deployStatus;
     const before = [...this.all, ...this.state.retired];
-    const described = [...started].map(([name, image]) => this.describe(name, image, pulled.has(name)));
+    const started = [...fetched].filter(([name]) => this.names.includes(name));
+    const described = started.map(([name, image]) => this.describe(name, image, pulled.has(name)));
     const images = isRestart || isRollback ? [...this.imagesOf(version)!] : described;
     // The previous version comes second, because it must outlast any number of deploys that fail after their cutover.
     const others = this.state.kept
@@ -87,8 +85,8 @@ export class KeptImages {
       .sort((a, b) => Number(b.version === formerVersion) - Number(a.version === formerVersion));
     this.state.kept = [{ version, images }, ...others].slice(0, versionsMax);
     this.state.retired = before.filter((one) => one.isPulled && !this.all.some((kept) => isSame(kept, one)));
-    await this.holders.hold([...started.values()]);
     const problem = saveRecord(this.path, this.state);
+    await this.holders.hold(started.map(([, image]) => image));
     if (problem === undefined) return;
     // A rollback must work on a full disk. It has changed only the order of the versions.
     if (isRestart || isRollback) return script.say(`Warning: the record of the images was not saved: ${problem}.`);
@@ -99,13 +97,12 @@ export class KeptImages {
 
   /** Removes the images of older versions that a registry can give back, and that nothing else uses. */
   async removeRetired(): Promise<void> {
-    const { containers, docker, plan } = this.project;
+    const { allContainers, docker } = this.project;
     const keptIds = this.all.map(({ id }) => id);
     await this.holders.releaseExcept(keptIds);
     if (this.state.retired.length === 0) return;
-    const isReplaced = ({ id }: Container) =>
-      containers.some((one) => one.id === id && plan.versioned.includes(one.composeService));
-    const users = this.everywhere.filter((one) => !isReplaced(one) && !this.holders.isHolder(one));
+    const replaced = versionedContainersOf(this.project);
+    const users = allContainers.filter((one) => !replaced.includes(one) && !this.holders.isHolder(one));
     const usedIds = [
       ...keptIds,
       ...users.map(({ imageId }) => imageId),

@@ -5,6 +5,7 @@
 
 import { messageOf } from "../base/errors.ts";
 import { abridge } from "../base/text/abridge.ts";
+import type { Container } from "./container.ts";
 import { refuseHazard } from "./hazard.ts";
 import { readUpstreams, reloadNginx } from "./nginx.ts";
 import type { Project } from "./project.ts";
@@ -42,10 +43,15 @@ export function reportOtherProjects(project: Project): Promise<void> {
 }
 
 async function warnOfOtherProjects(project: Project): Promise<void> {
-  const { config, docker, script } = project;
+  const { allContainers, config, containers, docker, script } = project;
+  const foreign = allContainers.filter((one) => !one.isStopped && one.project !== config.name);
+  const neighboursOf = (own: readonly Container[]) => {
+    const networks = own.flatMap((one) => one.networks).filter((name) => !networksWithoutNames.includes(name));
+    return foreign.filter((one) => one.networks.some((name) => networks.includes(name)));
+  };
+  if (neighboursOf(containers).length === 0) return;
   const moved = findLostAddresses(project, await docker.list(config.name));
-  const networks = moved.flatMap((one) => one.networks).filter((name) => !networksWithoutNames.includes(name));
-  const others = (await docker.listInNetworks([...new Set(networks)])).filter((one) => one.project !== config.name);
+  const others = neighboursOf(moved);
   if (others.length === 0) return;
   const otherNetworks = others.flatMap((other) => other.networks);
   const shared = moved.filter((one) => one.networks.some((name) => otherNetworks.includes(name)));

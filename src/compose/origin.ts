@@ -14,7 +14,7 @@ const realPathOf = (path: string) => (existsSync(path) ? realpathSync(path) : un
 
 export async function refuseIfStartedDifferently(project: Project): Promise<void> {
   const { containers, plan } = project;
-  if (containers.every(({ isStopped }) => isStopped)) await refuseOtherName(project);
+  if (containers.every(({ isStopped }) => isStopped)) refuseOtherName(project);
   const newest = plan.old.at(-1) ?? containers.findLast(({ composeService }) => plan.own.has(composeService));
   if (newest) await refuseOtherFiles(project, newest);
 }
@@ -23,10 +23,10 @@ export async function refuseIfStartedDifferently(project: Project): Promise<void
  * Throws if the project already exists under another Compose project name. A deploy under a second name would get
  * empty volumes, or run a second database on the same files.
  */
-async function refuseOtherName(project: Project): Promise<void> {
-  const { config, containers, docker, envFile, folder, isSet } = project;
+function refuseOtherName(project: Project): void {
+  const { allContainers, config, containers, envFile, folder, isSet } = project;
   if (isSet("COMPOSE_PROJECT_NAME")) return;
-  const foreign = (await docker.list()).filter((one) => one.project !== config.name);
+  const foreign = allContainers.filter((one) => !one.isOneOff && one.project !== config.name);
   const others = containers.length === 0 ? foreign : foreign.filter(({ isStopped }) => !isStopped);
   const duplicate = others.find((one) => isSameServiceInOtherProject(project, one, others));
   if (duplicate === undefined) return;

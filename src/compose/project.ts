@@ -5,7 +5,13 @@ import { messageOf } from "../base/errors.ts";
 import type { CutoverStatus } from "../rpc/cutover.ts";
 import { instanceKey } from "../services/instances.ts";
 import { Compose } from "./compose.ts";
-import { type ComposeService, type Config, findDependencies, serviceNamesInLabels } from "./config.ts";
+import {
+  type ComposeService,
+  type Config,
+  findDependencies,
+  isFetchedAtEachStart,
+  serviceNamesInLabels,
+} from "./config.ts";
 import type { Container } from "./container.ts";
 import type { DeployScript } from "./deploy-script.ts";
 import { Docker } from "./docker.ts";
@@ -35,28 +41,18 @@ export async function readProject(path: string, version: string, script: DeployS
   const compose = new Compose(docker, { variables: { VERSION: version } });
   const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);
-  const [[config, otherVersionConfig], deployStatus] = await Promise.all([
+  const [[config, otherVersionConfig], deployStatus, listed] = await Promise.all([
     readBoth().catch(explainNoFile),
     script.cutover().readStatus(),
+    docker.listAll().catch(() => undefined),
   ]);
-  const containers = await docker.list(config.name);
+  const allContainers = listed ?? (await listRelevant(docker, config.name));
+  const containers = allContainers.filter(({ isOneOff, project }) => project === config.name && !isOneOff);
   const running = containers.filter(({ isStopped }) => !isStopped);
-  // If `config` lacks a running Compose service, that service was started with --profile, or removed from the file.
-  const hidden = running
-    .map(({ composeService }) => composeService)
-    .filter((composeService) => !(composeService in config.services));
-  let profileProblem: string | undefined;
-  if (hidden.length > 0)
-    try {
-      const [all, otherAll] = await readBoth("*");
-      addComposeServices(config, all, hidden);
-      addComposeServices(otherVersionConfig, otherAll, hidden);
-    } catch (error) {
-      profileProblem = `${[...new Set(hidden)].join(", ")} would keep the old version, because Compose cannot read the file with all profiles: ${messageOf(error)}. Correct that, or stop the containers that you no longer need`;
-    }
+  const profileProblem = await addOtherProfiles(running, [config, otherVersionConfig], () => readBoth("*"));
   secrets.addConfig(config);
   ignoreEnvFileChanges(otherVersionConfig, config, envFile);
-  const imageLabels = await readImageLabels(docker, containers);
+  const imageLabels = await readImageLabels(docker, config, containers);
   const plan = planDeploy(script.service, config, otherVersionConfig, {
     containers,
     imageLabels,
@@ -66,7 +62,11 @@ export async function readProject(path: string, version: string, script: DeployS
   // Compose sees the old containers of a renamed Compose service as orphans, but must keep them until the cutover.
   const isRenamed = plan.old.some(({ composeService }) => !plan.own.has(composeService));
   const neighbours = running.filter(({ composeService }) => !plan.own.has(composeService));
-  const foreign = (await docker.listRunning()).filter(({ id }) => !plan.old.some((old) => old.id === id));
+  const foreign = allContainers.filter((one) => !one.isStopped && !plan.old.includes(one));
+  const keepsImages =
+    deployStatus.isRestart ||
+    deployStatus.isRollback ||
+    plan.versioned.some((name) => isFetchedAtEachStart(config.services[name]!));
   return {
     script,
     deployStatus,
@@ -76,7 +76,7 @@ export async function readProject(path: string, version: string, script: DeployS
     docker,
     compose: compose.with({
       name: config.name,
-      keepsImages: deployStatus.isRestart || deployStatus.isRollback,
+      keepsImages,
       profiles: [...new Set(Object.values(config.services).flatMap(({ profiles }) => profiles))],
       variables: isRenamed ? { COMPOSE_REMOVE_ORPHANS: "false" } : {},
     }),
@@ -92,11 +92,38 @@ export async function readProject(path: string, version: string, script: DeployS
     profileProblem,
     /** The project's containers as they were before the deploy. */
     containers,
+    /** All containers of the machine as they were before the deploy, including those that Compose has not created. */
+    allContainers,
     /** The host ports of the machine's other services. */
     takenPorts: foreign.flatMap(({ servicePorts }) => servicePorts),
     upstreams: await readUpstreams(docker, neighbours),
     plan,
   };
+}
+
+/** For a machine with a damaged container, which Docker cannot inspect. Another site's container must not stop a deploy. */
+async function listRelevant(docker: Docker, project: string): Promise<Container[]> {
+  const [own, running] = await Promise.all([docker.list(project), docker.listRunning()]);
+  return [...own, ...running.filter(({ id }) => !own.some((one) => one.id === id))];
+}
+
+/**
+ * If the configurations lack a running Compose service, that service was started with --profile, or removed from the
+ * file. Adds those of the first kind. Resolves to the problem if that fails.
+ */
+async function addOtherProfiles(
+  running: readonly Container[],
+  configs: readonly [Config, Config],
+  readAllProfiles: () => Promise<readonly [Config, Config]>,
+): Promise<string | undefined> {
+  const hidden = running.map(({ composeService }) => composeService).filter((name) => !(name in configs[0].services));
+  if (hidden.length === 0) return undefined;
+  try {
+    for (const [index, all] of (await readAllProfiles()).entries()) addComposeServices(configs[index]!, all, hidden);
+    return undefined;
+  } catch (error) {
+    return `${[...new Set(hidden)].join(", ")} would keep the old version, because Compose cannot read the file with all profiles: ${messageOf(error)}. Correct that, or stop the containers that you no longer need`;
+  }
 }
 
 function explainNoFile(error: Error): never {
@@ -132,13 +159,16 @@ function addComposeServices(config: Config, all: Config, composeServices: readon
 }
 
 /**
- * Resolves to the Docker labels of each Compose service's image. Skips containers without the label serf.service,
- * because no other label matters. If an image has been deleted, the container's copy of the labels is used.
+ * Resolves to the Docker labels of each Compose service's image. Only the labels serf.service matter, so it skips a
+ * container if the Compose file sets all of those. If an image has been deleted, the container's labels are used.
  */
-async function readImageLabels(docker: Docker, containers: readonly Container[]) {
-  const instances = containers.filter(({ labels }) => serviceNamesInLabels(labels).length > 0);
-  const labelsOf = async ({ imageId, labels }: Container) => (await docker.findImage(imageId))?.labels ?? labels;
-  return new Map(await Promise.all(instances.map(async (one) => [one.composeService, await labelsOf(one)] as const)));
+async function readImageLabels(docker: Docker, config: Config, containers: readonly Container[]) {
+  const instances = containers.filter(({ composeService, labels }) => {
+    const others = Object.entries(labels).filter(([key]) => config.services[composeService]?.labels[key] === undefined);
+    return serviceNamesInLabels(Object.fromEntries(others)).length > 0;
+  });
+  const images = await docker.findImages(instances.map(({ imageId }) => imageId));
+  return new Map(instances.map((one) => [one.composeService, images.get(one.imageId)?.labels ?? one.labels]));
 }
 
 function isDown({ down, fresh, old }: CutoverStatus): boolean {

@@ -26,12 +26,6 @@ describe.concurrent("neighbours", () => {
     expect(await deploy("2")).toContain("nginx in shop-shop-2 was not reloaded");
   });
 
-  test("an engine that cannot list other projects gives a warning, and does not fail a finished deploy", async () => {
-    const { deploy, engine, said } = startProject({ shop });
-    engine.answers.push([/--filter=network/, { code: 1, stderr: "no answer" }]);
-    expect([await deploy("2"), said]).toEqual(["ok", [expect.stringMatching(/^Warning: it is not known.*no answer/)]]);
-  });
-
   test("containers of other projects in a network of the old container are named, and not touched", async () => {
     const { deploy, engine, said } = startProject({ shop });
     const stranger = (Name: string, network: string) => ({

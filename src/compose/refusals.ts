@@ -29,35 +29,18 @@ export async function checkBeforePull(project: Project): Promise<void> {
   for (const loss of new Set(describeLosses(project))) project.script.say(`Warning: ${loss}.`);
 }
 
-/**
- * Checks what depends on the new images. `findImage` is called with the names in the Compose file, and
- * can answer from what the pull has already read.
- */
-export async function checkAfterPull(project: Project, findImage: (name: string) => Promise<Image | undefined>) {
+/** Checks what depends on the new images. `images` has them by their names in the Compose file. */
+export function checkAfterPull(project: Project, images: ReadonlyMap<string, Image>): void {
   const { config, plan } = project;
   for (const composeService of new Set([...plan.versioned, ...plan.followers])) {
     const { image } = config.services[composeService]!;
     if (image === "") continue;
-    const found = await (plan.versioned.includes(composeService)
-      ? findImage(image)
-      : fetchIfMissing(project, composeService));
+    const found = images.get(image);
     refuseForeignLabels(project, composeService, found?.labels ?? {});
     if (!plan.own.has(composeService)) continue;
     refuseFixedImage(project, composeService, found);
     refuseSharedPorts(project, composeService, found?.labels ?? {});
   }
-}
-
-/** Gets the image of a Compose service without the version now. `up` would start it before its labels are checked. */
-async function fetchIfMissing({ compose, config, deployStatus, docker }: Project, composeService: string) {
-  const { build, image } = config.services[composeService]!;
-  const present = await docker.findImage(image);
-  if (present || deployStatus.isRestart) return present;
-  // If the pull fails, the image may come from a build. Otherwise `up` reports the failure.
-  await compose.read("pull", "--quiet", composeService).catch(() => undefined);
-  if (build && !deployStatus.isRollback && !(await docker.findImage(image)))
-    await compose.show("build", composeService);
-  return docker.findImage(image);
 }
 
 function refuseUnsupportedProject(project: Project): void {

@@ -39,7 +39,7 @@ test.skipIf(process.platform === "win32")(
     const script = `[ $1 != ps ] || exec printf 'a\\nb\\n'\necho '${JSON.stringify([left])}'; echo "$ERROR" >&2; exit 1`;
     writeFileSync(`${folder}/docker`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     const list = (ERROR: string) =>
-      new Docker(realEngine, folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).list();
+      new Docker(realEngine, folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).listAll();
     expect(await list("Error: No such container: b")).toMatchObject([{ name: "a" }]);
     expect(await list("WARNING: no config\nError: No such container: b\nA wrapper's note")).toHaveLength(1);
     await expect(list("Cannot connect to the Docker daemon")).rejects.toThrow("Cannot connect");

@@ -131,13 +131,10 @@ export class FakeEngine {
 
   private list(flags: readonly string[]): string {
     const filters = flags.flatMap((flag) => /^--filter=(\w+)=(.*)/.exec(flag)?.slice(1, 3).join(" ") ?? []);
-    const networks = filters.filter((one) => one.startsWith("network ")).map((one) => one.slice(8));
     const project = filters.find((one) => one.includes("project="))?.split("=")[1];
-    const isListed = ({ Config, NetworkSettings, State }: Inspected) =>
+    const isListed = ({ Config, State }: Inspected) =>
       (flags.includes("--all") || State.Status === "running") &&
-      (!filters.some((one) => one.startsWith("label ")) || Boolean(Config.Labels[label("project")])) &&
-      (project === undefined || Config.Labels[label("project")] === project) &&
-      (networks.length === 0 || networks.some((name) => name in NetworkSettings.Networks));
+      (project === undefined || Config.Labels[label("project")] === project);
     return [...this.containers, ...this.holders].flatMap((one) => (isListed(one) ? one.Id : [])).join("\n");
   }
 
@@ -262,7 +259,7 @@ export class FakeEngine {
 
   private create(part: string, { image, labels, ports = [], volumes = [] }: Part & { image: string }, name: string) {
     const id = String(++this.count).padStart(64, "0");
-    const ofCompose = { project: "shop", service: part, "project.config_files": "compose.yaml" };
+    const ofCompose = { project: "shop", service: part, oneoff: "False", "project.config_files": "compose.yaml" };
     const Labels = {
       ...labels,
       ...Object.fromEntries(Object.entries(ofCompose).map(([key, value]) => [label(key), value])),

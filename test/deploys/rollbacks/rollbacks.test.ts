@@ -80,9 +80,13 @@ test.each([
 });
 
 test("a rollback restores two images whose tags have moved, after a prune and without the registry", async () => {
-  const [first, second] = ["web", "worker"].map((tag) => ({ image: `${image}:${tag}`, pull_policy: "always" }));
+  const [first, second] = ["web", "worker"].map((tag) => ({
+    image: `${image}:${tag}`,
+    pull_policy: "always",
+    environment: ["VERSION"],
+  }));
   const site = createSite("moved", first!, {
-    worker: worker({ ...second, environment: ["VERSION"], command: undefined }),
+    worker: worker({ ...second, command: undefined }),
   });
   for (const [version, code] of [
     ["1", "good"],

@@ -43,7 +43,7 @@ export class UnfinishedEvents {
     const sent = shift(this.serf.receivedEvents.recentOwn(), toWallMs).filter(({ atMs }) => isRecent(atMs, stoppedMs));
     const count = waiting.length + unsent.length;
     if (count + sent.length === 0) return;
-    const problem = saveEvents(this.dataDir, { stoppedMs, waiting, unsent, sent });
+    const problem = saveEvents(this.dataDir, { node: this.serf.options.nodeName, stoppedMs, waiting, unsent, sent });
     if (problem !== undefined) {
       logger.log("ERR", `agent: Failed to save the unfinished events: ${problem}`);
       this.logDropped({ waiting, unsent }, "they could not be saved");
@@ -57,10 +57,16 @@ export class UnfinishedEvents {
   private take(): SavedEvents | undefined {
     const saved = this.read();
     if (saved === undefined) return undefined;
-    const problem = removeEvents(this.dataDir);
-    if (problem === undefined && isRecent(saved.stoppedMs, this.host.clock.wallMs())) return saved;
-    this.logDropped(saved, problem ?? `the agent was stopped for more than ${formatDuration(heldEventsMs)}`);
+    const problem = removeEvents(this.dataDir) ?? this.whyOutdated(saved);
+    if (problem === undefined) return saved;
+    this.logDropped(saved, problem);
     return undefined;
+  }
+
+  private whyOutdated({ node, stoppedMs }: SavedEvents): string | undefined {
+    if (node !== this.serf.options.nodeName) return `they belong to the node ${JSON.stringify(node)}`;
+    if (isRecent(stoppedMs, this.host.clock.wallMs())) return undefined;
+    return `the agent was stopped for more than ${formatDuration(heldEventsMs)}`;
   }
 
   /** A damaged file does not keep the agent from starting, because its content is soon worthless anyway. */

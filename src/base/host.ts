@@ -184,6 +184,11 @@ export interface StoredFile {
    * error, the file may contain none, some or all of them.
    */
   append(bytes: Uint8Array, done: StorageDone): void;
+  /**
+   * @internal Removes a line feed at the end of the file, to show a later reader that the file is incomplete. That needs
+   * no free space, so it works after a failed append.
+   */
+  cutLastLine?(): void;
   /** Makes all appended bytes survive a power failure. */
   sync(done: StorageDone): void;
   /**

@@ -45,6 +45,12 @@ export class SimulatedDisk {
       file.bytes = file.bytes.slice(0, Math.min(file.bytes.length, file.syncedBytes + keptBytes));
   }
 
+  /** @internal Removes a line feed at the end of a file. */
+  cutLastLine(path: string): void {
+    const file = this.files.get(path);
+    if (file?.bytes.at(-1) === 0x0a && !this.isReadOnly) file.bytes = file.bytes.slice(0, -1);
+  }
+
   /** Appends bytes to a file, which is created if necessary. Returns an error message or undefined. */
   append(path: string, bytes: Uint8Array): string | undefined {
     if (this.isReadOnly) return `open ${path}: read-only file system`;

@@ -40,6 +40,7 @@ export class SimulatedStorage implements Storage {
         const tear = () => void disk.append(path, bytes.subarray(0, disk.tornBytes));
         this.enqueue({ apply: () => disk.append(path, bytes), tear }, done);
       },
+      cutLastLine: () => this.enqueue({ apply: () => void disk.cutLastLine(path), tear: nothing }, nothing),
       sync: (done) => this.enqueue({ apply: () => disk.sync(path), tear: nothing }, done),
       replace: (bytes, done) => this.enqueue({ apply: () => disk.replace(path, bytes), tear: nothing }, done),
     };

@@ -165,6 +165,7 @@ describe("a node that restarts with its snapshot", () => {
   test.each([
     ["does not say when the node stopped", (text: string) => text.replace(/^# (event|present).*\n/gm, "")],
     ["ends in a line that a full disk has cut off", (text: string) => `${text}# event: 3 1`],
+    ["is a copy from another node", (text: string) => text.replaceAll("alive: node-1 ", "alive: original ")],
     ["is from the future", (text: string) => `${text}# present: 99999999999999 0 1\n`],
   ])("skips the missed events if its snapshot %s", (_, change) => {
     expect(missEvent("restart", minuteMs, change)).toEqual(["seen"]);
@@ -211,6 +212,19 @@ describe("a node that restarts with its snapshot", () => {
     for (const machine of [a, b]) machine.start();
     network.run(minuteMs);
     expect([a.reported, b.reported]).toEqual([["ancient", "last"], ["last"]]);
+  });
+
+  test("does not repeat the events that a full disk has kept out of its snapshot", () => {
+    const { network, a, b } = createCluster(2);
+    b.node.host.disk.capacityBytes = 0;
+    a.send("reboot");
+    network.run(1_000);
+    b.stop("restart");
+    b.node.host.disk.capacityBytes = Number.POSITIVE_INFINITY;
+    network.run(minuteMs);
+    b.start();
+    network.run(minuteMs);
+    expect(b.reported).toEqual(["reboot"]);
   });
 
   test("does not repeat an event that has cut its power", () => {

@@ -10,6 +10,7 @@ import type { WaitingEvent } from "../scripts/waiting-events.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 export interface SavedEvents {
+  readonly node: string;
   readonly stoppedMs: number;
   readonly waiting: readonly WaitingEvent[];
   /** The agent's own events that waited for its join. */
@@ -43,6 +44,7 @@ const memberEvent = v.object({ kind: v.picklist(memberEventKinds), members: v.ar
 
 const schema = v.object({
   version: v.literal(1),
+  node: v.string(),
   stoppedMs: v.number(),
   waiting: v.array(v.object({ event: v.union([userEvent, memberEvent]), scripts: v.array(v.string()) })),
   unsent: v.array(v.object({ ...content, coalesce: v.boolean(), atMs: v.number() })),
@@ -61,10 +63,10 @@ export function removeEvents(dataDir: string): string | undefined {
 }
 
 /** Returns the problem if it fails. */
-export function saveEvents(dataDir: string, { stoppedMs, waiting, unsent, sent }: SavedEvents): string | undefined {
+export function saveEvents(dataDir: string, { waiting, unsent, sent, ...rest }: SavedEvents): string | undefined {
   return writeStateFile(join(dataDir, fileName), {
     version: 1,
-    stoppedMs,
+    ...rest,
     waiting: waiting.map(({ event, scripts }) => ({ event: "payload" in event ? encode(event) : event, scripts })),
     unsent: unsent.map(encode),
     sent: sent.map(encode),

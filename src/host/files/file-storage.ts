@@ -61,6 +61,18 @@ class SystemFile implements StoredFile {
     this.enqueue(() => this.add(bytes), done);
   }
 
+  cutLastLine(): void {
+    const cut = async (handle: FileHandle) => {
+      const position = (await handle.stat()).size - 1;
+      const { buffer } = await handle.read(Buffer.alloc(1), 0, 1, position);
+      if (buffer[0] === 0x0a) await handle.truncate(position);
+    };
+    this.enqueue(
+      () => withFile(this.path, "r+", fileMode, cut),
+      () => undefined,
+    );
+  }
+
   sync(done: StorageDone): void {
     this.enqueue(() => withFile(this.path, "a", fileMode, (handle) => handle.sync()), done);
   }

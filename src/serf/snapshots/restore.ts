@@ -6,7 +6,7 @@ import { Snapshot } from "./snapshot.ts";
 
 /** Reads the snapshot, if the node has one, and continues with the clocks and the user events of the former process. */
 export function restoreSnapshot(
-  { snapshotPath: path, rejoinAfterLeave, replayOnRejoin }: SerfOptions,
+  { snapshotPath: path, nodeName, rejoinAfterLeave, replayOnRejoin }: SerfOptions,
   { membership, events, queries }: ExchangedState,
   held: Pick<HeldEvents, "isIdle">,
   host: Host,
@@ -20,7 +20,7 @@ export function restoreSnapshot(
     // lack that time, and the node would take its own event for a missed one.
     mayCatchUpAfterCrash: () => held.isIdle,
   };
-  const snapshot = Snapshot.open({ path, rejoinAfterLeave }, sources, host);
+  const snapshot = Snapshot.open({ path, nodeName, rejoinAfterLeave }, sources, host);
   membership.clock.witness(snapshot.former.clock);
   // A replay takes events of any age, so only the event clock tells it from which event on to continue.
   if (replayOnRejoin) snapshot.formerEvents?.reported.addAllUntil(snapshot.former.eventClock);

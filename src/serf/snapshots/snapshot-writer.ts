@@ -111,6 +111,7 @@ export class SnapshotWriter {
   private enterRecovery(error: string): void {
     mark("a write to the snapshot fails");
     this.log("ERR", `Failed to update snapshot: ${error}`);
+    this.deps.file.cutLastLine?.();
     this.isRecovering = true;
     this.requireRewrite();
   }

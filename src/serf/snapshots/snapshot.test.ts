@@ -26,7 +26,7 @@ function createMachine(content?: string) {
       presence: () => undefined,
       mayCatchUpAfterCrash: () => true,
     };
-    const snapshot = Snapshot.open({ path, rejoinAfterLeave }, clocks, host);
+    const snapshot = Snapshot.open({ path, nodeName: "a", rejoinAfterLeave }, clocks, host);
     const tell = (kind: MemberEventKind, name: string, address = "10.0.0.2") => {
       const versions = createVersionVector(2, { min: 2, max: 5, current: 5 });
       snapshot.record({ kind, members: [{ name, address, port: 7946, tags: {}, status: "alive", versions }] });

@@ -30,6 +30,7 @@ const logLineLengthMax = 300;
 
 export interface SnapshotOptions {
   readonly path: string;
+  readonly nodeName: string;
   /** Keep the members after a leave. */
   readonly rejoinAfterLeave: boolean;
 }
@@ -94,8 +95,9 @@ export class Snapshot {
     this.formerAlive = toMemberList(state.alive);
     this.formerFailed = toMemberList(state.failed);
     const { presence, reported } = state;
-    // A last line that is cut off suggests a full disk, so the file may lack events that were reported.
-    const isComplete = read.cutLine === undefined && state.alive.size + state.failed.size > 1;
+    // A failed write leaves the last line cut off, and the file may then lack events that were reported. A file that
+    // does not list this node was cleared by a leave, or was copied from another machine.
+    const isComplete = read.cutLine === undefined && state.alive.has(options.nodeName);
     this.formerEvents = presence && isComplete ? { presence, reported: reported.copy() } : undefined;
     this.writer = new SnapshotWriter(
       {

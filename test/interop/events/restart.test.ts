@@ -2,7 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { readFile, stat, writeFile } from "node:fs/promises";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { createSerf } from "../../../src/index.ts";
 import { PackagedAgent, restartUnderEvents, startPackaged } from "../../support/agents/rolling-restart.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../../support/sandbox.ts";
@@ -56,6 +57,11 @@ test("an interrupted handler is logged and not started again, and the events beh
 
 test.each([
   ["is too old", (text: string) => text.replace(/"stoppedMs": \d+/, '"stoppedMs": 1'), /Dropped 2 unfinished events/],
+  [
+    "is a copy from another node",
+    (text: string) => text.replace('"node": "node"', '"node": "x"'),
+    /belong to the node "x"/,
+  ],
   ["is damaged", (text: string) => text.slice(0, 40), /Failed to read the list of unfinished events/],
 ])("an agent logs that it drops the saved events if their file %s", async (_, change, line) => {
   const { node, script, file } = await stopWithBacklog(useSandbox());
@@ -93,4 +99,16 @@ test("an event whose handler kills the agent does not run again", async () => {
   await node.start([], script);
   await waitFor(async () => (await node.handled()).includes("missed"), { what: "the missed event" });
   expect(await node.handled()).toEqual(["crash", "missed"]);
+});
+
+test("an agent without other machines gets the events that its program has sent during the restart", async () => {
+  const [node] = (await startPackaged(useSandbox(), [ours])) as [PackagedAgent];
+  const program = await createSerf({ agent: node.agent.address });
+  onTestFinished(() => program.shutdown());
+  await program.joined;
+  await node.stop();
+  await program.userEvent("job", "missed");
+  await node.start();
+  await waitFor(async () => (await node.handled()).length > 0, { what: "the missed event" });
+  expect(await node.handled()).toEqual(["missed"]);
 });

@@ -47,8 +47,9 @@ export async function deployProject(project: Project): Promise<void> {
   // The new version serves now. So neither step may be cut short because the other one has failed.
   const steps = [finish(), kept.record(images.fetched, images.pulled)];
   await Promise.allSettled(steps);
-  await Promise.all(steps);
-  await Promise.all([reportOutdated(project), kept.removeRetired()]);
+  await Promise.all(steps)
+    .then(() => Promise.all([reportOutdated(project), kept.removeRetired()]))
+    .finally(() => images.returnBorrowedTags());
 }
 
 /**

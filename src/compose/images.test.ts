@@ -66,10 +66,11 @@ describe.concurrent("a restart", () => {
     expect([await deploy("1", restart), fetches(engine)]).toEqual(["ok", ["pull redis"]]);
   });
 
-  test.each([shop, latest, built])("keeps the running image, although its tag has moved: %j", async (part) => {
+  test.each([shop, latest, built])("keeps the running image, and leaves a moved tag as it is: %j", async (part) => {
     const { deploy, engine, ran } = await startWith({ shop: part }, ["2"]);
-    for (const name of engine.images.keys()) engine.images.set(name, { Id: "sha256:other" });
+    for (const name of [...engine.images.keys(), "second-name"]) engine.images.set(name, { Id: "sha256:other" });
     expect([await deploy("2", restart), imagesInUse(engine), fetches(engine)]).toEqual(["ok", ran[2], []]);
+    expect(new Set([...engine.images.values()].map(({ Id }) => Id))).toEqual(new Set(["sha256:other"]));
   });
 
   test.each([
@@ -189,6 +190,17 @@ describe.concurrent("a rollback", () => {
     expect([engine.images.get("example/shop")!.Id]).toEqual(ran[2]);
   });
 
+  test.each([
+    ["only its own site has", false, 1],
+    ["another site has too", true, 2],
+  ])("decides where a tag stays that %s", async (_, isShared, version) => {
+    const { deploy, engine, ran } = await startWith({ shop: latest }, ["2"]);
+    const Config = { Image: "example/shop", Labels: { "com.docker.compose.project": "live" } };
+    if (isShared)
+      engine.containers.push({ ...structuredClone(engine.containers[0]!), Id: "live", Name: "live", Config });
+    expect([await deploy("1", rollback), engine.images.get("example/shop")!.Id]).toEqual(["ok", ran[version]![0]]);
+  });
+
   test("fails if the tag moves during the start", async () => {
     const { deploy, engine } = await startWith({ shop: latest }, ["2"]);
     const before = idsOf(engine);
@@ -251,7 +263,8 @@ describe.concurrent("a rollback", () => {
 
   describe("with code that may be outside the image", () => {
     const context = mkdtempSync(join(root, "context-"));
-    writeFileSync(join(context, ".dockerignore"), "\uFEFFuploads/\r\n\r\n# app\r\n");
+    writeFileSync(join(context, ".dockerignore"), "\uFEFFuploads/\r\ndata/*\r\n\r\n# app\r\n");
+    writeFileSync(join(context, "Dockerfile"), "FROM scratch\n");
     const inFolder = { labels: shop.labels, build: { context } };
     const runtime = { ...shop, image: "example/runtime", ...named };
 
@@ -259,7 +272,7 @@ describe.concurrent("a rollback", () => {
     async function rollBack(parts: object, unchanged: readonly string[]) {
       const { deploy, engine } = startProject(parts);
       for (const name of unchanged) engine.registry.set(name.replace(":1", ":2"), engine.images.get(name)!);
-      for (const [name, image] of engine.images) if (name === "node") image.RepoDigests = ["node@sha256:a"];
+      for (const [name, image] of engine.images) if (name.startsWith("node")) image.RepoDigests = ["node@sha256:a"];
       expect(await deploy("2")).toBe("ok");
       engine.steps.length = 0;
       return [await deploy("1", rollback), engine.steps];
@@ -284,6 +297,11 @@ describe.concurrent("a rollback", () => {
         [runtime.image],
       ],
       ["a build has a mount from its context", { shop: { ...inFolder, ...mountOf(`${context}/app`) } }, []],
+      [
+        "a pulled image has its source on the machine, and a mount from there",
+        { shop: { ...inFolder, image: "node:VERSION", ...mountOf(`${context}/app`) } },
+        [],
+      ],
       ["a build has a mount around its context", { shop: { ...inFolder, ...mountOf(root) } }, []],
     ])("changes nothing if %s", async (_, parts, unchanged) => {
       expect(await rollBack(parts, unchanged)).toEqual([expect.stringMatching(command), []]);
@@ -298,6 +316,16 @@ describe.concurrent("a rollback", () => {
         "one of two images with the version is the same, beside a mounted folder",
         { shop: { ...shop, ...mountOf(root) }, worker: { image: "example/worker:VERSION" } },
         ["example/shop:1"],
+      ],
+      [
+        "an unchanged sidecar mounts a folder of the system",
+        { shop, logs: { image: runtime.image, ...named, ...mountOf("/proc") } },
+        [runtime.image],
+      ],
+      [
+        "a build has a mount whose files .dockerignore lists",
+        { shop: { ...inFolder, ...mountOf(`${context}/data`) } },
+        [],
       ],
       ["a build has a mount outside its context", { shop: { ...inFolder, ...mountOf("/var/data") } }, []],
       [
@@ -319,10 +347,13 @@ describe.concurrent("old images", () => {
     expect([tagsOf(engine), engine.allImages.length, engine.holders.length]).toEqual([["1", "4", "5", "6"], 4, 3]);
   });
 
-  test("deploys of one tag leave no nameless images", async () => {
+  test("deploys of one tag keep the previous version, and only the last image that lost the tag", async () => {
     const { deploy, engine } = await startWith({ shop }, ["2"]);
-    for (let count = 0; count < 3; count++) await deploy("2", forced);
-    expect([tagsOf(engine), engine.allImages.length]).toEqual([["1", "2"], 2]);
+    for (let count = 0; count < 2; count++) await deploy("2", forced);
+    const [replaced] = imagesInUse(engine);
+    await deploy("2", forced);
+    expect([tagsOf(engine), engine.allImages.length]).toEqual([["1", "2"], 3]);
+    expect(engine.allImages.map(({ Id }) => Id)).toContain(replaced);
   });
 
   test("built images stay", async () => {

@@ -27,6 +27,8 @@ export class Images {
   private readonly kept: KeptImages;
   /** The `docker` commands that restore each image tag to its state before the deploy. */
   private readonly restoreCommands: string[][] = [];
+  /** Those of `restoreCommands` that also run after a success: see `returnBorrowedTags`. */
+  private readonly returnCommands: string[][] = [];
 
   constructor(project: Project, kept: KeptImages) {
     this.project = project;
@@ -59,9 +61,17 @@ export class Images {
     for (const command of this.restoreCommands) await this.project.docker.read(command).catch(() => undefined);
   }
 
+  /**
+   * A rollback or a restart only borrows a tag that has an image of somebody else: a fresh build that is not deployed
+   * yet, or the image of another site. This gives such tags back.
+   */
+  async returnBorrowedTags(): Promise<void> {
+    for (const command of this.returnCommands) await this.project.docker.read(command).catch(() => undefined);
+  }
+
   /** Gives each name of the Compose file the image that it had in this version. It pulls only by digests. */
   private async restoreRecorded(): Promise<void> {
-    const { config, docker } = this.project;
+    const { allContainers, config, docker } = this.project;
     const { present } = this.kept;
     const recorded = chooseRecordedImages(this.project, this.kept);
     // A name with a digest cannot be given by `docker tag`, but only by a pull.
@@ -79,6 +89,8 @@ export class Images {
       const former = present.get(name);
       if (former?.id === id || name.includes("@")) continue;
       if (former) this.restoreCommands.push(["tag", former.id, name]);
+      const isShared = allContainers.some((one) => one.project !== config.name && one.image === name);
+      if (former && (isShared || !this.kept.has(former.id))) this.returnCommands.push(["tag", former.id, name]);
       await docker.read(["tag", id, name]);
     }
   }

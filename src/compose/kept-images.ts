@@ -63,6 +63,10 @@ export class KeptImages {
     return this.state.kept.find((one) => one.version === version)?.images;
   }
 
+  has(imageId: string): boolean {
+    return this.all.some(({ id }) => id === imageId);
+  }
+
   /** Whether a registry is known to have had this image under the repository of `name`. */
   isPulled(name: string, image: Image): boolean {
     const wasPulled = [...this.all, ...this.state.retired].some(
@@ -79,11 +83,13 @@ export class KeptImages {
     const started = [...fetched].filter(([name]) => this.names.includes(name));
     const described = started.map(([name, image]) => this.describe(name, image, pulled.has(name)));
     const images = isRestart || isRollback ? [...this.imagesOf(version)!] : described;
-    // The previous version comes second, because it must outlast any number of deploys that fail after their cutover.
-    const others = this.state.kept
-      .filter((one) => one.version !== version)
-      .sort((a, b) => Number(b.version === formerVersion) - Number(a.version === formerVersion));
-    this.state.kept = [{ version, images }, ...others].slice(0, versionsMax);
+    const earlier = this.state.kept.filter((one) => one.version !== version || !hasSameImages(one.images, images));
+    // The previous version comes second. It must outlast any number of deploys that fail after their cutover, or that
+    // give this version new images. The version's earlier images are kept too, because its name may be "latest".
+    const others = earlier.filter((one) => one.version !== version);
+    const previous = others.find((one) => one.version === formerVersion) ?? others[0];
+    earlier.sort((a, b) => Number(b === previous) - Number(a === previous));
+    this.state.kept = [{ version, images }, ...earlier].slice(0, versionsMax);
     this.state.retired = before.filter((one) => one.isPulled && !this.all.some((kept) => isSame(kept, one)));
     const problem = saveRecord(this.path, this.state);
     await this.holders.hold(started.map(([, image]) => image));
@@ -162,6 +168,10 @@ export function versionedContainersOf({ containers, plan }: Project): Container[
 
 function digestOf(name: string, { digests }: Image): string | undefined {
   return name.includes("@") ? name : digests.find((digest) => repositoryOf(digest) === repositoryOf(name));
+}
+
+function hasSameImages(some: readonly RecordedImage[], others: readonly RecordedImage[]): boolean {
+  return some.every((one) => others.some((other) => isSame(one, other)));
 }
 
 function isSame(a: RecordedImage, b: RecordedImage): boolean {

@@ -25,8 +25,11 @@ export async function refuseIfStartedDifferently(project: Project): Promise<void
  */
 function refuseOtherName(project: Project): void {
   const { allContainers, config, containers, envFile, folder, isSet } = project;
-  if (isSet("COMPOSE_PROJECT_NAME")) return;
   const foreign = allContainers.filter((one) => !one.isOneOff && one.project !== config.name);
+  if (isSet("COMPOSE_PROJECT_NAME")) {
+    refuseRenamedProject(project, foreign);
+    return;
+  }
   const others = containers.length === 0 ? foreign : foreign.filter(({ isStopped }) => !isStopped);
   const duplicate = others.find((one) => isSameServiceInOtherProject(project, one, others));
   if (duplicate === undefined) return;
@@ -35,6 +38,21 @@ function refuseOtherName(project: Project): void {
     : `, and keep its paths valid with "ln -s ${folder} ${duplicate.folder}"`;
   throw new Error(
     `${duplicate.name} was started in ${duplicate.folder} as the project ${duplicate.project}, and the deploy would start a second one. Add COMPOSE_PROJECT_NAME=${duplicate.project} to ${envFile.path}${link}. If you want both projects, set it to ${config.name}`,
+  );
+}
+
+/** Throws if the operator has given a running site another project name. Both would get the service's requests. */
+function refuseRenamedProject({ config, folder, script }: Project, foreign: readonly Container[]): void {
+  const old = foreign.find(
+    (one) =>
+      !one.isStopped && realPathOf(one.folder) === folder && serviceNamesInLabels(one.labels).includes(script.service),
+  );
+  if (old === undefined) return;
+  const names = foreign
+    .filter((one) => one.project === old.project && one.folder === old.folder)
+    .map(({ name }) => name);
+  throw new Error(
+    `${old.name} runs as the project ${old.project}, and the project ${config.name} would get empty volumes. To keep the data, give each volume its present name in the Compose file, such as name: ${old.project}_data. Then run "docker rm -f ${names.join(" ")}"`,
   );
 }
 

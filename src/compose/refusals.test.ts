@@ -301,6 +301,16 @@ describe.concurrent("other sites", () => {
     expect([outcome, engine.steps.length > 0]).toEqual([expect.stringMatching(result), outcome === "ok"]);
   });
 
+  test("a running site that has got another project name is refused, because its volumes would be empty", async () => {
+    const { deploy, engine, folder } = startProject({ shop });
+    engine.find("shop-shop-1").Config.Labels["com.docker.compose.project"] = "acme";
+    appendFileSync(join(folder, ".env"), "COMPOSE_PROJECT_NAME=shop\n");
+    expect([await deploy("2"), engine.steps]).toEqual([
+      expect.stringMatching(/name: acme_data.*rm -f shop-shop-1/),
+      [],
+    ]);
+  });
+
   const foreign = { "serf.service.extra": "blog:8000" };
   test.each([
     ["the application", { shop }, "example/shop:2"],

@@ -10,6 +10,9 @@ import type { RecordedImage } from "./image-record.ts";
 import { type KeptImages, versionedContainersOf } from "./kept-images.ts";
 import type { Project } from "./project.ts";
 
+/** Folders that monitoring agents and log shippers mount. They hold no code of the project. */
+const systemPath = /^\/(proc|sys|dev|run|etc|var\/(log|run|lib\/docker))(\/|$)/;
+
 /** The recorded image of each Compose service that gets the version. */
 type Choice = ReadonlyMap<string, RecordedImage>;
 
@@ -100,26 +103,28 @@ function selectsByVersion({ config, otherVersionConfig }: Project, composeServic
 /** Describes a mount that may replace the code of the image. */
 function findMountedCode(project: Project, composeService: string, image: RecordedImage, isUnchanged: boolean) {
   const { build, volumes } = project.config.services[composeService]!;
-  const sources = volumes.flatMap(({ source, type }) => (type === "bind" ? source : []));
-  const notRestored = "which a rollback does not restore";
-  if (build && !image.isPulled) {
-    const { context } = build;
-    const mayBeCode = (source: string) =>
-      isInFolder(source, context) || (isInFolder(context, source) && !isLeftOutOfBuild(context, source));
-    const source = isAbsolute(context) ? sources.find(mayBeCode) : undefined;
-    return source && `${source}, ${notRestored}. If that has only data, list it in .dockerignore`;
-  }
-  // An official image, such as "node:22", is only a runtime, even if its tag has moved between the two versions.
+  const hasSource = build && (!image.isPulled || existsSync(resolve(build.context, build.dockerfile)));
+  const context = hasSource ? build.context : project.folder;
+  // An official image, such as "node:22", may be only a runtime, even if its tag has moved between the two versions.
   const isRuntime = isUnchanged || (image.isPulled && !repositoryOf(image.name).includes("/"));
-  const source = isRuntime && !hasVersionInTag(project, composeService) ? sources.find(mayBeFolder) : undefined;
-  return source && `${source}, ${notRestored}`;
+  const mayBeCode = (source: string) =>
+    hasSource
+      ? isAbsolute(context) && (isInFolder(source, context) || isInFolder(context, source))
+      : isRuntime && !hasVersionInTag(project, composeService) && !systemPath.test(source) && mayBeFolder(source);
+  const sources = volumes.flatMap(({ source, type }) => (type === "bind" ? source : []));
+  const source = sources.find((one) => mayBeCode(one) && !isDeclaredAsData(context, one));
+  if (source === undefined) return undefined;
+  const advice = isInFolder(context, source)
+    ? `. If that has only data, list it in ${context}/.dockerignore, and repeat the rollback`
+    : "";
+  return `${source}, which a rollback does not restore${advice}`;
 }
 
-/** Whether a line of `.dockerignore` names this path, or a folder above it. Wildcards do not count. */
-function isLeftOutOfBuild(context: string, path: string): boolean {
+/** Whether a line of `.dockerignore` names this path, or a folder above it. Only wildcards at a line's end count. */
+function isDeclaredAsData(context: string, path: string): boolean {
   const file = join(context, ".dockerignore");
-  const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
-  const ignored = lines.map((line) => resolve("/", line.trim())).filter((one) => one !== "/");
+  const lines = isInFolder(context, path) && existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
+  const ignored = lines.map((line) => resolve("/", line.trim().replace(/\/\*+$/, ""))).filter((one) => one !== "/");
   return ignored.some((one) => isInFolder(one, `/${relative(context, path)}`));
 }
 

@@ -3,6 +3,7 @@
  * saved in its record, and often in the log of a CI job. Pure.
  */
 
+import { unescape as unescapeUrl } from "node:querystring";
 import type { Config } from "./config.ts";
 import { hostAddressVariable } from "./host-address.ts";
 
@@ -52,11 +53,12 @@ export class Secrets {
   }
 }
 
-/** Returns the lines of a value, the password if it is a URL, and the pieces between its signs that are not words. */
+/** Returns the lines of a value, the passwords in it, and the pieces between its signs that are not words. */
 function partsOf(value: string): string[] {
-  const password = /:\/\/[^:/]*:(.+)@/.exec(value)?.[1] ?? "";
+  const ofUrl = /:\/\/[^:/]*:(.+)@/.exec(value)?.[1] ?? "";
+  const fields = value.matchAll(/(?:password|pwd|secret|token|key)"?\s*[=:]\s*["']?([^\s"';&,]+)/gi);
   const pieces = value.split(/[^A-Za-z\d]+/).filter((piece) => !/^[A-Z]?[a-z]+$/.test(piece));
-  return [...value.split(/\r?\n/), password, ...pieces]
+  return [...value.split(/\r?\n/), ofUrl, unescapeUrl(ofUrl), ...[...fields].map(([, field]) => field!), ...pieces]
     .map((part) => part.trim())
     .filter(({ length }) => length >= lengthMin);
 }

@@ -47,14 +47,17 @@ async function areMissed({ compose, containers, plan }: Project, blank: Config, 
     if (!(composeService in blank.services && composeService in filled.services)) return true;
     const { environment, volumes, ...rest } = blank.services[composeService]!;
     const { environment: _, volumes: filledVolumes, ...filledRest } = filled.services[composeService]!;
-    const old = containers.findLast((one) => one.composeService === composeService);
+    const own = containers.findLast((one) => one.composeService === composeService);
+    // The container of a job may have been pruned. The project's other containers then show what it had.
+    const old = own ? [own] : containers;
     const hasSameValue = (key: string) =>
-      !differsIn(blank, filled, composeService, key) || old?.environment.includes(lineOf(key, environment[key]));
+      !differsIn(blank, filled, composeService, key) ||
+      old.some((one) => one.environment.includes(lineOf(key, environment[key])));
     const hasSameMount = (volume: (typeof volumes)[number], index: number) =>
       isDeepStrictEqual(volume, filledVolumes[index]) ||
-      old?.mounts.some(
-        ({ source, target }) => source === sourceOf(blank, composeService, target) && target === volume.target,
-      );
+      old
+        .flatMap(({ mounts }) => mounts)
+        .some(({ source, target }) => source === sourceOf(blank, composeService, target) && target === volume.target);
     return !(
       isDeepStrictEqual(rest, filledRest) &&
       Object.keys(environment).every(hasSameValue) &&

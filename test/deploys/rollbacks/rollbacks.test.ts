@@ -131,7 +131,8 @@ test("a deploy removes old images, unless another container has one", async () =
   await sh("docker rm mine");
   await publish("old-5", "again");
   await site.deploy("5 -force");
-  expect([await tags(), await countImages()]).toEqual(["old-3 old-4 old-5", before]);
+  // The image that has lost its tag takes the third place.
+  expect([await tags(), await countImages()]).toEqual(["old-4 old-5", before]);
   expect(await sh("docker ps --all --quiet --filter label=serf-kept=old | wc -l")).toBe("3");
 }, 240_000);
 

@@ -1,3 +1,5 @@
+import { mustBe } from "../base/options/options.ts";
+
 export interface CheckedAddress {
   readonly host: string;
   readonly port: number;
@@ -7,7 +9,6 @@ export interface CheckedAddress {
 export function readTarget(text: string): CheckedAddress | { readonly problem: string } {
   const [, bracketed, plain, digits] = /^(?:\[([\da-fA-F:.]+)\]:|([\w.-]+):)?(\d{1,5})$/.exec(text) ?? [];
   const port = Number(digits);
-  if (digits === undefined || port < 1 || port > 65_535)
-    return { problem: `must be a port or host:port, is ${JSON.stringify(text)}` };
+  if (digits === undefined || port < 1 || port > 65_535) return mustBe("a port or host:port", JSON.stringify(text));
   return { host: bracketed ?? plain ?? "127.0.0.1", port };
 }

@@ -2,9 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { notJoinedText, waitForMembersAdvice } from "../base/cluster/join-state.ts";
+import { keyAdvice } from "../base/errors.ts";
 import { endsWithDialFailure } from "../base/go/dial-failure.ts";
 import { serfErrors } from "../base/go/serf-errors.ts";
-import { keyProblems } from "../base/options/key-problems.ts";
 import { reportsRefusedJoin, reportsUnansweredJoin } from "../memberlist/sync/join-failure-text.ts";
 import { reportsUnknownService } from "../platform/undeclared-service.ts";
 import { rpcErrors } from "../rpc/commands.ts";
@@ -38,13 +38,6 @@ const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? cho
  */
 function chooseUnitCommand(): string {
   return existsSync("/etc/systemd/system/serf.service") ? "sudo systemctl start serf" : "sudo serf init";
-}
-
-const keyAdvice = 'Use a key from "serf keygen".';
-
-/** Returns advice if an option is refused because it is not an encryption key. */
-export function adviseOnKey(problem: string): string | undefined {
-  return Object.values(keyProblems).some((text) => problem.includes(text)) ? keyAdvice : undefined;
 }
 
 /** Advice for a user who names another member in a command that acts only on its own agent. */

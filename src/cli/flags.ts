@@ -6,10 +6,9 @@ import {
   type OptionDeclarations,
   type OptionSource,
   type OptionType,
-  problemToAdvice,
+  type Refusal,
 } from "../base/options/options.ts";
 import { nearestWord } from "../base/text/nearest-word.ts";
-import { adviseOnKey } from "./advice.ts";
 import type { FlagAdvice } from "./command.ts";
 
 export interface ParsedFlags {
@@ -49,7 +48,7 @@ export function parseFlags(
     if (wrong !== undefined) {
       const { type } = declarations[name]!;
       // The message, which matches Go's, does not show what a valid duration looks like. So add an example.
-      const advice = type.name === "duration" ? "Write a duration such as 500ms, 30s or 1h30m." : adviseOnKey(wrong);
+      const advice = type.name === "duration" ? "Write a duration such as 500ms, 30s or 1h30m." : wrong.hint;
       return { problem: describeProblem(flag, value, type, wrong), advice };
     }
     next += read.words;
@@ -138,10 +137,15 @@ function missingValue(flag: string, following: string): FlagMistake {
   return { problem: `Missing value for -${flag}.`, advice };
 }
 
-function describeProblem(flag: string, value: string, type: OptionType<unknown>, wrong: string): string {
-  if (type.isSecret) return `invalid value for flag -${flag}: ${wrong}`;
+function describeProblem(
+  flag: string,
+  value: string,
+  type: OptionType<unknown>,
+  { expected, problem }: Refusal,
+): string {
+  if (type.isSecret) return `invalid value for flag -${flag}: ${problem}`;
   const quoted = JSON.stringify(value);
   return type.isSwitch
     ? `invalid boolean value ${quoted} for -${flag}: parse error`
-    : `invalid value ${quoted} for flag -${flag}: ${problemToAdvice(wrong)}`;
+    : `invalid value ${quoted} for flag -${flag}: ${expected === undefined ? problem : `use ${expected}`}`;
 }

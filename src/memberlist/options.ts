@@ -7,6 +7,7 @@ import {
   choice,
   durationMs,
   integer,
+  mustBe,
   type OptionType,
   option,
   type ResolvedOptions,
@@ -278,7 +279,7 @@ function optionalEndpoint(): OptionType<Endpoint | undefined> {
       const portFits = typeof port === "number" && Number.isInteger(port) && port >= 0 && port <= 65_535;
       return canonical !== undefined && portFits
         ? { value: { address: canonical, port, ...addressFormOf(value as AddressForm) } }
-        : { problem: `must be an IP address and a port from 0 to 65535, is ${JSON.stringify(value)}` };
+        : mustBe("an IP address and a port from 0 to 65535", JSON.stringify(value));
     },
   };
 }

@@ -122,7 +122,7 @@ function addEntries(source: OptionSource, config: object, group: readonly string
     const name = key.includes(".") ? undefined : findOption(agentOptions, "key", keyPath.join("."));
     if (name !== undefined) {
       const wrong = addJson(agentOptions, source, name, value);
-      if (wrong !== undefined) throw createDecodeError(path, `${keyPath.join(".")}: ${wrong}`);
+      if (wrong !== undefined) throw createDecodeError(path, `${keyPath.join(".")}: ${wrong.problem}`, wrong.hint);
     } else if (!isKeyGroup(keyPath)) {
       throw createDecodeError(path, describeUnknownKey(keyPath));
     } else if (typeof value !== "object" || Array.isArray(value)) {
@@ -163,8 +163,8 @@ function explainReadErrors<T>(path: string, read: () => T): T {
   }
 }
 
-function createDecodeError(path: string, problem: string): SerfError {
-  return new SerfError("INVALID_CONFIG_FILE", `Error decoding '${path}': ${problem}`);
+function createDecodeError(path: string, problem: string, hint?: string): SerfError {
+  return new SerfError("INVALID_CONFIG_FILE", `Error decoding '${path}': ${problem}`, { hint });
 }
 
 /** Shortens Node's "ENOENT: no such file or directory, open '…'" to its middle part. The caller adds the path. */

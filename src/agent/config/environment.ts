@@ -38,7 +38,9 @@ export function readEnvironment(environment: Environment): EnvironmentOptions {
     const text = isExact ? given : given.replace(/[\r\n]+$/, "");
     const wrong = addVariable(agentOptions, source, name, text);
     if (wrong !== undefined)
-      throw new SerfError("INVALID_OPTION", `Invalid environment variable ${variable}: ${wrong}`);
+      throw new SerfError("INVALID_OPTION", `Invalid environment variable ${variable}: ${wrong.problem}`, {
+        hint: wrong.hint,
+      });
     used.push(variable);
   }
   const notices = used.length === 0 ? [] : [`Using ${used.join(", ")} from the environment`];

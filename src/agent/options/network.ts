@@ -1,7 +1,7 @@
 /** Options for addresses, timing and encryption. */
 
 import { base64Decode } from "../../base/bytes.ts";
-import { keyProblems } from "../../base/options/key-problems.ts";
+import { keyAdvice } from "../../base/errors.ts";
 import { boolean, choice, type OptionDeclarations, type OptionType, text } from "../../base/options/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { serfOptions } from "../../serf/options.ts";
@@ -125,10 +125,10 @@ function encryptionKey(): OptionType<string> {
     check: (value) => {
       const text = typeof value === "string" ? value.trim() : undefined;
       const key = text === undefined ? undefined : base64Decode(text);
-      if (text === undefined || key === undefined) return { problem: keyProblems.notBase64 };
+      if (text === undefined || key === undefined) return { problem: "must be base64", hint: keyAdvice };
       return key.length === 0 || isKeyLength(key.length)
         ? { value: text }
-        : { problem: `${keyProblems.wrongLength}, is ${key.length} bytes` };
+        : { problem: `must be 16, 24 or 32 bytes in base64, is ${key.length} bytes`, hint: keyAdvice };
     },
     readText: (given) => ({ value: given }),
   };

@@ -6,6 +6,7 @@ import {
   boolean,
   choice,
   durationMs,
+  mustBe,
   type OptionDeclarations,
   type OptionType,
   text,
@@ -127,9 +128,7 @@ function logLevel(): OptionType<LogLevel> {
     name: logLevels.join(" | ").toLowerCase(),
     check: (value) => {
       const level = typeof value === "string" ? parseLogLevel(value) : undefined;
-      return level === undefined
-        ? { problem: `must be ${orList(logLevels)}, is ${JSON.stringify(value)}` }
-        : { value: level };
+      return level === undefined ? mustBe(orList(logLevels), JSON.stringify(value)) : { value: level };
     },
     readText: (given) => ({ value: given }),
   };
@@ -144,7 +143,7 @@ function syslogFacility(): OptionType<SyslogFacility> {
       const name = typeof value === "string" ? value.toUpperCase() : "";
       return Object.hasOwn(syslogFacilities, name)
         ? { value: name as SyslogFacility }
-        : { problem: `must be ${orList(names)}, is ${JSON.stringify(value)}` };
+        : mustBe(orList(names), JSON.stringify(value));
     },
     readText: (given) => ({ value: given }),
   };

@@ -58,8 +58,8 @@ export function readByKeys(
   for (const [key, value] of Object.entries(json)) {
     const name = findByKey(declarations, key);
     if (name === undefined) return { problem: describeUnknownKey(declarations, key) };
-    const problem = addJson(declarations, source, name, value);
-    if (problem !== undefined) return { problem: `${key}: ${problem}` };
+    const wrong = addJson(declarations, source, name, value);
+    if (wrong !== undefined) return { problem: `${key}: ${wrong.problem}` };
   }
   return { value: resolveOptions(declarations, source) };
 }
@@ -80,8 +80,8 @@ export function applyKeyValueArguments(
     const name = findByKey(declarations, key);
     if (name === undefined) throw new SerfError("PLUGIN_INVALID", describeUnknownKey(declarations, key));
     const option = declarations[name]!;
-    const problem = addText(declarations, source, name, text);
-    if (problem !== undefined) throw new SerfError("PLUGIN_INVALID", `${key}: ${problem}`);
+    const wrong = addText(declarations, source, name, text);
+    if (wrong !== undefined) throw new SerfError("PLUGIN_INVALID", `${key}: ${wrong.problem}`);
     const storedKey = keyOf(name, option);
     if (text === "") delete changed[storedKey];
     else changed[storedKey] = toStoredForm(option, source[name], text);

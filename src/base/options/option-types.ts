@@ -4,6 +4,7 @@ import { messageOf } from "../errors.ts";
 import { readByKeys, readJsonList } from "./keyed-options.ts";
 import {
   type Checked,
+  mustBe,
   type OptionDeclarations,
   type OptionType,
   type ResolvedOptions,
@@ -14,7 +15,7 @@ import {
 export function secret<T>(type: OptionType<T>): OptionType<T> {
   const { name, range, readText, readJson } = type;
   // Replace the type's own error message, because it may quote the value.
-  const wanted = { problem: `must be ${name}${range === undefined ? "" : ` (${range})`}` };
+  const wanted = mustBe(range === undefined ? name : `${name} (${range})`);
   const withoutValue = <V>(checked: Checked<V>): Checked<V> => ("problem" in checked ? wanted : checked);
   return {
     ...type,

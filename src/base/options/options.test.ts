@@ -72,7 +72,7 @@ describe("options from flags", () => {
     ["tags", "x", 'must be key=value, is "x"'],
   ])("the option %s rejects the value %j with an explanation", (name, given, problem) => {
     const source: OptionSource = {};
-    expect(addText(declarations, source, name, given)).toBe(problem);
+    expect(addText(declarations, source, name, given)?.problem).toBe(problem);
     expect(source).toEqual({});
   });
 });
@@ -82,9 +82,11 @@ describe("options from JSON", () => {
     const source: OptionSource = {};
     expect(addJson(declarations, source, "intervalMs", "2s")).toBeUndefined();
     expect(addJson(declarations, source, "node", null)).toBeUndefined();
-    expect(addJson(declarations, source, "intervalMs", 2)).toBe('must be a duration like "30s", in quotes');
-    expect(addJson(declarations, source, "tags", ["x"])).toBe('must be an object whose values are strings, is ["x"]');
-    expect(addJson(declarations, source, "join", "x")).toBe('must be a list of strings, is "x"');
+    expect(addJson(declarations, source, "intervalMs", 2)?.problem).toBe('must be a duration like "30s", in quotes');
+    expect(addJson(declarations, source, "tags", ["x"])?.problem).toBe(
+      'must be an object whose values are strings, is ["x"]',
+    );
+    expect(addJson(declarations, source, "join", "x")?.problem).toBe('must be a list of strings, is "x"');
     expect(source).toEqual({ intervalMs: 2000 });
   });
 

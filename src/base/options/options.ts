@@ -86,7 +86,23 @@ export interface OptionType<T> {
 }
 
 /** A valid value, or a problem such as "must be at least 1, is 0". */
-export type Checked<T> = { readonly value: T } | { readonly problem: string };
+export type Checked<T> =
+  | { readonly value: T }
+  | {
+      readonly problem: string;
+      /** @internal The valid values, such as "lan or wan", for a message that shows the wrong value already. */
+      readonly expected?: string;
+      /** @internal The next step, for `SerfError.hint`. */
+      readonly hint?: string;
+    };
+
+/** @internal Why a value is not valid. */
+export type Refusal = Exclude<Checked<unknown>, { readonly value: unknown }>;
+
+/** @internal Returns a problem such as `must be lan or wan, is "wann"`. `given` is the wrong value, as it is shown. */
+export function mustBe(expected: string, given?: string): Refusal {
+  return { problem: `must be ${expected}${given === undefined ? "" : `, is ${given}`}`, expected };
+}
 
 /** Options by name. */
 export type OptionDeclarations = Readonly<
@@ -115,7 +131,8 @@ export function resolveOptions<D extends OptionDeclarations>(
       continue;
     }
     const checked = option.type.check(value);
-    if ("problem" in checked) throw new SerfError("INVALID_OPTION", `option "${name}" ${checked.problem}`);
+    if ("problem" in checked)
+      throw new SerfError("INVALID_OPTION", `option "${name}" ${checked.problem}`, { hint: checked.hint });
     resolved[name] = checked.value;
   }
   return Object.freeze(resolved) as ResolvedOptions<D>;
@@ -125,24 +142,34 @@ export function resolveOptions<D extends OptionDeclarations>(
 export type OptionSource = Record<string, unknown>;
 
 /**
- * Adds a value given as text to `source`. Returns the problem if the value is invalid. Like HashiCorp Serf, it ignores
+ * @internal Adds a value given as text to `source`. Returns the problem if the value is invalid. Like HashiCorp Serf, it ignores
  * an empty string, because scripts pass flags whose variables are empty.
  */
-export function addText(declarations: OptionDeclarations, source: OptionSource, name: string, text: string) {
+export function addText(
+  declarations: OptionDeclarations,
+  source: OptionSource,
+  name: string,
+  text: string,
+): Refusal | undefined {
   const { type, flagNegates, refusesEmpty } = declarations[name]!;
-  if (text === "") return refusesEmpty ? "must not be empty" : undefined;
+  if (text === "") return refusesEmpty ? { problem: "must not be empty" } : undefined;
   const read = type.readText?.(text) ?? { problem: "cannot be set as a string" };
-  if ("problem" in read) return read.problem;
+  if ("problem" in read) return read;
   return addValue(type, source, name, flagNegates ? !read.value : read.value);
 }
 
-/** Adds a value from an environment variable, where a list is one string. Ignores an empty string. */
-export function addVariable(declarations: OptionDeclarations, source: OptionSource, name: string, text: string) {
+/** @internal Adds a value from an environment variable, where a list is one string. Ignores an empty string. */
+export function addVariable(
+  declarations: OptionDeclarations,
+  source: OptionSource,
+  name: string,
+  text: string,
+): Refusal | undefined {
   const { type } = declarations[name]!;
   if (text === "") return undefined;
   for (const entry of type.splitText?.(text) ?? [text]) {
     const read = type.readText?.(entry) ?? { problem: "cannot be set as a string" };
-    const wrong = "problem" in read ? read.problem : addValue(type, source, name, read.value);
+    const wrong = "problem" in read ? read : addValue(type, source, name, read.value);
     if (wrong !== undefined) return wrong;
   }
   return undefined;
@@ -156,13 +183,18 @@ export function variableOf({ variable, key }: Option<unknown>): string | undefin
   return variable ?? (key === undefined ? undefined : `SERF_${key.toUpperCase().replaceAll(".", "_")}`);
 }
 
-/** Adds a value from JSON. Ignores `null` and an empty string. */
-export function addJson(declarations: OptionDeclarations, source: OptionSource, name: string, value: unknown) {
+/** @internal Adds a value from JSON. Ignores `null` and an empty string. */
+export function addJson(
+  declarations: OptionDeclarations,
+  source: OptionSource,
+  name: string,
+  value: unknown,
+): Refusal | undefined {
   const { type } = declarations[name]!;
   if (value === null || value === "") return undefined;
   const given = type.merge === undefined ? value : nullsAsEmpty(value);
   const read = type.readJson?.(given) ?? { value: given };
-  return "problem" in read ? read.problem : addValue(type, source, name, read.value);
+  return "problem" in read ? read : addValue(type, source, name, read.value);
 }
 
 /** Replaces `null` in a list or map by "", as Go does for strings. Templates write `null` for an unset variable. */
@@ -172,9 +204,9 @@ export function nullsAsEmpty(json: unknown): unknown {
   return Object.fromEntries(Object.entries(json).map(([key, entry]) => [key, entry ?? ""]));
 }
 
-function addValue(type: OptionType<unknown>, source: OptionSource, name: string, value: unknown): string | undefined {
+function addValue(type: OptionType<unknown>, source: OptionSource, name: string, value: unknown): Refusal | undefined {
   const checked = type.check(value);
-  if ("problem" in checked) return checked.problem;
+  if ("problem" in checked) return checked;
   source[name] = name in source && type.merge ? type.merge(source[name], checked.value) : checked.value;
   return undefined;
 }
@@ -208,7 +240,7 @@ export function integer(min: number, max: number): OptionType<number> {
     check: (value) =>
       typeof value === "number" && Number.isInteger(value) && value >= min && value <= max
         ? { value }
-        : { problem: `must be an integer from ${min} to ${max}, is ${JSON.stringify(value)}` },
+        : mustBe(`an integer from ${min} to ${max}`, JSON.stringify(value)),
   };
 }
 
@@ -223,9 +255,7 @@ export function durationMs(minMs: number, maxMs: number = durationMsMax): Option
     check: (value) =>
       typeof value === "number" && value >= minMs && value <= maxMs
         ? { value }
-        : {
-            problem: `must be a duration from ${describeValue(minMs)} to ${describeValue(maxMs)}, is ${describeValue(value)}`,
-          },
+        : mustBe(`a duration from ${describeValue(minMs)} to ${describeValue(maxMs)}`, describeValue(value)),
   };
 }
 
@@ -242,8 +272,7 @@ export function boolean(): OptionType<boolean> {
       if (/^(1|t|T|TRUE|true|True)$/.test(text)) return { value: true };
       return /^(0|f|F|FALSE|false|False)$/.test(text) ? { value: false } : { value: text };
     },
-    check: (value) =>
-      typeof value === "boolean" ? { value } : { problem: `must be true or false, is ${JSON.stringify(value)}` },
+    check: (value) => (typeof value === "boolean" ? { value } : mustBe("true or false", JSON.stringify(value))),
   };
 }
 
@@ -259,7 +288,7 @@ export function text(bytesMax = textBytesMaxDefault): OptionType<string> {
     check: (value) =>
       typeof value === "string" && utf8Length(value) <= bytesMax
         ? { value }
-        : { problem: `must be a string of at most ${bytesMax} bytes` },
+        : mustBe(`a string of at most ${bytesMax} bytes`),
   };
 }
 
@@ -269,9 +298,7 @@ export function choice<const T extends string>(...choices: readonly T[]): Option
     name: choices.join(" | "),
     readText: (given) => ({ value: given }),
     check: (value) =>
-      choices.includes(value as T)
-        ? { value: value as T }
-        : { problem: `must be ${orList(choices)}, is ${JSON.stringify(value)}` },
+      choices.includes(value as T) ? { value: value as T } : mustBe(orList(choices), JSON.stringify(value)),
   };
 }
 
@@ -294,7 +321,7 @@ export function texts(...chosen: [separator?: "," | undefined]): OptionType<read
     check: (value) =>
       Array.isArray(value) && value.every((entry) => typeof entry === "string")
         ? { value: value as readonly string[] }
-        : { problem: `must be a list of strings, is ${JSON.stringify(value)}` },
+        : mustBe("a list of strings", JSON.stringify(value)),
     readText: (given) => ({ value: [given] }),
     splitText: (given) => splitEntries(given, separator),
     merge: (weaker, stronger) => [...weaker, ...stronger],
@@ -314,11 +341,11 @@ export function pairs(): OptionType<Readonly<Record<string, string>>> {
       !Array.isArray(value) &&
       Object.values(value).every((entry) => typeof entry === "string")
         ? { value: value as Readonly<Record<string, string>> }
-        : { problem: `must be an object whose values are strings, is ${JSON.stringify(value)}` },
+        : mustBe("an object whose values are strings", JSON.stringify(value)),
     readText: (given) => {
       const equals = given.indexOf("=");
       return equals <= 0
-        ? { problem: `must be key=value, is ${JSON.stringify(given)}` }
+        ? mustBe("key=value", JSON.stringify(given))
         : { value: Object.fromEntries([[given.slice(0, equals), given.slice(equals + 1)]]) };
     },
     splitText: (given) => splitEntries(given, ","),
@@ -337,12 +364,4 @@ export function formatDefault(option: Option<unknown>): string {
   const value = shownDefault(option);
   if (typeof value !== "object") return String(value);
   return value === null || Object.keys(value).length === 0 ? "" : JSON.stringify(value);
-}
-
-/**
- * @internal Turns the problem `must be lan or wan, is "wann"`, as the types above write it, into `use lan or wan`. Use it
- * in a message that shows the value already.
- */
-export function problemToAdvice(problem: string): string {
-  return problem.replace(/, is ("(\\.|[^"\\])*"|[^" ]+)$/s, "").replace(/^must be /, "use ");
 }

@@ -2,7 +2,7 @@ import { type Endpoint, parseEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { LocalCluster } from "../../local-cluster/local-cluster.ts";
-import { adviseOnKey, adviseOnNodeCount } from "../advice.ts";
+import { adviseOnNodeCount } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { percentage, split } from "../dev/option-types.ts";
 import { DevSession } from "../dev/session.ts";
@@ -124,8 +124,7 @@ async function runDev(options: DevOptions, terminal: Terminal): Promise<number> 
   } catch (error) {
     if (!(error instanceof SerfError)) throw error;
     view.report("error", `${error.message}${adviseOnFileLimit(error)}`, { code: error.code, message: error.message });
-    const advice = adviseOnKey(error.message);
-    if (advice !== undefined) terminal.printError(advice);
+    if (error.hint !== undefined) terminal.printError(error.hint);
     await session?.stop();
     return 1;
   }

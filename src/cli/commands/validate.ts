@@ -9,7 +9,6 @@ import { InstanceFiles } from "../../plugin-host/instance-files.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { validatePlugins } from "../../plugin-host/validate-plugins.ts";
 import { builtInPlugins } from "../../plugins/built-in/index.ts";
-import { adviseOnKey } from "../advice.ts";
 import { createThreadSpawner } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { defineCommand } from "../command.ts";
@@ -38,7 +37,7 @@ export const validateCommand = defineCommand({
         isComplete = false;
         report.warn(text);
       },
-      refuse({ message, hint = adviseOnKey(message) }) {
+      refuse({ message, hint }) {
         isValid = false;
         banner.announce(message, "ERR");
         if (hint !== undefined) terminal.printError(hint);

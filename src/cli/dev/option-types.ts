@@ -1,5 +1,5 @@
 import { parseDuration } from "../../base/go/duration.ts";
-import type { OptionType } from "../../base/options/options.ts";
+import { mustBe, type OptionType } from "../../base/options/options.ts";
 
 /** A percentage such as "5%", as a number from 0 to 1. */
 export function percentage(): OptionType<number> {
@@ -9,7 +9,7 @@ export function percentage(): OptionType<number> {
     check: (value) =>
       typeof value === "number" && value >= 0 && value <= 1
         ? { value }
-        : { problem: `must be a percentage such as 5%, is ${JSON.stringify(value)}` },
+        : mustBe("a percentage such as 5%", JSON.stringify(value)),
   };
 }
 
@@ -22,7 +22,7 @@ export interface Split {
 
 /** The option type for a network partition: "30s" splits the nodes in halves, and "30s|10/90" splits off a tenth. */
 export function split(): OptionType<Split | undefined> {
-  const wrong = { problem: 'must be a duration such as 30s, or with two shares such as "30s|10/90"' };
+  const wrong = mustBe('a duration such as 30s, or with two shares such as "30s|10/90"');
   return {
     name: "duration|A/B",
     readText: (text) => {

@@ -3,6 +3,7 @@ import {
   choice,
   durationMs,
   integer,
+  mustBe,
   type OptionType,
   pairs,
   type ResolvedOptions,
@@ -114,7 +115,6 @@ function share(): OptionType<number> {
       const match = /^(\d+(?:\.\d+)?|\.\d+)(%?)$/.exec(given);
       return { value: match === null ? given : Number(match[1]) / (match[2] === "%" ? 100 : 1) };
     },
-    check: (value) =>
-      typeof value === "number" && value >= 0 && value < 1 ? { value } : { problem: "must be 0% to 99.9%" },
+    check: (value) => (typeof value === "number" && value >= 0 && value < 1 ? { value } : mustBe("0% to 99.9%")),
   };
 }

@@ -33,7 +33,8 @@ function readSettings(set: Readonly<Record<string, string>>): Partial<Memberlist
     if (!settingNames.includes(name)) throw new SerfError("INVALID_OPTION", unknownSetting(name));
     const isDuration = /^\d+$/.test(value) && name.endsWith("Ms");
     const wrong = addText(memberlistOptions, settings, name, isDuration ? `${value}ms` : value);
-    if (wrong !== undefined) throw new SerfError("INVALID_OPTION", `Invalid value for setting ${given}: ${wrong}`);
+    if (wrong !== undefined)
+      throw new SerfError("INVALID_OPTION", `Invalid value for setting ${given}: ${wrong.problem}`);
   }
   return settings as Partial<MemberlistOptions>;
 }

@@ -20,6 +20,8 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** The last result, and its output. While the service is down, both fields describe the last failure. */
   result = "";
   output: string | undefined;
+  /** If `result` is that of an HTTP check that has passed: the status of the response. */
+  httpStatus: number | undefined;
   /** When the last check began, in milliseconds since 1970. Undefined if that check failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
@@ -71,7 +73,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
    * Updates `result` and `output`. While the service is down, they keep the last failure even if a check passes,
    * because `result` is shown everywhere as the reason why the service is down.
    */
-  private recordResult({ level, output, text }: ProbeResult): void {
+  private recordResult({ httpStatus, level, output, text }: ProbeResult): void {
     if (level === "failed") this.lastFailure = text;
     else if (this.isUp === false) {
       this.result = withPassCount(this.lastFailure, this.passesInRow, this.options.rise);
@@ -79,6 +81,7 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     }
     this.result = text;
     this.output = output;
+    this.httpStatus = httpStatus;
   }
 
   private countPass(): void {

@@ -14,7 +14,6 @@ import type { ProcessResult, RunOptions } from "../base/program-options.ts";
 import { dropBody, type HttpRequest, readHttp } from "../host/network/http-request.ts";
 import { lookup } from "../host/network/lookup.ts";
 import { setTimeLimit } from "../host/time-limit.ts";
-import { describeHttpStatus } from "./http-result.ts";
 import type { CheckedAddress } from "./targets.ts";
 
 /** The result of one check. A warning counts as passed. */
@@ -24,6 +23,8 @@ export interface ProbeResult {
   readonly text: string;
   /** The end of the command's output or of the HTTP body, if the check did not pass and the output adds to `text`. */
   readonly output?: string;
+  /** The status with which an HTTP check has passed. */
+  readonly httpStatus?: number;
 }
 
 export interface Shell {
@@ -57,16 +58,16 @@ export function probeHttp(
   return readHttp({ ...request, headers }, async (response, limit) => {
     onResponse?.(response);
     const { statusCode: status = 0 } = response;
-    const result = describeHttpStatus(status);
+    const result = `HTTP ${status}`;
     if (!includesStatus(statuses, status)) return withOutput(failed(result), await readErrorBody(response));
     if (isStream(response) && text === "") {
       dropBody(response);
-      return passed(result);
+      return { ...passed(result), httpStatus: status };
     }
     const { body, isOpen } = await readCheckedBody(response, text, limit);
     if (!body.includes(text))
       return withOutput(failed(`${result}, but the body does not contain ${JSON.stringify(text)}`), body);
-    return passed(isOpen ? `${result}, and the body has not ended` : result);
+    return { ...passed(isOpen ? `${result}, and the body has not ended` : result), httpStatus: status };
   });
 }
 

@@ -1,5 +1,4 @@
 import type { HealthCheck } from "./health-check.ts";
-import { isRedirectResult } from "./http-result.ts";
 import { checkFields } from "./options.ts";
 
 /**
@@ -9,7 +8,7 @@ import { checkFields } from "./options.ts";
 export function describeRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
   const [{ service = "" } = {}, check] =
     checks.find(
-      ([, { options, result }]) => options.status === checkFields.status.default && isRedirectResult(result),
+      ([, { httpStatus = 0, options }]) => options.status === checkFields.status.default && httpStatus >= 300,
     ) ?? [];
   if (check === undefined) return "";
   return `the check of ${service} passes only by a redirect, ${check.result}, so a broken version passes too. Check a path that answers 200 without HTTPS or a login`;

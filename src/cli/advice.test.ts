@@ -5,7 +5,7 @@ import { messageOf } from "../base/errors.ts";
 import { goBase64Decode } from "../base/go/base64.ts";
 import { dialFailureText } from "../base/go/dial-failure.ts";
 import { serfErrors } from "../base/go/serf-errors.ts";
-import { closedUnansweredText, joinFailureText } from "../memberlist/sync/join-failure-text.ts";
+import { joinFailureText } from "../memberlist/sync/join-failure-text.ts";
 import { describeUndeclaredService } from "../platform/undeclared-service.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import { commandErrors, fail } from "./advice.ts";
@@ -44,11 +44,6 @@ test.each([
     joinError(refused),
     "1 error occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: connection refused\n\n",
     "Start an agent there first",
-  ],
-  [
-    joinError(closedUnansweredText),
-    "1 error occurred:\n\t* Failed to join 127.0.0.1: the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port\n\n",
-    "Is that an agent's RPC port",
   ],
   [
     `${commandErrors.connecting}: ${dialFailureText("/s", "ENOENT", "", "unix")}`,

@@ -5,17 +5,10 @@ import { notJoinedText, waitForMembersAdvice } from "../base/cluster/join-state.
 import { keyAdvice } from "../base/errors.ts";
 import { endsWithDialFailure } from "../base/go/dial-failure.ts";
 import { serfErrors } from "../base/go/serf-errors.ts";
-import { reportsRefusedJoin, reportsUnansweredJoin } from "../memberlist/sync/join-failure-text.ts";
+import { reportsRefusedJoin } from "../memberlist/sync/join-failure-text.ts";
 import { reportsUnknownService } from "../platform/undeclared-service.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { Terminal } from "./command.ts";
-
-/**
- * Advice for a join whose connection was closed without an answer. The address may be an RPC port. The advice is a
- * question, because a member with another cluster label closes the connection too.
- */
-export const rpcPortAdvice =
-  "Is that an agent's RPC port, such as 7373? Join the port of its -bind instead, by default 7946.";
 
 /** The beginnings of errors that commands write in HashiCorp Serf's words, and that `fail` adds advice to. */
 export const commandErrors = {
@@ -64,7 +57,6 @@ export function adviseOnNodeCount(word: string): string | undefined {
  */
 const advice: readonly (readonly [applies: (error: string) => boolean, advice: string])[] = [
   [reportsRefusedJoin, "Start an agent there first, or add its port to the address."],
-  [reportsUnansweredJoin, rpcPortAdvice],
   [reportsAbsentAgent, `Is the agent running? Start it with "${startCommand}", or set its address with -rpc-addr.`],
   [
     // An error that already recommends "serf wait -members" needs no second way to wait.

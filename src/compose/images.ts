@@ -16,7 +16,6 @@ import { chooseRecordedImages, refusalToRepeat } from "./same-code.ts";
  */
 const refusedLogin = /\b(unauthorized|denied|forbidden|authentication required|authorization failed|no basic auth)\b/i;
 const absentImage = /not found|manifest unknown|no matching manifest|no match for platform/i;
-const notFromRegistry = "it is not from a registry";
 
 export class Images {
   /** After `fetch`: the images that the deploy starts, by their names in the Compose file. */
@@ -175,7 +174,7 @@ export class Images {
     // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
     this.restoreCommands.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
     // Report the build, because the operator may have mistyped the version, or may expect a deleted older image.
-    if (failure !== notFromRegistry)
+    if (!this.isAlwaysBuilt(composeService))
       script.say(`Building ${image} from the project's present files, because this machine lacks it, and ${failure}`);
     return "build";
   }
@@ -199,13 +198,19 @@ export class Images {
 
   private async whyNotPulled(composeService: string): Promise<string | undefined> {
     const { compose, config, docker } = this.project;
-    const { build, image, platform, pull_policy } = config.services[composeService]!;
-    const hasComposeName = builtImagesOf(config.name, composeService).includes(image);
-    if (build && (hasComposeName || pull_policy === "build" || pull_policy === "never")) return notFromRegistry;
+    const { build, image, platform } = config.services[composeService]!;
+    if (this.isAlwaysBuilt(composeService)) return "it is not from a registry";
     // Use `docker pull` for a Compose service with `build`, because `docker compose pull` hides its failure.
     return failureOf(
       build ? docker.read(pullArguments(image, platform)) : compose.read("pull", "--quiet", composeService),
     );
+  }
+
+  private isAlwaysBuilt(composeService: string): boolean {
+    const { config } = this.project;
+    const { build, image, pull_policy } = config.services[composeService]!;
+    const hasComposeName = builtImagesOf(config.name, composeService).includes(image);
+    return Boolean(build) && (hasComposeName || pull_policy === "build" || pull_policy === "never");
   }
 
   /**
@@ -217,7 +222,7 @@ export class Images {
     const { build, image: name } = config.services[composeService]!;
     const running = containers.findLast((one) => one.composeService === composeService);
     const image = tagged ?? this.kept.present.get(running?.imageId ?? "");
-    if (image === undefined || failure === notFromRegistry) return false;
+    if (image === undefined || this.isAlwaysBuilt(composeService)) return false;
     if (this.kept.isPulled(name, image)) return true;
     // The image store of containerd does not show the origin of an image. If the name has got a new image since the
     // last start, the operator means that one. A name without a slash, such as "shop", is usually a local one.

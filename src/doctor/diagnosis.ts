@@ -1,4 +1,3 @@
-import { plural } from "../base/text/plural.ts";
 import { findAbsenceSymptoms } from "./absence-symptoms.ts";
 import { findAddressSymptoms } from "./address-symptoms.ts";
 import { findingCatalog, type Symptom } from "./catalog.ts";
@@ -10,7 +9,7 @@ import { findMemberSymptoms } from "./member-symptoms.ts";
 import { sortNames } from "./names.ts";
 import { findNetworkSymptoms } from "./network-symptoms.ts";
 import { findSiteSymptoms } from "./site-symptoms.ts";
-import { writeSummary } from "./summary.ts";
+import { verdictOf, writeSummary } from "./summary.ts";
 
 /** Computes the findings from the facts. No I/O. */
 export function diagnosisOf(facts: Facts): Diagnosis {
@@ -26,8 +25,8 @@ export function diagnosisOf(facts: Facts): Diagnosis {
   });
   const memberCount = facts.members.length;
   const examinedCount = reportsOf(facts).length;
-  const { verdict, result } = decideVerdict(findings);
-  const summary = writeSummary(result, examinedCount, memberCount);
+  const verdict = verdictOf(findings);
+  const summary = writeSummary({ findings, examinedCount, memberCount });
   const statuses = statusesOf(facts);
   const ofServices = statuses.length > 0 && { statuses };
   return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings, ...ofServices };
@@ -47,15 +46,4 @@ function findSymptoms(facts: Facts): Symptom[] {
     ...findInstanceSymptoms(facts),
     ...findSiteSymptoms(facts),
   ];
-}
-
-function decideVerdict(findings: readonly Finding[]): {
-  readonly verdict: Diagnosis["verdict"];
-  readonly result: string;
-} {
-  const problems = findings.filter(({ severity }) => severity === "problem").length;
-  if (problems > 0) return { verdict: "problems", result: `Found ${plural(problems, "problem")}.` };
-  return findings.some(({ severity }) => severity === "unexamined")
-    ? { verdict: "incomplete", result: "The examination is incomplete. The examined parts show no problem." }
-    : { verdict: "healthy", result: "Found no problem." };
 }

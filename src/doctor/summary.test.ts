@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { shortenSummary, writeSummary } from "./summary.ts";
+import { writeShortSummary } from "./summary.ts";
 
 test.each([
   [4, "Found no problem."],
   [3, "Found no problem. Members examined in full: 3 of 4."],
 ])("the short summary for %i of 4 examined members is %j", (examined, wanted) => {
-  expect(shortenSummary(writeSummary("Found no problem.", examined, 4))).toBe(wanted);
+  expect(writeShortSummary({ findings: [], examinedCount: examined, memberCount: 4 })).toBe(wanted);
 });

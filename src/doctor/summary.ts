@@ -1,10 +1,36 @@
-/** The summary of a diagnosis. JSON and pipes get this text. The dashboard's page and a terminal shorten it. */
+/** The verdict and the summary of a diagnosis. */
 
-export function writeSummary(result: string, examinedCount: number, memberCount: number): string {
-  return `${result} Members examined in full: ${examinedCount} of ${memberCount}.`;
+import { plural } from "../base/text/plural.ts";
+import type { Diagnosis, Finding } from "./finding.ts";
+
+type Outcome = Pick<Diagnosis, "findings" | "examinedCount" | "memberCount">;
+
+export function verdictOf(findings: readonly Finding[]): Diagnosis["verdict"] {
+  if (countProblems(findings) > 0) return "problems";
+  return findings.some(({ severity }) => severity === "unexamined") ? "incomplete" : "healthy";
 }
 
-/** Removes the last sentence of a summary if it only says that all members were examined. */
-export function shortenSummary(summary: string): string {
-  return summary.replace(/ Members examined in full: (\d+) of \1\.$/, "");
+/** Returns the summary for JSON and pipes. */
+export function writeSummary({ findings, examinedCount, memberCount }: Outcome): string {
+  return `${describeVerdict(findings)} Members examined in full: ${examinedCount} of ${memberCount}.`;
+}
+
+/** Returns the summary for a page or a terminal. It counts the members only if some were not examined. */
+export function writeShortSummary(outcome: Outcome): string {
+  return outcome.examinedCount === outcome.memberCount ? describeVerdict(outcome.findings) : writeSummary(outcome);
+}
+
+function describeVerdict(findings: readonly Finding[]): string {
+  switch (verdictOf(findings)) {
+    case "problems":
+      return `Found ${plural(countProblems(findings), "problem")}.`;
+    case "incomplete":
+      return "The examination is incomplete. The examined parts show no problem.";
+    case "healthy":
+      return "Found no problem.";
+  }
+}
+
+function countProblems(findings: readonly Finding[]): number {
+  return findings.filter(({ severity }) => severity === "problem").length;
 }

@@ -1,6 +1,6 @@
 /** Manages the plugin instances of one agent: starts them in order of their dependencies and sends them events. */
 
-import { noPluginDirectory, SerfError } from "../base/errors.ts";
+import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import { ChildProcesses } from "../host/processes/child-processes.ts";
 import type { BuiltInPlugin } from "../plugins/built-in/index.ts";
@@ -205,7 +205,7 @@ export class PluginHost {
   private async makeDataDirectory(name: string): Promise<string> {
     const { files } = this.options;
     if (files !== undefined) return files.dataFolder(name);
-    throw new SerfError("PLUGIN_FILE_FAILED", noPluginDirectory);
+    throw new SerfError("NOT_SUPPORTED", "This agent has no directory for plugins. Start it with -plugin-dir");
   }
 
   /**

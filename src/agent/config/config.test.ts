@@ -262,7 +262,7 @@ describe("configuration file errors", () => {
   ])("the error for an invalid configuration file names the file and the problem: %s", (_, content, problem) => {
     const path = file("bad.json", content);
     expect(() => load({ configPaths: [path] })).toThrow(
-      new SerfError("INVALID_CONFIG_FILE", `Error decoding '${path}': ${problem}`),
+      expect.objectContaining({ code: "INVALID_CONFIG_FILE", message: `Error decoding '${path}': ${problem}` }),
     );
   });
 

@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { SerfError } from "../../base/errors.ts";
 import { type Option, variableOf } from "../../base/options/options.ts";
 import { agentOptions } from "../options/agent-options.ts";
 import { loadConfig } from "./config.ts";
@@ -86,7 +85,10 @@ describe("environment variables", () => {
     ["SERF_ENCRYPT_KEY", "c2VjcmV0", "must be 16, 24 or 32 bytes in base64, is 6 bytes"],
   ])("an invalid value of %s is rejected with the name of the variable", (variable, text, problem) => {
     expect(() => readEnvironment({ [variable]: text })).toThrow(
-      new SerfError("INVALID_OPTION", `Invalid environment variable ${variable}: ${problem}`),
+      expect.objectContaining({
+        code: "INVALID_OPTION",
+        message: `Invalid environment variable ${variable}: ${problem}`,
+      }),
     );
   });
 

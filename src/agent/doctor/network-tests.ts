@@ -3,7 +3,6 @@
 import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { UdpTest } from "../../memberlist/paths/path-tests.ts";
-import { closedUnansweredText } from "../../memberlist/sync/join-failure-text.ts";
 import type { StreamOutcome } from "../../memberlist/sync/stream-client.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
@@ -37,7 +36,7 @@ export function describePing(outcome: StreamOutcome): TcpFacts {
   const { failure, opened, reason: detail } = outcome;
   if (!opened) return { tcp: failure?.kind === "refused" ? "refused" : "unreachable", detail };
   if (failure?.kind === "timeout") return { tcp: "silent", detail };
-  return failure !== undefined || detail === closedUnansweredText ? closed : { tcp: "rejected", detail };
+  return failure !== undefined || outcome.isUnanswered ? closed : { tcp: "rejected", detail };
 }
 
 /**

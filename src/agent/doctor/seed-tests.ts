@@ -16,7 +16,6 @@ export interface SeedFacts extends Pick<Surroundings, "outsideSeeds" | "hasMembe
 const seedFaults: Partial<Record<TcpResult, string>> = { closed: "seed-label", rejected: "seed-key" };
 const closedAtOnceText =
   "connections are closed at once. Either a proxy has no agent behind it, or the agent is overloaded";
-const commandStillRunsText = "the command has not ended yet";
 /**
  * How long a seed command's output is reused. If the command is too slow for one examination, the next examination can
  * use its output.
@@ -48,7 +47,7 @@ export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
     if ("problem" in found)
       return [
         {
-          kind: found.problem === commandStillRunsText ? "seeds-skipped" : "seed-silent",
+          kind: found.isCommandRunning ? "seeds-skipped" : "seed-silent",
           detail: `${publicSeed(seed)}: ${found.problem}`,
         },
       ];
@@ -85,9 +84,10 @@ function seedsOf({ config }: ExaminedParts): string[] {
 }
 
 function lookUp({ agent, host: { resolver, transport } }: ExaminedParts, seed: string) {
-  return new Promise<JoinTargets | { readonly problem: string }>((done) => {
-    const problem = isSeedCommand(seed) ? commandStillRunsText : "DNS did not answer in time";
-    setTimeout(() => done({ problem }), stepLimitMs(agent.serf.memberlist)).unref();
+  return new Promise<JoinTargets | { readonly problem: string; readonly isCommandRunning?: boolean }>((done) => {
+    const isCommandRunning = isSeedCommand(seed);
+    const problem = isCommandRunning ? "the command has not ended yet" : "DNS did not answer in time";
+    setTimeout(() => done({ problem, isCommandRunning }), stepLimitMs(agent.serf.memberlist)).unref();
     lookUpJoinAddress(seed, { defaultPort: transport.bound.port, resolver, outputAgeMsMax }, done);
   });
 }

@@ -4,7 +4,7 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { diagnose, sampleSizeDefault } from "../../doctor/doctor.ts";
 import type { Diagnosis, Finding } from "../../doctor/finding.ts";
 import { listNames } from "../../doctor/names.ts";
-import { shortenSummary } from "../../doctor/summary.ts";
+import { writeShortSummary } from "../../doctor/summary.ts";
 import { examinedMax } from "../../rpc/examination.ts";
 import { groupCauses } from "../../services/status/cause-text.ts";
 import { describeStatus } from "../../services/status/status.ts";
@@ -67,10 +67,13 @@ function renderJson({ memberCount, examinedCount, findings, ...rest }: Diagnosis
   return printableJson({ ...rest, members: memberCount, examined: examinedCount, findings });
 }
 
-function renderText({ findings, statuses = [], summary }: Diagnosis, terminal: Terminal): string {
+function renderText(diagnosis: Diagnosis, terminal: Terminal): string {
+  const { findings, statuses = [], summary } = diagnosis;
   const troubled = abridge(statuses.filter(({ status }) => status !== "up").map(describeStatus), shownMax);
   // A pipe keeps the long wording, because scripts may read it.
-  const conclusion = terminal.screen ? [...troubled.map(groupCauses), shortenSummary(summary)] : [...troubled, summary];
+  const conclusion = terminal.screen
+    ? [...troubled.map(groupCauses), writeShortSummary(diagnosis)]
+    : [...troubled, summary];
   const blocks = findings.map((finding) => renderFinding(finding, supportsColour(terminal)));
   return fitToScreen([...blocks, conclusion.map(escapeUnprintable).join("\n")].join("\n\n"), terminal);
 }

@@ -5,7 +5,6 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import {
-  absenceReasons,
   type ConsumerNote,
   describeNote,
   explainUnusedServers,
@@ -75,7 +74,7 @@ export function findLocalAgentFailure(view: PoolsView): ConsumerNote[] {
 
 /** Whether the view has every pool that can send requests. Balancers that are off and failed members do not count. */
 function isComplete({ unknown }: PoolsView): boolean {
-  return unknown.every(({ kind, reason }) => kind === "off" || reason === absenceReasons.failed);
+  return unknown.every(({ kind, hasFailed }) => kind === "off" || hasFailed);
 }
 
 /**

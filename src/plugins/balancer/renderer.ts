@@ -3,11 +3,9 @@
  */
 
 import { stat } from "node:fs/promises";
-import { messageOf } from "../../base/errors.ts";
 import { SilentMembers } from "../../services/view/silent-members.ts";
 import type { TemplateApi } from "../built-in/template/api.ts";
 import { type CompiledTemplate, compileTemplate } from "../built-in/template/engine.ts";
-import { addTemplatePath } from "../built-in/template/render-error.ts";
 import { templateVariables } from "../built-in/template/variables.ts";
 import { readText } from "../files/read-text.ts";
 import type { KnownMembers } from "../members/known-members.ts";
@@ -148,11 +146,7 @@ export class Renderer<O extends CommonOptions> {
     const variables = await this.definition.buildVariables(options, isShown, template);
     const data = { instance: this.context.instance, pools, options, ...variables };
     if (options.template === "") return this.renderBuiltIn(template, data);
-    try {
-      return await this.context.use<TemplateApi>("template").render({ text: template, data, members });
-    } catch (error) {
-      throw new Error(addTemplatePath(messageOf(error), options.template));
-    }
+    return this.context.use<TemplateApi>("template").render({ text: template, name: options.template, data, members });
   }
 
   /**

@@ -55,7 +55,7 @@ export interface PluginContext<O = unknown> {
   readonly logger: PluginLogger;
   /**
    * Returns the data folder of this plugin instance, which survives restarts. The first call creates the folder.
-   * Rejects if the agent has no plugin directory.
+   * Rejects with NOT_SUPPORTED if the agent has no plugin directory.
    */
   dataDirectory(): Promise<string>;
   readonly scheduler: PluginScheduler;

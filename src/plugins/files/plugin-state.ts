@@ -3,7 +3,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
-import { messageOf, noPluginDirectory } from "../../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
 import { SerialQueue } from "../system.ts";
 import { writeFileChecked } from "./checked-file.ts";
@@ -50,9 +50,12 @@ export function savePluginState(context: StateFolder, name: string, savedState: 
   saveStates.set(logger, files.set(name, saving));
   return saving.queue.run(async () => {
     clearTimeout(saving.retry);
-    const problem = await write(context, name, savedState).catch(messageOf);
+    const problem = await write(context, name, savedState).catch((error) =>
+      // An agent without a plugin directory keeps no state, so there is nothing to try again.
+      error?.code === "NOT_SUPPORTED" ? undefined : messageOf(error),
+    );
     const hadFailed = saving.hasFailed;
-    saving.hasFailed = problem !== undefined && problem !== noPluginDirectory;
+    saving.hasFailed = problem !== undefined;
     if (!saving.hasFailed) return true;
     if (!hadFailed) logger.warn(`Cannot save ${name}: ${problem}. The plugin keeps trying`);
     saving.retry = setTimeout(() => savePluginState(context, name, savedState), retryMs).unref();

@@ -83,6 +83,8 @@ export interface UnknownConsumer extends ConsumerNote {
   readonly isDns?: boolean;
   /** The member is not in the member list. The agent knows it only from its data directory. */
   readonly isSaved?: boolean;
+  /** For the kind "unasked": the member is listed as failed. */
+  readonly hasFailed?: boolean;
 }
 
 export interface PoolsView {
@@ -205,13 +207,14 @@ function classifyAbsentMember({
   balancer,
   hasNoBalancer,
   savedBy,
-}: AbsentMember): Pick<UnknownConsumer, "kind" | "reason" | "hasNoBalancer"> | undefined {
+}: AbsentMember): Pick<UnknownConsumer, "kind" | "reason" | "hasNoBalancer" | "hasFailed"> | undefined {
   const reason = savedBy
     ? `is no longer a member (prune it on each agent that remembers it, such as ${savedBy})`
     : absenceReasons[absence];
   if (balancer === "runs") return { kind: "stale", reason: `${reason}, but its balancer keeps its old servers` };
   if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
-  return absence === "left" ? undefined : { kind: "unasked", reason, hasNoBalancer };
+  const hasFailed = absence === "failed" && !savedBy;
+  return absence === "left" ? undefined : { kind: "unasked", reason, hasNoBalancer, hasFailed };
 }
 
 function buildPools(member: string, one: Consumer, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {

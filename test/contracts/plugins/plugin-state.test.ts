@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { noPluginDirectory } from "../../../src/base/errors.ts";
+import { SerfError } from "../../../src/base/errors.ts";
 import { savePluginState } from "../../../src/plugins/files/plugin-state.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
@@ -20,7 +20,7 @@ test("the last of several failed saves is repeated without a further call", asyn
 
 test("an agent without a directory for plugins causes no warning", async () => {
   const warn = vi.fn();
-  const dataDirectory = () => Promise.reject(new Error(noPluginDirectory));
+  const dataDirectory = () => Promise.reject(new SerfError("NOT_SUPPORTED", "no directory"));
   await savePluginState({ dataDirectory, logger: { warn } as never }, "a", []);
   expect(warn).not.toHaveBeenCalled();
 });

@@ -423,8 +423,8 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     [3, /in full: 3 of 4/],
   ])("the doctor counts the examined members only if some are missing: %i of 4", async (examined, wanted) => {
     const { page, server } = await open(hundred);
-    const summary = `Found no problem. Members examined in full: ${examined} of 4.`;
-    server.answers.set("/v1/doctor", { agent: "lb", verdict: "healthy", findings: [], summary });
+    const counts = { examinedCount: examined, memberCount: 4 };
+    server.answers.set("/v1/doctor", { agent: "lb", verdict: "healthy", findings: [], ...counts });
     await page.getByRole("link", { name: "Doctor" }).click();
     await expectText(page, wanted);
   });

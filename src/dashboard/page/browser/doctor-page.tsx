@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { Diagnosis, Finding } from "../../../doctor/finding.ts";
-import { shortenSummary } from "../../../doctor/summary.ts";
+import { writeShortSummary } from "../../../doctor/summary.ts";
 import { clockTime } from "../../shared/format.ts";
 import type { ClusterHeadline } from "../headline.ts";
 import { useFetched, WhenFetched } from "./parts/fetched.tsx";
@@ -34,11 +34,11 @@ function Examination(): JSX.Element {
   const startMs = useMemo(Date.now, []);
   return (
     <WhenFetched answer={answer} waiting="Examining the cluster …">
-      {({ agent, findings, summary, verdict }) => (
+      {({ agent, examinedCount, findings, memberCount, verdict }) => (
         <>
           <Headline
             state={verdictStates[verdict]}
-            text={shortenSummary(summary)}
+            text={writeShortSummary({ findings, examinedCount, memberCount })}
             more={`Seen by ${agent} at ${clockTime(startMs)}`}
           />
           {findings.map((finding) => (

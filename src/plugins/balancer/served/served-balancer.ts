@@ -69,6 +69,8 @@ export class ServedBalancer {
   private failure: Error | undefined;
   /** What the last comparison has found wrong. */
   private comparisonProblem: string | undefined;
+  /** Whether the last comparison has found the balancer stopped. */
+  private isStopped = false;
   /** The number of comparisons in a row that have found other servers than `applied`. */
   private differencesInRow = 0;
   /** Whether the plugin reports `inFlight` for its servers. An empty list of servers leaves the value as it is. */
@@ -93,7 +95,8 @@ export class ServedBalancer {
     const report = isAwaited ? await this.readServers() : undefined;
     context.pools.announce({ frontend: this.frontend, services: this.services });
     if (report !== undefined)
-      this.comparisonProblem = report === "stopped" ? await this.verifyStopped() : await this.checkFrontend();
+      this.comparisonProblem = report === "stopped" ? await this.whyNotStopped() : await this.checkFrontend();
+    this.isStopped = report === "stopped" && this.comparisonProblem === undefined;
     this.showStatus();
     scheduler.every(compareEveryMs, () => this.compareAndRepair());
   }
@@ -141,9 +144,10 @@ export class ServedBalancer {
     const report = await this.readServers().catch((error: unknown) => ({ problem: describeWithCauses(error) }));
     const difference = Array.isArray(report) ? this.findDifference(toRunningServers(report)) : undefined;
     this.differencesInRow = difference === undefined ? 0 : this.differencesInRow + 1;
-    if (report === "stopped") this.comparisonProblem = await this.verifyStopped();
+    if (report === "stopped") this.comparisonProblem = await this.whyNotStopped();
     else if ("problem" in report) this.comparisonProblem = report.problem;
     else this.comparisonProblem = this.differencesInRow > 1 ? difference : await this.checkFrontend();
+    this.isStopped = report === "stopped" && this.comparisonProblem === undefined;
     if (this.differencesInRow === 1) this.deps.context.logger.info(`${difference}, and is updated again`);
     this.showStatus();
     if (this.failure !== undefined || report === "stopped" || this.differencesInRow % comparisonsPerUpdate === 1)
@@ -152,14 +156,14 @@ export class ServedBalancer {
 
   /**
    * Verifies the plugin's claim that its balancer is stopped. A plugin also claims that if only the balancer's admin
-   * port is closed. Resolves to `notRunningText` if the address for clients is closed too, and else to a problem.
+   * port is closed. Resolves to undefined if the address for clients is closed too, and else to a problem.
    */
-  private verifyStopped(): Promise<string> {
+  private whyNotStopped(): Promise<string | undefined> {
     const { instance, pools } = this.deps.context;
     const doubt =
       `the plugin reports a stopped load balancer, but ${this.frontend} accepts connections. ` +
       `Let the plugin reach it. If another program has that port, run "serf plugin remove ${instance}"`;
-    return pools.listensHere(this.frontend).then((isOpen) => (isOpen ? doubt : notRunningText), describeWithCauses);
+    return pools.listensHere(this.frontend).then((isOpen) => (isOpen ? doubt : undefined), describeWithCauses);
   }
 
   /**
@@ -196,9 +200,9 @@ export class ServedBalancer {
     const { deps, services } = this;
     const report = await this.readServers();
     if (report === "stopped") {
-      const problem = await this.verifyStopped();
-      if (problem !== notRunningText) throw new Error(problem);
-      return { state: "known", problem, routes: [], isStopped: true };
+      const problem = await this.whyNotStopped();
+      if (problem !== undefined) throw new Error(problem);
+      return { state: "known", problem: notRunningText, routes: [], isStopped: true };
     }
     if (report.length > 0) this.countsRequests = report.every(({ inFlight }) => inFlight !== undefined);
     const endpoints = resolveEndpoints(words, deps.pools.known.list(), (members) =>
@@ -239,10 +243,10 @@ export class ServedBalancer {
   private showStatus(): void {
     const { context, pools, show } = this.deps;
     if (context.signal.aborted) return;
-    const isStopped = this.comparisonProblem === notRunningText;
+    const { isStopped } = this;
     const count = `${plural(this.applied.length, "server")} in ${plural(this.services.length, "pool")}`;
     const status = isStopped ? notRunningText : [count, pools.note].filter((part) => part !== "").join(", ");
-    show(status, this.failure?.message ?? (isStopped ? undefined : this.comparisonProblem));
+    show(status, this.failure?.message ?? this.comparisonProblem);
     context.pools.reportServing(isStopped ? "none" : this.failure === undefined ? "current" : "former");
   }
 

@@ -8,6 +8,8 @@ export interface TemplateText {
   /** The absolute path of a template file, which is read before each use. */
   readonly source?: string;
   readonly text?: string;
+  /** @internal What errors call a template that is given as `text`. */
+  readonly name?: string;
   /** Further variables for the template. They override the built-in ones: members, alive, self, tags and env. */
   readonly data?: Readonly<Record<string, unknown>>;
 }

@@ -20,7 +20,6 @@ import { ownPortsMax, system } from "../../system.ts";
 import type { OptionFlaw } from "../../text/option-flaws.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
-import { describeRenderError } from "./render-error.ts";
 import { templateVariables } from "./variables.ts";
 
 const templateFields = {
@@ -126,7 +125,13 @@ class Templates {
     this.keeper = new FileKeeper(context, known, context.options, this.silent);
   }
 
-  async render({ source = "", text: given = "", data, members }: TemplateText & TemplateMembers): Promise<string> {
+  async render({
+    source = "",
+    text: given = "",
+    name = "template",
+    data,
+    members,
+  }: TemplateText & TemplateMembers): Promise<string> {
     const template = source === "" ? given : await readText(source);
     try {
       const chosen = members === undefined ? this.known : { list: () => members, self: () => this.known.self() };
@@ -147,7 +152,7 @@ class Templates {
       await this.silent.waitForTests();
       return render();
     } catch (error) {
-      throw new Error(describeRenderError(source, messageOf(error)), { cause: error });
+      throw new Error(`${source || name}: ${messageOf(error)}`, { cause: error });
     }
   }
 

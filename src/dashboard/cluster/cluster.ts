@@ -11,6 +11,7 @@ export type Cluster = Pick<
   | "monitor"
   | "query"
   | "run"
+  | "runner"
   | "runResult"
   | "stats"
   | "stopRun"

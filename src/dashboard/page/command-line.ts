@@ -31,7 +31,7 @@ export interface RunToStart extends QueryToSend {
   readonly waitHealthy: boolean;
   /** If true, `name` is the service and `payload` is the version. */
   readonly isDeploy?: boolean;
-  /** The deploy is a step of a rollback. `serf deploy` has no flag for that, so the command line does not show it. */
+  /** The deploy is a step of a rollback. The page starts only its dry run. */
   readonly isRollback?: boolean;
   /** The handler that a deploy runs. */
   readonly handler?: string;
@@ -48,6 +48,10 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
 export function toRollbackDeploy({ handler, nodes, service, version }: RollbackStep): RunToStart {
   const defaults = { tags: [], timeout: "", batch: "", waitHealthy: false, isDeploy: true, isRollback: true };
   return { ...defaults, name: service, payload: version, nodes: nodes.map(toExactExpression), handler };
+}
+
+export function rollbackCommand(service: string, rpcAddress: string): string {
+  return commandLine(["rollback", ...rpcFlag(rpcAddress)], [service]);
 }
 
 function handlerFlag(handler = "deploy"): readonly string[] {

@@ -24,16 +24,6 @@ export function offerRollback(
   return { steps: [], note: state === "ok" ? "" : note };
 }
 
-/** Returns the members that would keep the version that these steps undo. */
-export function findMembersNotRolledBack(
-  steps: readonly RollbackStep[],
-  instances: readonly ListedInstance[],
-): string[] {
-  const planned = new Set(steps.flatMap(({ nodes }) => nodes));
-  const left = instances.filter(({ node, tags }) => tags[versionTag] === steps[0]?.from && !planned.has(node));
-  return [...new Set(left.map(({ node }) => node))];
-}
-
 /**
  * Returns the live members that lack the version of an unfinished deploy, because they were down or the deploy was
  * stopped. Returns none if the version has failed or does not serve where it is installed. Also returns none for an

@@ -19,6 +19,7 @@ import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
 import { listBalancers, listOutages } from "./outages.ts";
 import { listPlugins } from "./plugins.ts";
+import { showRollback, startRollback } from "./rollbacks.ts";
 import { listDeploys, listDeploysOfService, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
 import {
@@ -56,6 +57,8 @@ const described: readonly HttpRoute[] = [
   listDeploys,
   listDeploysOfService,
   startDeploy,
+  showRollback,
+  startRollback,
   changeTags,
   joinMembers,
   forceLeave,

@@ -12,12 +12,12 @@ import { mergeKnownDeploys } from "../runs/known-deploys.ts";
 import { toDashboardRun } from "../runs/served-runs.ts";
 import { withFinalResult } from "../shared/final-result.ts";
 import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
-import { runEntry as runEntrySchema, run as runSchema } from "../shared/schemas.ts";
+import { runEntry as runEntrySchema, run as runSchema } from "../shared/run-schemas.ts";
 
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },
 ];
-const answers = [
+export const runAnswers = [
   {
     type: "application/json",
     schema: runSchema,
@@ -54,7 +54,7 @@ export const startRun = defineRoute({
   query,
   body: "payload",
   bodyExample: "nightly",
-  answers,
+  answers: runAnswers,
   handle: ({ body, name, query }, { runs }) =>
     startAndRespond(query, (options, begun) => runs.run(name, body, options, begun)),
 });
@@ -77,7 +77,7 @@ export const startDeploy = defineRoute({
   },
   body: "payload",
   bodyExample: "1.2",
-  answers,
+  answers: runAnswers,
   handle({ body, name, query }, { runs }) {
     const { drain: drainMs, drainTimeout: drainTimeoutMs, healthTimeout: healthTimeoutMs, rollback, ...rest } = query;
     const ofDeploy: DeployOptions = {
@@ -93,7 +93,10 @@ export const startDeploy = defineRoute({
 
 type Query = { readonly [K in keyof typeof query]?: v.InferOutput<(typeof query)[K]> };
 
-async function startAndRespond(query: Query, start: (options: RunOptions, begun: (run: Run) => void) => Promise<Run>) {
+export async function startAndRespond(
+  query: Query,
+  start: (options: RunOptions, begun: (run: Run) => void) => Promise<Run>,
+) {
   const { node: nodes, pause: pauseMs, tag: tags, timeout: timeoutMs, wait = true, ...rest } = query;
   const targets = { ...(nodes && { nodes }), ...(tags && { tags }) };
   const run = await new Promise<Run>((resolve, reject) => {
@@ -208,7 +211,7 @@ export const showRun = defineRoute({
   method: "GET",
   path: "/v1/runs/{name}",
   summary: "Show the run whose id is `{name}`, even one from `serf run`",
-  answers,
+  answers: runAnswers,
   async handle({ name }, { runs }) {
     const run = await runs.find(name);
     if (run.deploy === undefined || run.dryRun || run.state === "running") return json(run);

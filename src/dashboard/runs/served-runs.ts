@@ -1,5 +1,7 @@
 import { compileMemberFilter, type MemberCriteria } from "../../base/cluster/member-filter.ts";
 import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
+import { toExactExpression } from "../../base/cluster/whole-expression.ts";
+import type { DeployStep } from "../../client/rollback/rollback.ts";
 import { emptyResult } from "../../client/runs/report.ts";
 import type {
   DeployOptions,
@@ -68,6 +70,17 @@ export class ServedRuns {
     const tracker = new RunTracker(options.handler ?? "deploy", options.dryRun ?? false, { service, version });
     const start = (control: RunOptions) => this.cluster.deploy(service, version, { ...options, ...control });
     return this.trackRun(tracker, { ...options, service }, onStart, start);
+  }
+
+  /** Performs the deploys of a rollback until one is not ok or was stopped. Resolves to the last that has started. */
+  async rollBack([step, ...later]: readonly DeployStep[], onStart: (run: Run) => void): Promise<Run> {
+    const { handler, nodes, service, version } = step!;
+    const options = { handler, nodes: nodes.map(toExactExpression), purpose: "rollback" } as const;
+    const run = await this.deploy(service, version, options, onStart);
+    const wasStopped = this.retained.get(run.id)!.stopping.signal.aborted;
+    // A failing URL alone does not stop the plan, because the members of a later step may be its cause.
+    if (later.length === 0 || wasStopped || run.results.some(({ status }) => status !== "ok")) return run;
+    return this.rollBack(later, onStart);
   }
 
   private async trackRun(

@@ -1,7 +1,7 @@
 import type { InferOutput } from "valibot";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
-import type { run, runEntry, runRow } from "./schemas.ts";
+import type { rollbackPlan, run, runEntry, runRow } from "./run-schemas.ts";
 
 /** The status and output of one target of a run. */
 export type RunRow = InferOutput<typeof runRow>;
@@ -9,7 +9,8 @@ export type RunRow = InferOutput<typeof runRow>;
 export type Run = InferOutput<typeof run>;
 export type RunEntry = InferOutput<typeof runEntry>;
 
-export type RollbackStep = NonNullable<Run["rollback"]>[number];
+export type RollbackPlan = InferOutput<typeof rollbackPlan>;
+export type RollbackStep = RollbackPlan["steps"][number];
 
 export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name">): string {
   return deploy ? `${deploy.service} ${deploy.version}` : name || id;

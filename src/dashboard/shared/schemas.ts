@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { causeCodes, statuses } from "../../services/status/status.ts";
+import { runEvent, runState } from "./run-schemas.ts";
 
 export const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
@@ -121,118 +122,17 @@ export const failure = v.object({
   causeMs: timeMs,
 });
 
-export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
-
-const restart = v.exactOptional(v.literal(true));
-
-const failureOfRun = v.pipe(
-  v.exactOptional(v.string()),
-  v.description("The first member that has failed or has not run it, and why."),
-);
-
 /** The history also has the kinds "failure" and "run", which the stream of events lacks. */
 export const historyEvent = v.union([
   event,
   v.object({ timeMs, kind: v.literal("failure"), name: v.string(), failure }),
-  v.object({
-    timeMs,
-    kind: v.literal("run"),
-    name: v.string(),
-    id: v.string(),
-    state: runState,
-    summary: v.string(),
-    reason: failureOfRun,
-    deploy: v.exactOptional(v.object({ service: v.string(), version: v.string(), restart })),
-    by: v.exactOptional(v.string()),
-  }),
+  v.object({ timeMs, ...runEvent }),
 ]);
 
 export const problem = v.object({ title: v.string(), status: count, detail: v.string() });
 
 /** The schemas that the OpenAPI document defines once by name, and refers to elsewhere. */
 export const namedSchemas = { Tags: tags, Member: member, Event: event, Problem: problem };
-
-export const runRow = v.object({
-  node: v.string(),
-  status: v.pipe(
-    v.string(),
-    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
-  ),
-  exitCode: v.optional(v.number()),
-  reason: v.string(),
-  output: v.string(),
-  /** The beginning of the output is missing. */
-  outputCut: v.boolean(),
-  durationMs: v.number(),
-});
-
-const deploy = v.optional(
-  v.object({
-    service: v.string(),
-    version: v.string(),
-    former: v.exactOptional(v.record(v.string(), v.string())),
-    restart,
-  }),
-);
-
-const rollback = v.pipe(
-  v.exactOptional(
-    v.array(
-      v.object({
-        service: v.string(),
-        handler: v.string(),
-        from: v.string(),
-        version: v.string(),
-        nodes: v.array(v.string()),
-      }),
-    ),
-  ),
-  v.description("The deploys that roll this one back. In a list, only the last deploy of a service can have them."),
-);
-
-const waiting = v.pipe(v.optional(v.string()), v.description("Why it is held up. Only if this server has started it."));
-
-export const run = v.object({
-  id: v.string(),
-  name: v.string(),
-  state: runState,
-  dryRun: v.boolean(),
-  deploy,
-  rollback,
-  notes: v.optional(v.array(v.string())),
-  /** Present only for a run that this server has started. */
-  warnings: v.optional(v.array(v.string())),
-  waiting,
-  startedMs: v.optional(v.number()),
-  by: v.optional(v.string()),
-  /** Set while this server can stop the run, so that no further script starts. */
-  stoppable: v.optional(v.boolean()),
-  problem: v.string(),
-  results: v.array(runRow),
-});
-
-export const runEntry = v.object({
-  id: v.string(),
-  name: v.string(),
-  state: runState,
-  deploy,
-  rollback,
-  startedMs: v.number(),
-  by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
-  summary: v.string(),
-  reason: failureOfRun,
-  progress: v.pipe(
-    v.exactOptional(
-      v.object({
-        targets: count,
-        done: count,
-        phases: v.array(v.object({ node: v.string(), phase: v.string() })),
-        waiting,
-      }),
-    ),
-    v.description("Only while it runs."),
-  ),
-});
 
 export const serviceStatus = v.object({
   service: v.string(),

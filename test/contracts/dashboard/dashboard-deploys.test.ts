@@ -1,5 +1,6 @@
 /** The deploys that a service's page shows, with real agents. */
 
+import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { describeDeploy } from "../../../src/dashboard/page/run-wording.ts";
 import type { RunEntry } from "../../../src/dashboard/shared/run.ts";
@@ -45,6 +46,32 @@ test("a deploy that waits says why, and stays listed after it was stopped", { ti
   await ask(`${url}/v1/runs/${id}`, { method: "DELETE" });
   await expect.poll(texts, soon).toEqual(["The deploy of 1 has failed: web-1: interrupted."]);
 });
+
+test("a rollback has the command's plan, is refused if outdated, and ends when it is stopped", async () => {
+  const { client, command, openGate, path, shown, url } = await start(gate);
+  const route = `${url}/v1/rollbacks/shop`;
+  const rollBack = (id: string, status = 200) => askJson(`${route}?plan=${id}`, { method: "POST" }, status);
+  openGate();
+  await client.deploy("shop", "1", quick);
+  expect((await rollBack((await askJson(route)).id, 409)).detail).toMatch(/knows no previous version/);
+  await client.deploy("shop", "2", { ...quick, nodes: ["web-1"] });
+  const outdated = await askJson(route);
+  await client.deploy("shop", "3", { ...quick, nodes: ["web-.*"] });
+  expect((await rollBack(outdated.id, 409)).detail).toMatch(/the plan has changed/);
+  const { id, steps } = await askJson(route);
+  expect(steps).toEqual(JSON.parse((await command("rollback", "-dry-run", "-format=json", "shop")).stdout).plan);
+
+  rmSync(path("go"));
+  const run = `${url}/v1/runs/${(await rollBack(id)).id}`;
+  await expect.poll(() => askJson(run), soon).toMatchObject({ results: [{ status: "running" }] });
+  await ask(run, { method: "DELETE" });
+  openGate();
+  await expect.poll(async () => (await askJson(run)).state, soon).not.toBe("running");
+  // A second deploy of the rollback would hold the handler, or have changed the version.
+  expect(await client.deploy("shop", "3", { ...quick, nodes: ["web-2"] })).toMatchObject({ ok: true });
+  expect((await client.listRuns()).runs.map(({ deploy }) => deploy!.version).slice(0, 2)).toEqual(["3", "2"]);
+  expect(await shown()).toBe("up 2, up 3");
+}, 120_000);
 
 test("a deploy stays listed after its only member has failed", { timeout: 60_000 }, async () => {
   const { agents, client, deploys, url } = await start("true");

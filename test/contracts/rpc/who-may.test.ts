@@ -35,11 +35,13 @@ const dashboard = {
     ...list(`POST /, GET /login, POST /login, GET /v1/service-details/NAME, GET /v1/instance-lists,
       GET /v1/outages, GET /v1/balancers, GET /v1/statuses,
       GET /v1/checks/NAME, GET /v1/coordinates, GET /v1/history, GET /v1/events, GET /v1/runs, GET /v1/runs/NAME,
-      GET /v1/deploys, GET /v1/deploys/NAME, GET /v1/agent, GET /v1/doctor, GET /v1/logs, GET /v1/plugins`),
+      GET /v1/deploys, GET /v1/deploys/NAME, GET /v1/rollbacks/NAME,
+      GET /v1/agent, GET /v1/doctor, GET /v1/logs, GET /v1/plugins`),
   ],
   "holders of the token, unless the dashboard has `-read-only`":
     list(`POST /v1/events/NAME, POST /v1/queries/NAME, POST /v1/runs/NAME,
-    DELETE /v1/runs/NAME, POST /v1/deploys/NAME, PUT /v1/tags, POST /v1/join, POST /v1/force-leave/NAME,
+    DELETE /v1/runs/NAME, POST /v1/deploys/NAME, POST /v1/rollbacks/NAME,
+    PUT /v1/tags, POST /v1/join, POST /v1/force-leave/NAME,
     DELETE /v1/missing, DELETE /v1/statuses/NAME, GET /v1/keys, POST /v1/keys, PUT /v1/keys, DELETE /v1/keys`),
 };
 

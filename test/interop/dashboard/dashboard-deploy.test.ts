@@ -67,6 +67,11 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   await click("Deploy");
   await page.locator("label:has(:focus)").getByText("Version").waitFor();
   await page.keyboard.type("1.2");
+  await page.context().setOffline(true);
+  await see("No connection to the server. Trying again");
+  await page.context().setOffline(false);
+  await page.getByRole("heading", { name: "shop is up", exact: true }).waitFor();
+  expect(await page.getByLabel("Version", { exact: true }).inputValue()).toBe("1.2");
   await page.getByLabel("Pause").fill("10ms");
   await see(/^serf deploy .*-pause=10ms shop 1\.2$/);
   await page.keyboard.press("Enter");
@@ -82,19 +87,23 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   await click("Roll back to 1.2");
   await see("Deploy version 1.2 of shop on this member?");
   await see(/^web-1: 1\.3 → 1\.2$/);
+  await see(/^serf rollback .*shop$/);
   await page.locator(":focus").getByText("Cancel").waitFor();
   expect(await page.locator("input").count()).toBe(0);
+  await client.deploy("shop", "1.4", { drainMs: quick.drainMs, nodes: ["web-1"] });
+  await click("Yes, deploy it");
+  await see("The plan has changed, and nothing was run.");
+  await see(/^web-1: 1\.4 → 1\.3$/);
+  expect(await shown()).toBe("up 1.4, up 1.2");
   await deploys.getByRole("link", { name: "shop 1.3" }).click();
   await see(/^Started .* by .*web-1 \(unsigned\)$/);
-  await see(/^serf deploy .*-node=web-1 shop 1\.2$/);
 
   await page.goto(`${await serve(true)}/#/services/shop`);
   await deploys.getByRole("link", { name: "shop 1.3" }).waitFor();
   expect(await page.getByRole("button").allTextContents()).toEqual([]);
 });
 
-/** Opens the plan of a rollback that has two deploys. */
-async function openPlan() {
+withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
   const sites = await openSites(gate);
   sites.openGate();
   for (const [version, node] of [
@@ -108,25 +117,9 @@ async function openPlan() {
   await sites.stops.getByText("2 instances on web-1, web-2").waitFor();
   await sites.click("Roll back");
   await sites.see("web-1: 3 → 2, web-2: 3 → 1");
-  return sites;
-}
-
-withBrowser("one button returns each member to its own version", { timeout: 300_000 }, async () => {
-  const { click, path, shown } = await openPlan();
-  await click("Yes, deploy it");
-  await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 1");
-  for (const folder of ["d1", "d2"]) expect(readRollbackMarks(path(folder)).at(-1)).toBe(true);
-});
-
-withBrowser("a rollback starts no further deploy after its page is left", { timeout: 300_000 }, async () => {
-  const { click, openGate, page, path, shown } = await openPlan();
-  rmSync(path("go"));
-  await click("Yes, deploy it");
-  await page.getByRole("link", { name: "Show or stop it" }).click();
-  openGate();
-  await expect.poll(shown, { timeout: 90_000 }).toBe("up 2, up 3");
-  await expect(page.waitForRequest(/dryRun=false/, { timeout: 5_000 })).rejects.toThrow("Timeout");
-  expect(await shown()).toBe("up 2, up 3");
+  await sites.click("Yes, deploy it");
+  await expect.poll(sites.shown, { timeout: 90_000 }).toBe("up 2, up 1");
+  for (const folder of ["d1", "d2"]) expect(readRollbackMarks(sites.path(folder)).at(-1)).toBe(true);
 });
 
 withBrowser("each page shows an outage, and the history has its length", { timeout: 300_000 }, async () => {

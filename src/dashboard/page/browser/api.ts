@@ -6,7 +6,7 @@ import type { StatusInputs } from "../../../services/status/service-status.ts";
 import type { LogEntry } from "../../shared/cluster-event.ts";
 import type { Member } from "../../shared/member.ts";
 import type { PoolTroubles } from "../../shared/pool-rows.ts";
-import type { Run } from "../../shared/run.ts";
+import type { RollbackPlan, Run } from "../../shared/run.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { OutageStart } from "../headline.ts";
 import type { DetailedInstance } from "../request-path.ts";
@@ -105,18 +105,22 @@ export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
 }
 
 /** Starts a dry run, and waits at most three seconds for its end, so that a silent member cannot block the form. */
-export async function startDryRun(run: RunToStart): Promise<Run> {
-  return pollUntilEnded(await startRun(run, true), 15);
-}
-
-/** Polls a run until it has ended, or for this number of rounds. */
-export async function pollUntilEnded(started: Run, roundsMax = Infinity): Promise<Run> {
-  let run = started;
-  for (let round = 0; round < roundsMax && run.state === "running"; round++) {
+export async function startDryRun(toStart: RunToStart): Promise<Run> {
+  let run = await startRun(toStart, true);
+  for (let round = 0; round < 15 && run.state === "running"; round++) {
     await new Promise((resolve) => setTimeout(resolve, 200));
     run = await getJson<Run>(`/v1/runs/${encodeURIComponent(run.id)}`);
   }
   return run;
+}
+
+export function getRollbackPlan(service: string): Promise<RollbackPlan> {
+  return getJson(`/v1/rollbacks/${encodeURIComponent(service)}`);
+}
+
+/** Resolves when the first deploy has begun. Rejects if the plan with this id is no longer the current one. */
+export async function startRollback(service: string, planId: string): Promise<void> {
+  await request(`/v1/rollbacks/${encodeURIComponent(service)}?plan=${planId}`, { method: "POST" });
 }
 
 export async function stopRun(id: string): Promise<void> {

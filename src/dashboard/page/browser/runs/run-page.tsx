@@ -5,12 +5,10 @@ import { withFinalResult } from "../../../shared/final-result.ts";
 import { asSentence, fullTime } from "../../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../../shared/member.ts";
 import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../../shared/run.ts";
-import { runCommand, toRollbackDeploy } from "../../command-line.ts";
 import { offerRollback } from "../../rollback-offer.ts";
 import { rewordRunText } from "../../run-wording.ts";
 import { type AgentInfo, type HistoryPage, stopRun } from "../api.ts";
 import { Action } from "../parts/action.tsx";
-import { CommandLine } from "../parts/command-line-view.tsx";
 import { useFetched, WhenFetched } from "../parts/fetched.tsx";
 import { MemberLink } from "../parts/member-link.tsx";
 import { Output } from "../parts/output-view.tsx";
@@ -40,7 +38,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
   const { by, deploy, dryRun, id, notes = [], results, startedMs, stoppable } = run;
   const events = useFetched<HistoryPage>("/v1/history?topic=runs&limit=200").value?.entries.map(({ event }) => event);
   const { state, summary } = withFinalResult({ ...run, summary: summarizeRun(run) }, events ?? []);
-  const { note, steps: rollback } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
+  const { note } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
@@ -72,10 +70,6 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
       {note !== "" && <p class="text">{note}</p>}
-      {rollback.length > 0 && <p>To roll back, deploy the previous version:</p>}
-      {rollback.map((step) => (
-        <CommandLine key={step.version} text={runCommand(toRollbackDeploy(step), agent?.rpcAddress ?? "")} />
-      ))}
       {state === "running" && !stoppable && (
         <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>
       )}

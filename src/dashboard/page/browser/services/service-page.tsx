@@ -1,31 +1,26 @@
 import type { JSX } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { unknownVersion } from "../../../../base/cluster/services.ts";
-import { toExactExpression } from "../../../../base/cluster/whole-expression.ts";
 import { groupCauses } from "../../../../services/status/cause-text.ts";
 import { failingStage } from "../../../../services/status/status.ts";
 import { withAdvice } from "../../../../services/view/site-remarks.ts";
-import { countVersions, describeVersions, sortBrokenFirst } from "../../../../services/view/versions.ts";
+import { countVersions, describeVersions } from "../../../../services/view/versions.ts";
 import { asSentence, clockTime, formatLength, shortVersion } from "../../../shared/format.ts";
-import type { RollbackStep, RunEntry } from "../../../shared/run.ts";
+import type { RunEntry } from "../../../shared/run.ts";
 import { siteRemarks } from "../../../shared/services.ts";
 import type { Outage, OutageHistory } from "../../../shared/strip.ts";
 import { buildBalancerBoxes, buildInstanceBoxes, buildSiteBoxes } from "../../request-path.ts";
-import { findMembersNotRolledBack, findMembersToFinish, offerRollback } from "../../rollback-offer.ts";
-import { describeDeploy } from "../../run-wording.ts";
 import { applyRunningDeploy } from "../../shown-instances.ts";
 import type { ShownService } from "../../shown-service.ts";
-import { isHashiCorp, type ServiceDetails } from "../api.ts";
+import type { ServiceDetails } from "../api.ts";
 import type { Connection } from "../connection.ts";
 import { useFetched } from "../parts/fetched.tsx";
 import { Timestamp } from "../parts/moment.tsx";
 import { useRows } from "../parts/rows.tsx";
-import { Headline, StateMark } from "../parts/state-mark.tsx";
-import { linkTo } from "../place.ts";
-import { useFailureOutput } from "../runs/failure-output.ts";
-import { RollbackForm } from "../runs/rollback-form.tsx";
+import { StateMark } from "../parts/state-mark.tsx";
+import { findRunning, ServiceHeader } from "../runs/deploy-controls.tsx";
 import { type ListedRuns, RunRows } from "../runs/run-entries.tsx";
-import { RunForm } from "../runs/run-form.tsx";
+import { useRollbackPlan } from "../runs/use-rollback-plan.ts";
 import { usePools } from "./balancers-page.tsx";
 import { InstanceTable } from "./instances.tsx";
 import { RequestPath } from "./request-path-view.tsx";
@@ -46,11 +41,13 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
   const service = all.find((one) => one.name === name);
   const deploys = useFetched<ListedRuns>(`/v1/deploys/${encodeURIComponent(name)}`, { againMs: () => 1_000 });
   const runs = deploys.last?.runs ?? [];
+  const last = runs.find(({ deploy }) => deploy !== undefined);
+  const rollback = useRollbackPlan(last, service?.instances ?? []);
   const past = useOutageHistory(`service=${encodeURIComponent(name)}&since=1970-01-01T00:00Z`);
   return (
     <div class="send service-page">
       {service === undefined && <NoService name={name} agent={agent} />}
-      {service && <ServiceHeader service={service} deploys={runs} connection={connection} />}
+      {service && <ServiceHeader service={service} deploys={runs} rollback={rollback} connection={connection} />}
       {service && service.instances.length > 0 && (
         <RequestPathAndInstances service={service} deploys={runs} connection={connection} />
       )}
@@ -61,6 +58,12 @@ export function ServicePage({ connection, name }: ServicePageProps): JSX.Element
           <h2 id="deploys">Deploys</h2>
           {runs.length === 0 && <p class="muted text">{deploys.last ? "None recorded." : deploys.problem}</p>}
           <RunRows runs={runs.slice(0, 10)} />
+          {rollback?.steps.length === 0 && (
+            <details>
+              <summary>Why there is no rollback</summary>
+              <p class="muted text">{shortVersion([...rollback.problems, ...rollback.notes].join(" "))}</p>
+            </details>
+          )}
         </section>
       </div>
     </div>
@@ -71,115 +74,6 @@ interface PartProps extends Pick<ServicePageProps, "connection"> {
   readonly service: ShownService;
   /** The service's deploys, and all runs of the same handlers that were not deploys, the newest first. */
   readonly deploys: readonly RunEntry[];
-}
-
-/** Shows the state of the service, and the buttons to deploy a version, to finish a deploy or to roll back. */
-function ServiceHeader({ connection: { agent, doubt }, deploys, service }: PartProps): JSX.Element {
-  const { explanation, headline, instances, isUnchecked, name, state } = service;
-  const [choice, setChoice] = useState<"deploy" | "finish" | RollbackStep[]>();
-  const last = deploys.find(({ deploy }) => deploy !== undefined);
-  const running = findRunning(deploys);
-  const undoable = deploys.find(({ rollback }) => rollback);
-  const offer = undoable && offerRollback(undoable, instances);
-  const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && doubt === undefined && instances.length > 0;
-  const steps = sortBrokenFirst(offer?.steps ?? [], instances);
-  const behind = last ? findMembersToFinish(last, instances) : [];
-  const finish = { payload: last?.deploy?.version ?? "", nodes: behind.map(toExactExpression).join(" ") };
-  const close = (): void => {
-    setChoice(undefined);
-    document.querySelector("main")?.focus({ preventScroll: true });
-  };
-  return (
-    <>
-      <div class="service-head">
-        <Headline
-          state={state}
-          text={headline}
-          more={explanation || (isUnchecked ? "Add a health check to see whether it works." : "")}
-        />
-        {mayDeploy && running === undefined && (
-          <p class="check">
-            {steps.length > 0 && (
-              <button
-                type="button"
-                aria-expanded={Array.isArray(choice)}
-                onClick={() => setChoice(Array.isArray(choice) ? undefined : steps)}
-              >
-                Roll back{steps.length === 1 && ` to ${shortVersion(steps[0]!.version)}`}
-              </button>
-            )}
-            {behind.length > 0 && (
-              <button
-                type="button"
-                aria-expanded={choice === "finish"}
-                onClick={() => setChoice(choice === "finish" ? undefined : "finish")}
-              >
-                Deploy {shortVersion(finish.payload)} to {behind.length === 1 ? behind[0] : `${behind.length} members`}
-              </button>
-            )}
-            <button
-              type="button"
-              class="main"
-              aria-expanded={choice === "deploy"}
-              onClick={() => setChoice(choice === "deploy" ? undefined : "deploy")}
-            >
-              Deploy
-            </button>
-          </p>
-        )}
-      </div>
-      {mayDeploy && choice && (
-        <section aria-label="Deploy" class="card">
-          {typeof choice === "string" ? (
-            <RunForm
-              key={choice}
-              agent={agent}
-              deploy={{ service: name, handler: last?.name ?? "deploy" }}
-              preset={choice === "finish" ? finish : undefined}
-              onStart={close}
-            />
-          ) : (
-            <RollbackForm
-              agent={agent}
-              steps={choice}
-              stranded={findMembersNotRolledBack(choice, instances)}
-              onClose={close}
-            />
-          )}
-        </section>
-      )}
-      {running && <DeployState run={running} />}
-      {last && deploys[0] !== running && (
-        <DeployState run={deploys[0]!} note={deploys[0] === undoable ? offer?.note : undefined} />
-      )}
-    </>
-  );
-}
-
-function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined {
-  return deploys.find(({ deploy, state }) => deploy !== undefined && state === "running");
-}
-
-/** Shows the progress or the trouble of the last deploy or plain run. Shows nothing after a successful deploy. */
-function DeployState({
-  note,
-  run,
-}: {
-  readonly run: RunEntry;
-  readonly note?: string | undefined;
-}): JSX.Element | null {
-  const { deploy, id, progress, state } = run;
-  const withOutput = useFailureOutput([run]);
-  if (deploy && state === "ok") return null;
-  return (
-    <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
-      {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
-      <span>
-        {note} {describeDeploy(withOutput(run))}{" "}
-        <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
-      </span>
-    </p>
-  );
 }
 
 /**

@@ -1,0 +1,123 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { toExactExpression } from "../../../../base/cluster/whole-expression.ts";
+import { shortVersion } from "../../../shared/format.ts";
+import type { RollbackPlan, RunEntry } from "../../../shared/run.ts";
+import { findMembersToFinish, offerRollback } from "../../rollback-offer.ts";
+import { describeDeploy } from "../../run-wording.ts";
+import type { ShownService } from "../../shown-service.ts";
+import { isHashiCorp } from "../api.ts";
+import type { Connection } from "../connection.ts";
+import { Headline } from "../parts/state-mark.tsx";
+import { linkTo } from "../place.ts";
+import { useFailureOutput } from "./failure-output.ts";
+import { RollbackForm } from "./rollback-form.tsx";
+import { RunForm } from "./run-form.tsx";
+
+interface ServiceHeaderProps {
+  readonly connection: Connection;
+  readonly service: ShownService;
+  /** The service's deploys, and all runs of the same handlers that were not deploys, the newest first. */
+  readonly deploys: readonly RunEntry[];
+  readonly rollback: RollbackPlan | undefined;
+}
+
+type Choice = "deploy" | "finish" | "rollback";
+
+/** Shows the state of the service, and the buttons to deploy a version, to finish a deploy or to roll back. */
+export function ServiceHeader({
+  connection: { agent, doubt },
+  deploys,
+  rollback,
+  service,
+}: ServiceHeaderProps): JSX.Element {
+  const { explanation, headline, instances, isUnchecked, name, state } = service;
+  const [choice, setChoice] = useState<Choice>();
+  const last = deploys.find(({ deploy }) => deploy !== undefined);
+  const running = findRunning(deploys);
+  const undoable = deploys.find(({ rollback }) => rollback);
+  const offer = undoable && offerRollback(undoable, instances);
+  const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && instances.length > 0;
+  const steps = rollback?.steps ?? [];
+  const behind = last ? findMembersToFinish(last, instances) : [];
+  const finish = { payload: last?.deploy?.version ?? "", nodes: behind.map(toExactExpression).join(" ") };
+  const close = (): void => {
+    setChoice(undefined);
+    document.querySelector("main")?.focus({ preventScroll: true });
+  };
+  const toggles = (one: Choice) =>
+    ({ "aria-expanded": choice === one, onClick: () => setChoice(choice === one ? undefined : one) }) as const;
+  return (
+    <>
+      <div class="service-head">
+        <Headline
+          state={state}
+          text={headline}
+          more={explanation || (isUnchecked ? "Add a health check to see whether it works." : "")}
+        />
+        {mayDeploy && doubt === undefined && running === undefined && (
+          <p class="check">
+            {steps.length > 0 && (
+              <button type="button" {...toggles("rollback")}>
+                Roll back{steps.length === 1 && ` to ${shortVersion(steps[0]!.version)}`}
+              </button>
+            )}
+            {behind.length > 0 && (
+              <button type="button" {...toggles("finish")}>
+                Deploy {shortVersion(finish.payload)} to {behind.length === 1 ? behind[0] : `${behind.length} members`}
+              </button>
+            )}
+            <button type="button" class="main" {...toggles("deploy")}>
+              Deploy
+            </button>
+          </p>
+        )}
+      </div>
+      {mayDeploy && choice && (
+        <section aria-label="Deploy" class="card">
+          {choice !== "rollback" ? (
+            <RunForm
+              key={choice}
+              agent={agent}
+              deploy={{ service: name, handler: last?.name ?? "deploy" }}
+              preset={choice === "finish" ? finish : undefined}
+              onStart={close}
+            />
+          ) : (
+            <RollbackForm agent={agent} service={name} onClose={close} />
+          )}
+        </section>
+      )}
+      {running && <DeployState run={running} />}
+      {last && deploys[0] !== running && (
+        <DeployState run={deploys[0]!} note={deploys[0] === undoable ? offer?.note : undefined} />
+      )}
+    </>
+  );
+}
+
+export function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined {
+  return deploys.find(({ deploy, state }) => deploy !== undefined && state === "running");
+}
+
+/** Shows the progress or the trouble of the last deploy or plain run. Shows nothing after a successful deploy. */
+function DeployState({
+  note,
+  run,
+}: {
+  readonly run: RunEntry;
+  readonly note?: string | undefined;
+}): JSX.Element | null {
+  const { deploy, id, progress, state } = run;
+  const withOutput = useFailureOutput([run]);
+  if (deploy && state === "ok") return null;
+  return (
+    <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
+      {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
+      <span>
+        {note} {describeDeploy(withOutput(run))}{" "}
+        <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
+      </span>
+    </p>
+  );
+}

@@ -14,6 +14,14 @@ export type {
 } from "../base/cluster/service-instance.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
+export type {
+  FailedCheck,
+  RunCaller,
+  RunCause,
+  RunProblem,
+  RunResultCode,
+  RunStopCode,
+} from "../platform/run-codes.ts";
 export type { AgentMember } from "../rpc/agent-member.ts";
 export type { CheckView } from "../rpc/checks.ts";
 export type {
@@ -49,6 +57,7 @@ export type {
   DrainReader,
   DrainReport,
   ListedRun,
+  ReportedTargets,
   RunList,
   RunNotice,
   RunOptions,
@@ -57,4 +66,5 @@ export type {
   RunResult,
   RunState,
   RunTargets,
+  UnreportedTarget,
 } from "./runs/types.ts";

@@ -116,6 +116,9 @@ export interface ExplainedCause<Code = RunResultCode> extends RunCause<Code> {
   readonly reason: string;
 }
 
+/** Why a run starts no more scripts. The targets that it skips get this as their result. */
+export type RunStop = ExplainedCause<RunStopCode>;
+
 /**
  * A problem of a whole run. `text` is its sentence.
  *

@@ -1,8 +1,9 @@
 /**
- * Writes and parses the sentences that describe how a run has ended. They must not change: members and the dashboard's
- * history store them as text, and other releases read them. To show better words, reword a sentence when you display
- * it.
+ * Writes the sentences that describe how a run has ended. Members store them, and commands of 1.1.0 parse them. So to
+ * show better words, change `displayProblem`.
  */
+
+import type { RunProblem } from "./run-codes.ts";
 
 const installedPrefix = "the members have the version, but ";
 const stoppedPrefix = "stopped after";
@@ -14,19 +15,9 @@ export function describeServiceFault(fault: string): string {
   return installedPrefix + fault;
 }
 
-/** Whether a run's problem comes from `describeServiceFault`. */
-export function isServiceFault(problem: string): boolean {
-  return problem.startsWith(installedPrefix);
-}
-
 /** Returns the `fault` that was given to `describeServiceFault`, if such a problem is anywhere in `text`. */
 export function serviceFaultIn(text: string): string | undefined {
   return text.split(installedPrefix)[1];
-}
-
-/** Returns the fault for a URL that fails from every member. `rewordProblem` parses it. */
-export function describeUrlDown(url: string, failures: string): string {
-  return `no member sees ${url} work: ${failures}`;
 }
 
 /** Returns the reason for the targets that a run skips because it has given up. `cause` is such as "1 failure". */
@@ -39,9 +30,10 @@ export function isRunStop(reason: string): boolean {
   return reason.startsWith(stoppedPrefix);
 }
 
-/** Returns the sentence that names the members that a run has missed, or "". */
-export function describeMissed(nodes: readonly string[]): string {
-  return nodes.length > 0 ? `The run has missed ${nodes.slice(0, namedMembersMax).join(", ")}.` : "";
+/** Returns the problem of a run that has missed these members, if there are any. */
+export function missedProblem(nodes: readonly string[]): RunProblem | undefined {
+  if (nodes.length === 0) return undefined;
+  return { code: "missed", nodes, text: `The run has missed ${nodes.slice(0, namedMembersMax).join(", ")}.` };
 }
 
 /** Returns the members that a sentence of `describeMissed` in `text` names. */
@@ -50,8 +42,16 @@ export function missedIn(text: string): string[] {
 }
 
 /** Returns the problem of a past run for which only `reported` of its targets have sent their record. */
-export function describeMissingReports(targets: number, reported: number): string {
-  return `The run had ${targets} targets. Only ${reported} reported it.`;
+export function missingReportsProblem(targets: number, reported: number): RunProblem {
+  const text = `The run had ${targets} targets. Only ${reported} reported it.`;
+  return { code: "missing-reports", targets, reported, text };
+}
+
+/** Returns a problem in the words that people see. `beforeFault` introduces a service fault. */
+export function displayProblem(problem: RunProblem, beforeFault: string): string {
+  if (problem.code === "service-fault") return beforeFault + problem.fault;
+  if (problem.code !== "missing-reports") return problem.text;
+  return `No result from ${problem.targets - problem.reported} of ${problem.targets} targets`;
 }
 
 /** Returns the number of targets without a record, if `text` has a problem of `describeMissingReports`. */

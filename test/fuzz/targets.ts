@@ -37,6 +37,7 @@ import { fileTargets } from "./file-targets.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 import { labelTargets } from "./label-targets.ts";
 import { asPacket, asStream, nodeTarget } from "./node-targets.ts";
+import { releasedRunTargets } from "./released-run-targets.ts";
 import { runTargets } from "./run-targets.ts";
 import { setupTargets } from "./setup-targets.ts";
 import { typedTargets } from "./typed-targets.ts";
@@ -125,6 +126,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
   ...channelTargets,
   ...runTargets,
   ...labelTargets,
+  ...releasedRunTargets,
   ...setupTargets,
   ...fileTargets,
   ...typedTargets,

@@ -24,7 +24,9 @@ describe(`serf run with release ${version}`, async () => {
     const flagsOf = (machine: Machine) => [
       `-data-dir=${machine.pathOf("data")}`,
       `-event-handler=run:job=cat >>${machine.pathOf("ran")}; echo done`,
+      "-event-handler=run:fail=exit 3",
       '-service={"name":"web","port":80,"check":{"command":"true"}}',
+      '-service={"name":"db","port":81,"check":{"command":"true"}}',
     ];
     await former.start(release, flagsOf(former));
     await current.start(today, [...flagsOf(current), `-join=${former.address}`]);
@@ -62,6 +64,27 @@ describe(`serf run with release ${version}`, async () => {
         expect(await local.attempt(command, ...deploy)).toContain(
           "2 ok: current, former (skipped: it has this version",
         );
+      }
+    }
+  });
+
+  test("today's command finds the codes of a deploy, whichever version has started, forwarded or stored it", async () => {
+    const json = async (local: Machine, command: string, ...words: [string, ...string[]]) =>
+      JSON.parse((await local.attemptApart(command, words[0], "-format=json", ...words.slice(1))).stdout);
+    for (const command of [release, today]) {
+      for (const local of [former, current]) {
+        const repeated = await json(local, command, "deploy", "-handler=job", "web", "4");
+        const failed = await json(local, command, "deploy", "-handler=fail", "-drain=100ms", "db", "1");
+        for (const reader of [former, current]) {
+          const { results, targets } = await json(reader, today, "run", `-result=${repeated.id}`);
+          expect(results).toMatchObject([{ code: "has-version" }, { code: "has-version" }]);
+          const keepsFacts = command === today && local === current && reader === current;
+          expect([targets.nodes, targets.filtered]).toEqual([["current", "former"], keepsFacts ? false : undefined]);
+          expect(await json(reader, today, "run", `-result=${failed.id}`)).toMatchObject({
+            stop: { code: "too-many-failures" },
+            results: [{ code: "script-failed" }, { code: "too-many-failures" }],
+          });
+        }
       }
     }
   });

@@ -86,7 +86,7 @@ test.each<[string, EventScript[], EventScript | string]>([
     "the handler run:job has no script. Write -event-handler=run:job=SCRIPT",
   ],
 ])("a run %s", (_, scripts, expected) => {
-  expect(chooseHandler(scripts, "job", serfMember("web-1"))).toEqual(
+  expect(chooseHandler(scripts, "job", serfMember("web-1"))).toMatchObject(
     typeof expected === "string" ? { problem: expected } : { handler: expected },
   );
 });
@@ -96,6 +96,7 @@ test("the advice for a handler that is named with its prefix has the name alone"
     problem: expect.stringContaining('Did you mean "job"?'),
   });
   expect(chooseHandler([], "run:job", serfMember("a"))).toEqual({
+    code: "no-handler",
     problem: expect.stringContaining("-event-handler=run:job="),
   });
 });

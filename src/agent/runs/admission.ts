@@ -1,7 +1,6 @@
 /** Pure functions that decide whether a run may use a handler on this node. */
 
 import { nearestWord } from "../../base/text/nearest-word.ts";
-import { describeMissingHandler } from "../../rpc/run-replies.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { type EventScript, hasCommand } from "../scripts/event-handler.ts";
@@ -13,7 +12,7 @@ export function chooseHandler(
   scripts: readonly EventScript[],
   name: string,
   self: SerfMember,
-): { readonly handler: EventScript } | { readonly problem: string } {
+): { readonly handler: EventScript } | { readonly problem: string; readonly code?: "no-handler" } {
   const all = scripts.filter(({ filter }) => filter.event === "run");
   const named = all.filter(({ filter }) => filter.name === name);
   if (named.length === 0) {
@@ -22,7 +21,8 @@ export function chooseHandler(
       meant,
       all.map(({ filter }) => filter.name),
     );
-    return { problem: describeMissingHandler(name, nearest) };
+    if (nearest !== undefined) return { problem: `no handler run:${name}. Did you mean "${nearest}"?` };
+    return { problem: `no handler run:${name}. Add -event-handler=run:${meant}=SCRIPT`, code: "no-handler" };
   }
   const [handler, second] = named.filter(({ members }) => members?.matches(self) ?? true);
   if (handler === undefined) return { problem: `the tags of the handler run:${name} do not match this node` };

@@ -33,6 +33,7 @@ export interface Refusal {
   readonly kind: "refused";
   /** The complete message for the operator. */
   readonly reason: string;
+  readonly code?: "no-handler";
   /**
    * Set if a renewal is refused: the reservation had lapsed, and another run took the handler. The caller must stop the
    * whole run, because two runs would otherwise overwrite each other's work.
@@ -43,7 +44,7 @@ export interface Refusal {
 }
 
 /** The answers with which a target declines to start the script: it refuses, or the run was cancelled. */
-export type Rejection = Refusal | { readonly kind: "cancelled"; readonly by: string };
+export type Rejection = Refusal | { readonly kind: "cancelled"; readonly run: StoredRun };
 
 /**
  * The target's state before a deploy, as the caller learns it. `version` is the version that the target runs. `isSaved`

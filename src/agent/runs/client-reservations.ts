@@ -2,7 +2,7 @@
 
 import { emptyBytes } from "../../base/bytes.ts";
 import { forEachLimited } from "../../host/for-each-limited.ts";
-import { kindOfReply } from "../../rpc/run-replies.ts";
+import { causeOfReply } from "../../rpc/run-facts.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
 import type { CachedChannels } from "./cached-channels.ts";
 import { callRun } from "./run-caller.ts";
@@ -26,7 +26,7 @@ export class ClientReservations {
   recordResult(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
     const { Nonce } = result;
     const key = JSON.stringify([ID, Node]);
-    if (kindOfReply(result) === "released") this.reservations.delete(key);
+    if (causeOfReply(result).code === "released") this.reservations.delete(key);
     else if (Nonce !== "" && this.reservations.size < reservationsMax)
       this.reservations.set(key, { client, release: runRequest("release", ID, { Name, Node, Nonce }) });
   }

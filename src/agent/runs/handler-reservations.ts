@@ -18,6 +18,7 @@ export interface Reservation {
   readonly user: string;
   readonly from: string;
   readonly targets: number;
+  readonly scope?: StoredRun["scope"];
   readonly deploy?: StoredRun["deploy"];
   /** The secret with which a request proves that it comes from the run's caller. */
   readonly nonce: string;

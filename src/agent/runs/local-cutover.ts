@@ -9,7 +9,7 @@
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { noProblem } from "../../base/errors.ts";
-import { describeFailingInstance } from "../../base/text/check-result.ts";
+import { describeFailingInstance, excerptOf } from "../../base/text/check-result.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
@@ -159,6 +159,7 @@ export class Cutover {
     if (step === "begin" && state.phase === "holding") this.chooseNewInstances(request);
     const urlObstacle = step === "finish" ? await this.probeUrls() : undefined;
     const problem = this.whyNotReady() || (urlObstacle?.reason ?? noProblem);
+    this.recordFailedCheck(problem);
     const [from, to] = phaseTransitions[step] ?? [];
     if (state.phase === from && problem === noProblem && record.cutover !== undefined) state.phase = to!;
     if (step === "finish")
@@ -261,6 +262,18 @@ export class Cutover {
   private hasFailed(one: AnnouncedInstance): boolean {
     const check = this.deps.checks.checkOf(one);
     return one.verdict === "down" || (check !== undefined && check.result !== "" && check.passedMs === undefined);
+  }
+
+  /** Keeps the failed check for the run's result. The script may remove the failing instances before it ends. */
+  private recordFailedCheck(problem: string): void {
+    const checks = this.newInstances.flatMap((one) => this.deps.checks.checkOf(one) ?? []);
+    const { output, result } = checks.find((check) => check.result !== "" && check.passedMs === undefined) ?? {};
+    if (problem === noProblem) delete this.record.failedCheck;
+    else if (result !== undefined)
+      this.record.failedCheck = {
+        ...(output !== undefined && { Output: excerptOf(output) }),
+        Result: excerptOf(result),
+      };
   }
 
   private whyNotUp(one: AnnouncedInstance): string | undefined {

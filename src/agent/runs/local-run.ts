@@ -106,6 +106,7 @@ export class LocalRun {
     if (outcome === ok && record.cutover?.crashedId)
       outcome = {
         status: "failed",
+        code: "unhealthy",
         reason: `the new instance ${record.cutover.crashedId} has crashed after the cutover`,
       };
 
@@ -183,7 +184,10 @@ export class LocalRun {
     await this.haltIfStopping();
     this.script.addLateOutput();
     await isReady;
-    return this.script.outcomeOf(ending);
+    const outcome = this.script.outcomeOf(ending);
+    if (outcome.code !== "script-failed" || this.record.wasHandedOver || this.record.failedCheck) return outcome;
+    // A script that needs its agent fails without it. That says nothing about the script or the deployed version.
+    return { status: "failed", code: "lost", reason: `the agent died while the script ran: ${outcome.reason}` };
   }
 
   /** Waits for the agent's restart. A restart ends this process, so this resolves only after a timeout or a cancel. */
@@ -267,10 +271,12 @@ export class LocalRun {
     await this.haltIfStopping();
     const cancelled = this.outcomeIfCancelled("failed");
     if (cancelled !== undefined) return cancelled;
-    if (serf.state !== "alive") return { status: "unknown", reason: "the agent stopped before its checks passed" };
+    if (serf.state !== "alive")
+      return { status: "unknown", code: "lost", reason: "the agent stopped before its checks passed" };
     if (!verdict.passed) {
       const cause = record.deploy ? await this.deps.readSources(record.deploy.service) : "";
-      return failed(`not healthy after ${formatDuration(limitMs)}: ${verdict.problem}${cause && ` (${cause})`}`);
+      const reason = `not healthy after ${formatDuration(limitMs)}: ${verdict.problem}${cause && ` (${cause})`}`;
+      return { status: "failed", code: "unhealthy", reason };
     }
     return verdict.checks === 0 && record.plan.healthMs > 0 ? failed("the checks were removed during the run") : ok;
   }
@@ -301,11 +307,11 @@ export class LocalRun {
     if (this.deps.serf.state === "alive") await this.deps.instances.announce().catch(() => undefined);
   }
 
-  private saveResult({ status, reason }: RunOutcome): void {
+  private saveResult({ status, code = status, reason }: RunOutcome): void {
     const { record } = this;
     const { host, records } = this.deps;
     const durationMs = Math.max(0, Math.round(host.clock.wallMs() - record.startedMs));
-    Object.assign(record, { phase: "done", status, reason, durationMs });
+    Object.assign(record, { phase: "done", status, code, reason, durationMs });
     this.script.saveOutput();
     void records.save(record);
   }
@@ -313,7 +319,7 @@ export class LocalRun {
   /** Returns the outcome of a run that has been cancelled, and otherwise undefined. */
   private outcomeIfCancelled(status: "skipped" | "failed"): RunOutcome | undefined {
     const { cancelledBy } = this.record;
-    return cancelledBy === "" ? undefined : { status, reason: runReasons.cancelledBy + cancelledBy };
+    return cancelledBy === "" ? undefined : { status, code: "cancelled", reason: runReasons.cancelledBy + cancelledBy };
   }
 
   /**

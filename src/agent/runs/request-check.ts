@@ -69,11 +69,11 @@ export class RequestCheck {
     const { ID: id, Name: name } = request;
     const isRenewal = stepOf(request) === "renew";
     const record = records.get(id);
-    if (record?.cancelledBy) return { kind: "cancelled", by: record.cancelledBy };
+    if (record?.cancelledBy) return { kind: "cancelled", run: record };
     if ((record !== undefined && !isRenewal) || !this.isFromCaller(request))
       return refused(`run ${id} has already started here`);
     const chosen = chooseHandler(scripts(), name, serf.localMember);
-    if ("problem" in chosen) return refused(chosen.problem);
+    if ("problem" in chosen) return refused(chosen.problem, chosen.code);
     const { handler } = chosen;
     const nowMs = host.clock.wallMs();
     const claim = { id, name, concurrency: handler.limits?.concurrency ?? 1, sinceMs: nowMs - request.HeldMs, nowMs };
@@ -121,7 +121,7 @@ export class RequestCheck {
     // A request to cancel names no handler. For an unknown run, it changes nothing.
     if (name === "" && known === undefined && ["cancel", "stop"].includes(stepOf(request))) return undefined;
     const chosen = chooseHandler(scripts(), name, serf.localMember);
-    if ("problem" in chosen) return refused(chosen.problem);
+    if ("problem" in chosen) return refused(chosen.problem, chosen.code);
     if (chosen.handler.signers !== undefined) return undefined;
     return refused(`the handler run:${name} has no signers, so only an agent's owner may use it. Use sudo`);
   }
@@ -203,6 +203,6 @@ export class RequestCheck {
   }
 }
 
-export function refused(reason: string): Refusal {
-  return { kind: "refused", reason };
+export function refused(reason: string, code?: Refusal["code"]): Refusal {
+  return { kind: "refused", reason, ...(code && { code }) };
 }

@@ -7,6 +7,7 @@ import { formatDuration } from "../../base/go/duration.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { OutputTail } from "../../base/limits/output-tail.ts";
 import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
+import type { RunResultCode } from "../../platform/run-codes.ts";
 import { type RunStatus, runReasons } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readNotes } from "../scripts/lasting-script.ts";
@@ -33,6 +34,8 @@ export interface ScriptRequest {
 
 export interface RunOutcome {
   readonly status: RunStatus;
+  /** Default: the status. */
+  readonly code?: RunResultCode;
   readonly reason: string;
 }
 
@@ -117,9 +120,9 @@ export class RunScript {
     const { record } = this;
     if (record.isLate || record.cancelledBy !== "") return this.outcomeOfStopped(ending);
     if (ending === undefined)
-      return { status: "unknown", reason: "the agent restarted, and the script has left no exit code" };
+      return { status: "unknown", code: "lost", reason: "the agent restarted, and the script has left no exit code" };
     record.exitCode = ending.exitCode ?? -1;
-    return ending.problem === undefined ? ok : { status: "failed", reason: ending.problem };
+    return ending.problem === undefined ? ok : { status: "failed", code: "script-failed", reason: ending.problem };
   }
 
   resume(): void {
@@ -167,11 +170,12 @@ export class RunScript {
     const why = isLate
       ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded`
       : runReasons.cancelledBy + cancelledBy;
-    if (!ending?.survives) return { status: isLate ? "timeout" : "failed", reason: why };
+    const code = isLate ? "timeout" : "cancelled";
+    if (!ending?.survives) return { status: isLate ? "timeout" : "failed", code, reason: why };
     const { session } = ending;
     if (session !== undefined) record.survivors = { session, names: describeSession(session) };
     const names = record.survivors ? `: ${record.survivors.names}` : "";
-    return { status: "unknown", reason: `${why}, ${survivorsText}${names}` };
+    return { status: "unknown", code, reason: `${why}, ${survivorsText}${names}` };
   }
 
   private addOutput(chunk: Uint8Array): void {

@@ -1,11 +1,12 @@
 /**
  * Translates a target's steps and answers to and from the wire format, which released versions depend on.
  *
- * On the wire, the answers "reserved", "renewed", "draining" and "released" all have the status "skipped". Callers tell
- * them apart by the text of the reason, so these texts must not change.
+ * On the wire, the answers "reserved", "renewed", "draining" and "released" all have the status "skipped". Their codes
+ * tell them apart. A caller of 1.1.0 compares their reasons with `runReasons` instead.
  */
 
 import { encodeFormerPools } from "../../rpc/former-pools.ts";
+import type { CauseFacts } from "../../rpc/run-facts.ts";
 import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
 import { encodeProbes } from "../../rpc/url-probes.ts";
 import type { RunProgress, RunStep, StateBeforeDeploy, TargetAnswer } from "./answers.ts";
@@ -20,34 +21,40 @@ export function encodeAnswer(answer: TargetAnswer): RunRecord {
   switch (answer.kind) {
     case "refused":
       return resultRecord("refused", answer.reason, {
+        code: answer.code ?? "refused",
         Cancelled: answer.stopsCaller === true,
         Targets: answer.targets ?? 0,
       });
     case "cancelled":
-      return resultRecord("skipped", runReasons.cancelledBy + answer.by, { Cancelled: true });
-    case "tried":
-      return resultRecord("skipped", describeReadiness(answer), encodeStateBeforeDeploy(answer.former));
-    case "reserved":
-      return resultRecord(answer.hasVersion ? "ok" : "skipped", describeReadiness(answer), {
-        ...encodeStateBeforeDeploy(answer.former),
-        Nonce: answer.nonce,
+      return resultRecord("skipped", runReasons.cancelledBy + answer.run.cancelledBy, {
+        Cancelled: true,
+        Cause: encodeCauseOfRun(answer.run, "cancelled"),
       });
+    case "tried":
+      return encodeReadiness("skipped", answer);
+    case "reserved":
+      return { ...encodeReadiness(answer.hasVersion ? "ok" : "skipped", answer), Nonce: answer.nonce };
     case "renewed":
-      return resultRecord("skipped", runReasons.held);
+      return resultRecord("skipped", runReasons.held, { code: "renewed" });
     case "draining":
-      return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(answer.lastedMs) });
+      return resultRecord("skipped", runReasons.draining, {
+        code: "draining",
+        DurationMs: Math.floor(answer.lastedMs),
+      });
     case "undrained":
       return resultRecord("skipped", "not drained");
     case "probed":
       return resultRecord("ok", "", encodeProbes(answer.probes));
     case "released":
-      return resultRecord("skipped", runReasons.released);
+      return resultRecord("skipped", runReasons.released, { code: "released" });
     case "reservation":
       return encodeReservation(answer);
     case "run":
       return encodeRun(answer);
     case "no-record":
-      return resultRecord("unknown", `${runReasons.noRecord}: it did not start here, or the agent has forgotten it`);
+      return resultRecord("unknown", `${runReasons.noRecord}: it did not start here, or the agent has forgotten it`, {
+        code: "no-record",
+      });
     case "listed":
       return resultRecord("ok", "", {
         Deploys: answer.restartable.map((one) => ({
@@ -64,8 +71,14 @@ export function encodeProgress(progress: RunProgress): RunRecord {
   return runRecord(progress.kind, { Run: { ...encodeRunFacts(progress.run, false), Saved: progress.isSaved } });
 }
 
-function describeReadiness({ hasVersion }: { readonly hasVersion: boolean }): string {
-  return hasVersion ? runReasons.hasVersion : runReasons.wouldRun;
+function encodeReadiness(
+  status: "ok" | "skipped",
+  { former, hasVersion }: Extract<TargetAnswer, { kind: "tried" | "reserved" }>,
+): RunRecord {
+  return resultRecord(status, hasVersion ? runReasons.hasVersion : runReasons.wouldRun, {
+    code: hasVersion ? "has-version" : "would-run",
+    ...encodeStateBeforeDeploy(former),
+  });
 }
 
 function encodeStateBeforeDeploy(former: StateBeforeDeploy | undefined): Partial<RunRecord> {
@@ -83,7 +96,7 @@ function encodeStateBeforeDeploy(former: StateBeforeDeploy | undefined): Partial
 function encodeReservation({ reservation, phase }: Extract<TargetAnswer, { kind: "reservation" }>): RunRecord {
   const Run = { ...encodeRunFacts(newRecord(reservation, reservation.sinceMs), true), Phase: phase };
   const reason = phase === "draining" ? runReasons.draining : "waits for its turn";
-  return resultRecord("unknown", reason, { Run, Targets: reservation.targets });
+  return resultRecord("unknown", reason, { code: "under-way", Run, Targets: reservation.targets });
 }
 
 /** A run that is still in progress gets the status "unknown", and its phase is in `Run`. */
@@ -94,8 +107,23 @@ function encodeRun({ run, isHeld, output }: Extract<TargetAnswer, { kind: "run" 
     Targets: run.targets,
     ...(output && { Cut: run.outputBytes > output.length, Output: output }),
   };
-  if (run.phase !== "done") return resultRecord("unknown", runReasons.running, common);
-  return resultRecord(run.status, run.reason, { ...common, DurationMs: run.durationMs, ExitCode: run.exitCode });
+  if (run.phase !== "done") return resultRecord("unknown", runReasons.running, { ...common, code: "under-way" });
+  return runRecord("result", {
+    ...common,
+    ...(run.code !== undefined && { Cause: encodeCauseOfRun(run, run.code) }),
+    DurationMs: run.durationMs,
+    ExitCode: run.exitCode,
+    Reason: run.reason,
+    Status: run.status,
+  });
+}
+
+function encodeCauseOfRun({ canceller, failedCheck }: StoredRun, code: string): CauseFacts {
+  return {
+    ...(code === "cancelled" && canceller && { By: canceller }),
+    ...((code === "script-failed" || code === "unhealthy") && failedCheck && { Check: failedCheck }),
+    Code: code,
+  };
 }
 
 function encodeRunFacts(run: StoredRun, isHeld: boolean): RunFacts {
@@ -110,6 +138,7 @@ function encodeRunFacts(run: StoredRun, isHeld: boolean): RunFacts {
       },
     }),
     ...(deploy && deploy.former !== "" && { Former: deploy.former }),
+    ...(run.ending && { Ending: run.ending }),
     From: run.from,
     Held: isHeld,
     ID: run.id,
@@ -119,6 +148,7 @@ function encodeRunFacts(run: StoredRun, isHeld: boolean): RunFacts {
     Phase: run.phase === "done" ? "" : run.phase,
     Problem: run.problem,
     Saved: false,
+    ...(run.scope && { Scope: run.scope }),
     Signer: run.signer,
     Started: run.startedMs,
     ...(run.hasRunSucceeded && { Succeeded: true }),

@@ -13,9 +13,13 @@ interface CheckResult {
 
 /** Returns a result with the end of its output, on one line. */
 export function explainResult({ result, output }: CheckResult): string {
-  if (output === undefined) return result;
+  return output === undefined ? result : `${result} (output: ${excerptOf(output)})`;
+}
+
+/** Returns the end of a check's output, on one line. */
+export function excerptOf(output: string): string {
   const line = output.replace(/\s+/g, " ");
-  return `${result} (output: ${line.length > excerptLengthMax ? `…${line.slice(-excerptLengthMax)}` : line})`;
+  return line.length > excerptLengthMax ? `…${line.slice(-excerptLengthMax)}` : line;
 }
 
 export function describeFailingInstance(key: string, check: CheckResult): string {

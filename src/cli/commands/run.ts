@@ -2,7 +2,6 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { rollbackCommand } from "../../client/rollback/rollback.ts";
 import type { RunReport, RunTargets } from "../../client/runs/types.ts";
-import { lacksHandler } from "../../rpc/run-replies.ts";
 import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
 import { printRunList } from "../run/list.ts";
@@ -69,7 +68,7 @@ async function runHandler(client: SerfClient, targets: RunTargets, invocation: R
     dryRun ? [] : await adviseAfterRun(report, invocation, client),
   );
   if (report.results.length === 0) await printLikelyMistakes(invocation, service, client, terminal);
-  else if (report.results.every(lacksHandler)) terminal.printError(handlerAdvice);
+  else if (report.results.every(({ code }) => code === "no-handler")) terminal.printError(handlerAdvice);
   return code;
 }
 

@@ -1,6 +1,6 @@
 /** The shared part of `serf cutover` and `serf compose-deploy`, which only the script of a deploy can call. */
 
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
 import type { ResolvedOptions } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
@@ -37,7 +37,8 @@ export async function runAsDeployStep(
     const { agentLink } = client;
     const cutover = (options = {}) => new CutoverCoordinator(agentLink, { id, token, say, signal, ...options });
     return use({ service, signal, say, cutover }, client).catch((error: unknown) => {
-      say(`Error: ${messageOf(error)}`);
+      const isAgentLost = error instanceof SerfError && error.code === "CONNECTION_CLOSED";
+      say(`Error: ${isAgentLost ? "the connection to the agent was lost" : messageOf(error)}`);
       return 1;
     });
   };

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { emptyResult } from "../../client/runs/report.ts";
 import type { ListedRun } from "../../client/runs/types.ts";
+import { problemsOfReleasedText } from "../../platform/released-texts.ts";
 import type { Terminal } from "../command.ts";
 import { printRunList } from "./list.ts";
 
@@ -8,13 +9,15 @@ const deployed: ListedRun = {
   ...{ id: "1", name: "deploy", ok: true, state: "ok", problem: "", startedMs: 0 },
   ...{ signer: "", user: "root", from: "lb-1" },
   deploy: { service: "shop", version: "2" },
+  targets: { count: 1, nodes: ["web-1"], unreported: [] },
   results: [emptyResult("web-1", "ok", "")],
 };
 
 function print(change: Partial<ListedRun>, format: string, screen?: object): string {
   const lines: string[] = [];
   const terminal = { screen, print: (line: string) => void lines.push(line) } as Terminal;
-  printRunList({ runs: [{ ...deployed, ...change }], unanswered: [] }, format, terminal);
+  const problems = problemsOfReleasedText(change.problem ?? "");
+  printRunList({ runs: [{ ...deployed, problems, ...change }], unanswered: [] }, format, terminal);
   return lines.join("\n");
 }
 
@@ -34,7 +37,15 @@ test.each<[Partial<ListedRun>, string]>([
     "unknown  shop 2: 1 ok. No result from 2 of 3 targets",
   ],
   [
-    { state: "failed", problem: "The run has missed web-2. The run had 2 targets. Only 1 reported it." },
+    {
+      state: "failed",
+      problem: "The run has missed web-2. The run had 2 targets. Only 1 reported it.",
+      targets: {
+        count: 2,
+        nodes: ["web-1", "web-2"],
+        unreported: [{ node: "web-2", status: "unreachable", code: "was-down" }],
+      },
+    },
     "failed  shop 2: 1 ok, web-2 was down",
   ],
 ])("serf run -list words the run %j for a reader, and keeps its JSON", (change, end) => {

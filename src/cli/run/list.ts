@@ -1,12 +1,11 @@
 /** The output of `serf run -list`. */
 
-import { noProblem } from "../../base/errors.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { padColumns } from "../../base/text/columns.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
-import { describeDownMembers, isServiceFault, rewordProblem } from "../../platform/run-problem.ts";
+import { displayProblem } from "../../platform/run-problem.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Terminal } from "../command.ts";
 import { printableJson } from "../output.ts";
@@ -29,7 +28,7 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
 }
 
 function toTableRow(run: ListedRun, { screen }: Terminal): string[] {
-  const { deploy, from, id, name, notes = [], problem, results, signer, startedMs, state, user } = run;
+  const { deploy, from, id, name, notes = [], results, signer, startedMs, state, user } = run;
   const counts = new Map<string, number>();
   for (const word of results.map(({ phase, status }) => phase ?? statusLabel(status, run)))
     counts.set(word, (counts.get(word) ?? 0) + 1);
@@ -40,15 +39,24 @@ function toTableRow(run: ListedRun, { screen }: Terminal): string[] {
     screen && signer === ""
       ? `${user && `${user} on `}${from} (unsigned)`
       : describeCaller({ From: from, Signer: signer, User: user });
-  const down = screen && describeDownMembers(problem);
-  const trouble = down ? `, ${down.text}` : appendableProblem(problem);
-  const outcome = [problem === noProblem ? summary : summary + trouble, ...notes].join(". ");
+  const trouble = (screen && describeDownTargets(run)) || appendableProblems(run);
+  const outcome = [summary + trouble, ...notes].join(". ");
   return [id, name, formatTime(startedMs), caller, state, outcome];
 }
 
-/** Returns a problem with the punctuation that joins it to the counts, as in "2 installed, but ...". */
-function appendableProblem(problem: string): string {
-  return `${isServiceFault(problem) ? "," : "."} ${rewordProblem(problem, "but ")}`;
+/** Returns a text such as ", web-1 was down", if members that were down explain all problems of the run. */
+function describeDownTargets({ problems, results, targets }: ListedRun): string | undefined {
+  const down = targets.unreported.flatMap(({ node, status }) => (status === "unreachable" ? node : []));
+  const missed = problems.find((problem) => problem.code === "missed")?.nodes;
+  if (missed?.length !== down.length || results.length + down.length !== targets.count) return undefined;
+  return `, ${listAbridged(down, namesMax)} ${down.length === 1 ? "was" : "were"} down`;
+}
+
+/** Returns the problems with the punctuation that joins them to the counts, as in "2 installed, but ...". */
+function appendableProblems({ problems }: ListedRun): string {
+  if (problems.length === 0) return "";
+  const texts = problems.map((problem) => displayProblem(problem, "but "));
+  return `${problems[0]!.code === "service-fault" ? "," : "."} ${texts.join(" ")}`;
 }
 
 function runJson(run: ListedRun) {

@@ -4,7 +4,6 @@ import { abridge } from "../../base/text/abridge.ts";
 import { plural } from "../../base/text/plural.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
-import { kindOfResult } from "../../rpc/run-replies.ts";
 import type { Terminal } from "../command.ts";
 import type { DeploySteps } from "./deploy-steps.ts";
 import { LabelledOutput } from "./output-lines.ts";
@@ -146,5 +145,5 @@ export class LiveView {
 
 function resultLabel(result: RunResult): string {
   if (result.status !== "ok") return result.status;
-  return kindOfResult(result) === "has-version" ? "has this version" : installedLabel;
+  return result.code === "has-version" ? "has this version" : installedLabel;
 }

@@ -8,7 +8,6 @@ import { toExactExpression } from "../../base/cluster/whole-expression.ts";
 import { noProblem } from "../../base/errors.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
-import { isBelowMinimum } from "../../rpc/run-replies.ts";
 import type { Invocation, Terminal } from "../command.ts";
 import { guessExpression, guessMistakes } from "../guesses.ts";
 import { deployOptions, type RunInvocation, runOptions, type SharedInvocation } from "./options.ts";
@@ -104,7 +103,7 @@ function adviseCaution(
     results.some(({ status }) => status === "unknown")
       ? `\nIf the status is unknown, the script may have run. Check first:\n  ${showResult}`
       : "",
-    results.some(isBelowMinimum)
+    results.some(({ code }) => code === "below-minimum")
       ? `\nRepair the other instances first, or forget retired ones with "serf force-leave -prune".${more}\nTo accept an outage, add -min-available 0.`
       : "",
   ];

@@ -6,8 +6,6 @@ import type { OptionDeclarations, OptionSource } from "../../base/options/option
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunReport } from "../../client/runs/types.ts";
-import { isServiceFault } from "../../platform/run-problem.ts";
-import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunStatus, runStatuses } from "../../rpc/runs.ts";
 
 /**
@@ -17,8 +15,9 @@ import { type RunStatus, runStatuses } from "../../rpc/runs.ts";
 export const installedLabel = "installed";
 
 /** Returns the word for a member's status. Only a final success is "ok". */
-export function statusLabel(status: RunStatus, { deploy, problem, state }: RunReport): string {
-  const isUnconfirmed = deploy !== undefined && (state === "running" || isServiceFault(problem));
+export function statusLabel(status: RunStatus, { deploy, problems, state }: RunReport): string {
+  const hasFault = problems.some(({ code }) => code === "service-fault");
+  const isUnconfirmed = deploy !== undefined && (state === "running" || hasFault);
   return status === "ok" && isUnconfirmed ? installedLabel : status;
 }
 
@@ -28,8 +27,7 @@ export function summaryLines(report: RunReport, dryRun: boolean): string[] {
     const results = report.results.filter((result) => result.status === status);
     return [...groupBy(results, ({ reason }) => reason)].map(([reason, group]) => {
       const nodes = group.map(({ node }) => node);
-      const word =
-        dryRun && kindOfResult({ reason, status }) === "would-run" ? "would run" : statusLabel(status, report);
+      const word = dryRun && group[0]!.code === "would-run" ? "would run" : statusLabel(status, report);
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
     });
   });

@@ -3,7 +3,6 @@
 import { toExactExpression } from "../../base/cluster/whole-expression.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
-import { kindOfResult } from "../../rpc/run-replies.ts";
 import { changesOf, type MemberChange, type PastRun, VersionHistory, type VersionMove } from "./version-history.ts";
 
 /** One deploy of a plan. It takes `nodes` from the version `from` to `version`. */
@@ -106,7 +105,7 @@ export function adviseAfter(
   if (run.state !== "ok" && lastMove?.direction === "back")
     return { purpose: `If version ${lastMove.run.deploy!.version} no longer works`, steps };
   const purpose = "To go back";
-  const targets = new Set(run.results.flatMap((one) => (kindOfResult(one) === "has-version" ? [] : one.node)));
+  const targets = new Set(run.results.flatMap((one) => (one.code === "has-version" ? [] : one.node)));
   const changesOthers = steps.some(({ nodes }) => nodes.some((node) => !targets.has(node)));
   if (!changesOthers || run.results.every(({ status }) => status === "ok")) return { purpose, steps };
   return {

@@ -1,12 +1,18 @@
 /** Replays the deploys of one service, to find the order of its versions and each member's previous version. Pure. */
 
-import { kindOfResult } from "../../rpc/run-replies.ts";
 import type { RunReport } from "../runs/types.ts";
 
 /** A run, from a report or from the members' lists. */
 export interface PastRun extends Pick<RunReport, "id" | "name" | "state"> {
   readonly deploy?: RunReport["deploy"] | undefined;
-  readonly results: readonly { readonly node: string; readonly status: string; readonly reason: string }[];
+  readonly results: readonly PastResult[];
+}
+
+interface PastResult {
+  readonly node: string;
+  readonly status: string;
+  /** Absent while the target has no result. */
+  readonly code?: string | undefined;
 }
 
 /** What a deploy has done, or tried to do, on one member. `previous` is undefined if it is unknown or the same. */
@@ -103,7 +109,7 @@ export class VersionHistory {
     const { former = {}, version } = run.deploy!;
     // A deploy skips a member that has the version already. That proves that the member's earlier attempt has installed
     // the version, even if its result was failed or unknown. So count the skip as a successful change.
-    const settled = changesOf(run, ["has-version"]).filter(({ node }) => this.changes.has(node));
+    const settled = changesOf(run, ({ code }) => code === "has-version").filter(({ node }) => this.changes.has(node));
     const changes = [...changesOf(run), ...settled];
     const isNew = !this.order.includes(version);
     const unseen = Object.values(former).filter((one) => !this.order.includes(one));
@@ -146,13 +152,15 @@ function withChange(changes: readonly MemberChange[], change: MemberChange): Mem
   return [...inEffect, { ...change, previous: attempt?.previous }];
 }
 
-/**
- * Returns a change for each result of these kinds. By default, those are the members on which the script may have run.
- */
-export function changesOf(run: PastRun, kinds = ["ended", "unknown", "no-record"]): MemberChange[] {
+function mayHaveRunScript({ code, status }: PastResult): boolean {
+  return code !== "has-version" && ["ok", "failed", "timeout", "unknown"].includes(status);
+}
+
+/** Returns a change for each result that counts. */
+export function changesOf(run: PastRun, counts = mayHaveRunScript): MemberChange[] {
   const { former = {}, version } = run.deploy!;
   const previous = new Map(Object.entries(former));
   return run.results
-    .filter((result) => kinds.includes(kindOfResult(result)))
+    .filter(counts)
     .map(({ node, status }) => ({ run, node, isOk: status === "ok", previous: previous.get(node), version }));
 }

@@ -2,8 +2,10 @@
 
 import { StringDecoder } from "node:string_decoder";
 import { OutputTail } from "../../base/limits/output-tail.ts";
+import type { RunStop } from "../../platform/run-codes.ts";
+import { causeOfResult } from "../../rpc/run-facts.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
-import { type RunRecord, type RunRequest, resultRecord, runStatuses } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, resultRecord, statusOf } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunResult } from "./types.ts";
 
@@ -11,8 +13,9 @@ const outputBytesMax = 1024 * 1024;
 /** The limit on the output that is kept of all targets together. Each target gets an equal share. */
 const allOutputBytesMax = 32 * outputBytesMax;
 
-/** The reason of a result that the client makes up itself. `SideLink.ask` repeats a request that has this result. */
-export const agentLostReason = "the connection to the local agent was lost";
+/** The cause of a result that the client makes up itself. `SideLink.ask` repeats a request that has this result. */
+export const agentLost: RunStop = { code: "agent-lost", reason: "the connection to the local agent was lost" };
+const notAwaited: RunStop = { code: "interrupted", reason: "the caller did not wait" };
 
 /**
  * Sends the request, and resolves with the member's result record. `receive` gets the records that come before it.
@@ -33,8 +36,8 @@ export function askMember(
         return record.Type === "result";
       },
       closed: (failure) => {
-        const reason = failure === undefined ? "the caller did not wait" : agentLostReason;
-        resolve(resultRecord(request.Action === "dry-run" ? "unreachable" : "unknown", reason));
+        const { code, reason } = failure === undefined ? notAwaited : agentLost;
+        resolve(resultRecord(request.Action === "dry-run" ? "unreachable" : "unknown", reason, { code }));
       },
     });
   });
@@ -69,7 +72,8 @@ export class MemberOutput {
     const phase = phaseOf(record);
     return {
       node,
-      status: runStatuses.find((status) => status === record.Status) ?? "unknown",
+      status: statusOf(record),
+      ...causeOfResult(record),
       exitCode: record.ExitCode < 0 ? undefined : record.ExitCode,
       reason: record.Reason,
       output: new StringDecoder().end(this.tail.bytes()),

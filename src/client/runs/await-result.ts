@@ -1,5 +1,6 @@
 import { formatDuration } from "../../base/go/duration.ts";
-import { kindOfReply, stepFields } from "../../rpc/run-replies.ts";
+import { causeOfReply } from "../../rpc/run-facts.ts";
+import { stepFields } from "../../rpc/run-replies.ts";
 import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { RunSession } from "./run-session.ts";
 import { silenceLimitMsOf } from "./run-spec.ts";
@@ -25,11 +26,15 @@ export async function awaitResult(
       const unseen = output.subarray(Math.max(0, output.length - missingBytes));
       return { ...answer, Cut: missingBytes > output.length, Output: unseen };
     }
-    if (kindOfReply(answer) === "no-record")
-      return { ...lostRecord, Reason: "the member is back, but has no record of the run" };
+    if (causeOfReply(answer).code === "no-record")
+      return { ...lostRecord, Cause: { Code: "lost" }, Reason: "the member is back, but has no record of the run" };
     if (facts !== undefined) lastAnswerMs = performance.now();
     else if (performance.now() - lastAnswerMs >= limitMs)
-      return { ...lostRecord, Reason: `not back after ${formatDuration(limitMs)}: ${lostRecord.Reason}` };
+      return {
+        ...lostRecord,
+        Cause: { Code: "lost" },
+        Reason: `not back after ${formatDuration(limitMs)}: ${lostRecord.Reason}`,
+      };
   }
   return lostRecord;
 }

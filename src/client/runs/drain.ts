@@ -2,6 +2,7 @@
 
 import { forEachTarget } from "./for-each-target.ts";
 import type { HealthGate } from "./health-gate.ts";
+import type { Obstacle } from "./pool-rules.ts";
 import type { RemoteTarget } from "./remote-target.ts";
 import type { RunConsumers } from "./run-consumers.ts";
 import type { RunSession } from "./run-session.ts";
@@ -21,7 +22,7 @@ const waitsMax = 3;
  */
 export type BatchDrainOutcome =
   | { readonly kind: "drained"; readonly batch: readonly RemoteTarget[] }
-  | { readonly kind: "undone" | "stuck"; readonly reason: string };
+  | ({ readonly kind: "undone" | "stuck" } & Obstacle);
 
 export class BatchDrainer {
   private readonly session: RunSession;
@@ -41,7 +42,7 @@ export class BatchDrainer {
   async drain(
     batch: readonly RemoteTarget[],
     onDeclined: (result: RunResult) => void,
-    whyUndo: () => Promise<string | undefined>,
+    whyUndo: () => Promise<Obstacle | undefined>,
   ): Promise<BatchDrainOutcome> {
     const draining = new Set(batch.filter(({ startsFirst }) => !startsFirst));
     const remaining = new Set(batch);
@@ -53,14 +54,14 @@ export class BatchDrainer {
         if (reply.kind === "draining") remainingMs = Math.max(remainingMs, reply.remainingMs);
         else if (draining.delete(target) && remaining.delete(target)) onDeclined(reply.result);
       });
-      const reason = await whyUndo();
+      const obstacle = await whyUndo();
       const hasLasted = waits > 0 && remainingMs === 0;
       const isOver = draining.size === 0 || hasLasted || waits === waitsMax;
-      if (reason === undefined && isOver) return { kind: "drained", batch: [...remaining] };
+      if (obstacle === undefined && isOver) return { kind: "drained", batch: [...remaining] };
       const failure: BatchDrainOutcome | undefined =
-        reason === undefined
+        obstacle === undefined
           ? await this.waitForConsumers([...draining], remainingMs, whyUndo)
-          : { kind: "undone", reason };
+          : { ...obstacle, kind: "undone" };
       if (failure === undefined) continue;
       await forEachTarget([...draining], (target) => target.undoDrain());
       return failure;
@@ -71,7 +72,7 @@ export class BatchDrainer {
   private async waitForConsumers(
     targets: readonly RemoteTarget[],
     minimumMs: number,
-    whyUndo: () => Promise<string | undefined>,
+    whyUndo: () => Promise<Obstacle | undefined>,
   ): Promise<BatchDrainOutcome | undefined> {
     const { consumers, gate, session } = this;
     const nodes = targets.map(({ node }) => node);
@@ -85,7 +86,7 @@ export class BatchDrainer {
       () => session.sleepUnlessStopped(capacityPollMs),
       whyUndo,
     );
-    if ("abortReason" in outcome) return { kind: "undone", reason: outcome.abortReason };
+    if ("abortReason" in outcome) return { ...outcome.abortReason, kind: "undone" };
     return outcome.result === undefined ? undefined : { kind: "stuck", reason: outcome.result };
   }
 }

@@ -36,7 +36,7 @@ test.each(["serf run -drain", ""])(
       a: { "svc.web": "80:up", "serf.maint": reason, check: "down", weight: "0" },
       b: { "svc.web": "80:down" },
     });
-    expect(await gate.checkCapacity(1)).toMatch(/^without a/);
+    expect((await gate.checkCapacity(1))?.reason).toMatch(/^without a/);
     expect(nodesOrReason(await gate.waitForNextBatch(["a"], 1, () => false))).toMatch(/^stopped after waiting/);
   },
 );
@@ -61,7 +61,7 @@ test.each<[string, Tags | undefined]>([
   await gate.waitForNextBatch(["a", "b"], 1, () => false);
   if (after === undefined) delete tags["b"];
   else tags["b"] = after;
-  expect(await gate.checkCapacity(1)).toMatch(/^without a, the role web/);
+  expect((await gate.checkCapacity(1))?.reason).toMatch(/^without a, the role web/);
   expect(nodesOrReason(await gate.waitForNextBatch(["a", "b"], 1, () => false))).toEqual(
     after ? ["b"] : expect.stringMatching(/^stopped/),
   );
@@ -219,8 +219,8 @@ test("a rolling run reports its wait once after two seconds, and stops exactly a
 
 test("a rolling run blames no deployed member if the local agent does not answer", async () => {
   const { lateFailures, gate } = setUp({}, ["a"], { fetchMembers: async () => undefined });
-  expect(await gate.checkCapacity(1)).toBe("the local agent does not answer");
-  expect(await gate.finalCheck(never)).toBe("stopped after waiting 1s: the local agent does not answer");
+  expect((await gate.checkCapacity(1))?.reason).toBe("the local agent does not answer");
+  expect((await gate.finalCheck(never))?.text).toBe("stopped after waiting 1s: the local agent does not answer");
   expect(lateFailures).toEqual([]);
 });
 
@@ -234,12 +234,12 @@ test("a batch passes its review only while all its members can be spared", async
   await gate.waitForNextBatch(["a", "b"], 2, never);
   expect(await gate.checkCapacity(2)).toBeUndefined();
   tags.c = down;
-  expect(await gate.checkCapacity(2)).toBe("too few instances are available");
+  expect((await gate.checkCapacity(2))?.reason).toBe("too few instances are available");
 });
 
 test("a deployed member whose tags show it as down holds up the batch, but has not failed yet", async () => {
   const { lateFailures, gate } = setUp({ a: up, b: down }, ["a", "b"]);
-  expect([await gate.checkCapacity(1), lateFailures]).toEqual(["b has been deployed, but: web is down", []]);
+  expect([(await gate.checkCapacity(1))?.reason, lateFailures]).toEqual(["b has been deployed, but: web is down", []]);
 });
 
 test("a deployed member is asked for its checks once, and only if it is alive and not in maintenance", async () => {

@@ -7,6 +7,7 @@
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import type { RunProblem } from "../../platform/run-codes.ts";
 import { describeRunStop, describeServiceFault } from "../../platform/run-problem.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PoolsView } from "../../services/consumers/pool-view.ts";
@@ -55,7 +56,10 @@ export interface GateOptions extends BatchRules {
 /** The next batch, or the reason why the run cannot go on. The batch can be empty if the run has stopped. */
 export type BatchChoice =
   | { readonly kind: "batch"; readonly nodes: readonly string[] }
-  | { readonly kind: "blocked"; readonly reason: string };
+  | ({ readonly kind: "blocked" } & Obstacle);
+
+/** With `fault`, the obstacle is that the deployed service does not work for clients. */
+type GateObstacle = Obstacle & { readonly fault?: string };
 
 export class HealthGate {
   /** Checks that the balancers send requests to the deployed members. Undefined if the run does not require that. */
@@ -109,7 +113,7 @@ export class HealthGate {
     const problem = await this.waitUntil(isStopped, async () => {
       await this.pollPools();
       const next = this.chooseAmong([...this.states.values()], pending, size);
-      if ("waitsFor" in next) return { reason: next.waitsFor };
+      if ("waitsFor" in next) return { reason: next.waitsFor, isBelowMinimum: next.isBelowMinimum };
       const stale = this.findStaleObstacle(next.batch);
       if (stale !== undefined) return stale;
       // The batch would take the last member of a role. That is allowed for a role with one member. So make sure that
@@ -123,7 +127,7 @@ export class HealthGate {
       this.recordBatch(batch, next.emptied.length > 0 ? next.emptied : next.emptiedAtBalancers);
       return undefined;
     });
-    return problem === undefined ? { kind: "batch", nodes: batch } : { kind: "blocked", reason: problem };
+    return problem === undefined ? { kind: "batch", nodes: batch } : { ...problem, kind: "blocked" };
   }
 
   /** Waits between two batches, and keeps checking the deployed members meanwhile. */
@@ -152,30 +156,32 @@ export class HealthGate {
   }
 
   /** Checks during a drain that the pools can still do without the batch. Resolves to the reason if they cannot. */
-  async checkCapacity(size: number): Promise<string | undefined> {
+  async checkCapacity(size: number): Promise<Obstacle | undefined> {
     const waitReason = await this.pollMembers(false);
-    if (waitReason !== undefined) return waitReason;
+    if (waitReason !== undefined) return { reason: waitReason };
     const all = [...this.states.values()];
     const batch = all.flatMap(({ beforeDrain }) => beforeDrain?.member.name ?? []);
     const undrained = all.map((one) => one.beforeDrain ?? one);
     const next = this.chooseAmong(undrained, batch, size);
-    if ("waitsFor" in next) return next.waitsFor;
-    return next.batch.length < batch.length ? "too few instances are available" : undefined;
+    if ("waitsFor" in next) return { reason: next.waitsFor, isBelowMinimum: next.isBelowMinimum };
+    return next.batch.length < batch.length ? { reason: "too few instances are available" } : undefined;
   }
 
   /**
    * Checks the deployed members at the end of the run. Resolves to a problem if their health cannot be determined, or
    * if clients cannot reach the service.
    */
-  async finalCheck(isStopped: () => boolean): Promise<string | undefined> {
+  async finalCheck(isStopped: () => boolean): Promise<RunProblem | undefined> {
     const { cluster, urls } = this;
     if (cluster.deployedNodes().length === 0) return undefined;
     const problem = await this.waitUntil(isStopped, async () => {
       if (this.readiness === undefined || isStopped()) return undefined;
       await this.pollPools();
       const obstacle = whyClientsMissDeploy(this.poolsView!, cluster.deployedNodes());
-      if (obstacle !== undefined)
-        return { ...obstacle, reason: describeServiceFault(`clients may not get it: ${obstacle.reason}`) };
+      if (obstacle !== undefined) {
+        const missed = { ...obstacle, reason: `clients may not get it: ${obstacle.reason}` };
+        return { ...missed, reason: describeServiceFault(missed.reason), fault: describeObstacle(missed) };
+      }
       const empty = findEmptyPools(this.poolsView!);
       if (empty.length > 0) cluster.warnOfEmptyPools(empty);
       return undefined;
@@ -183,7 +189,10 @@ export class HealthGate {
     // A run that has stopped does not wait for a failing URL to recover. The URL's member must not keep the result ok.
     for (const [node, failure] of this.urlFailures)
       if (cluster.deployedNodes().includes(node)) this.failUnready(node, failure);
-    return problem ?? (isStopped() ? undefined : urls?.finalCheck(this.instances, cluster.deployedNodes()));
+    if (problem === undefined)
+      return isStopped() ? undefined : urls?.finalCheck(this.instances, cluster.deployedNodes());
+    const { fault, reason: text } = problem;
+    return fault === undefined ? { code: "other", text } : { code: "service-fault", fault, text };
   }
 
   /** Records the state of a batch before its drain, and warns if the batch leaves a pool empty. */
@@ -296,7 +305,10 @@ export class HealthGate {
    * Waits until each deployed member is healthy or has failed, and `whyWait` returns undefined. If the time limit
    * passes first, the result is the reason why the run stops.
    */
-  private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
+  private async waitUntil(
+    isStopped: () => boolean,
+    whyWait: () => Promise<GateObstacle | undefined>,
+  ): Promise<GateObstacle | undefined> {
     const { cluster } = this;
     const { asksBalancers, limitMs } = this.options;
     const beganMs = cluster.nowMs();
@@ -309,7 +321,11 @@ export class HealthGate {
       const waitReason = await this.pollMembers(isOverdue);
       const obstacle = waitReason === undefined ? await whyWait() : { reason: waitReason };
       if (obstacle === undefined || isStopped()) return undefined;
-      if (isOverdue) return describeRunStop(`waiting ${formatDuration(limitMs)}: ${describeObstacle(obstacle)}`);
+      if (isOverdue)
+        return {
+          ...obstacle,
+          reason: describeRunStop(`waiting ${formatDuration(limitMs)}: ${describeObstacle(obstacle)}`),
+        };
       const { reason } = obstacle;
       if (reason === reported || cluster.nowMs() - beganMs < reportWaitAfterMs) continue;
       cluster.reportWait(reason);

@@ -123,6 +123,7 @@ test.each([
 ])("a rolling run that waits names at most three unavailable members of %s", (letters, named) => {
   expect(choose(letters, { ...first, minAvailable: 1 })).toEqual({
     waitsFor: `without 0, web would have 0 available, and -min-available is 1${named}`,
+    isBelowMinimum: true,
   });
 });
 

@@ -10,7 +10,6 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
-import { describeBelowMinimum } from "../../rpc/run-replies.ts";
 import {
   describeNote,
   explainUnusedServers,
@@ -38,7 +37,7 @@ export type NextBatch =
       readonly emptiedAtBalancers: readonly string[];
       readonly reliedOn: readonly string[];
     }
-  | { readonly waitsFor: string };
+  | { readonly waitsFor: string; readonly isBelowMinimum: boolean };
 
 /** How many instances a group or a balancer's pool has available, and how many it must keep. */
 interface Capacity {
@@ -90,7 +89,7 @@ export function chooseBatch(
     const tooSmall = isRepair ? undefined : affected.find(({ capacity, left }) => left < capacity.minimum);
     if (tooSmall !== undefined) {
       const { capacity, left } = tooSmall;
-      waitsFor ??= describeBelowMinimum(name, capacity.name, left, capacity.minimum) + capacity.explain();
+      waitsFor ??= `without ${name}, ${capacity.name} would have ${left} available, and -min-available is ${capacity.minimum}${capacity.explain()}`;
       continue;
     }
     for (const { capacity, left } of affected) {
@@ -100,7 +99,8 @@ export function chooseBatch(
     batch.push(name);
     if (batch.length === size) break;
   }
-  if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
+  if (batch.length === 0)
+    return { waitsFor: waitsFor ?? `${pending[0]} is not alive`, isBelowMinimum: waitsFor !== undefined };
   const inBatch = new Set(batch);
   const groupsOfBatch = new Set(batch.flatMap((name) => [...alive.get(name)!.memberships.keys()]));
   const reliedOn = [...groupsOfBatch].flatMap((name) => {

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { describeMissed, missedIn } from "../../platform/run-problem.ts";
 import {
   type RunFacts,
   type RunRecord,
@@ -64,7 +63,12 @@ test.each([
   ["has returned", noRecord],
   ["is still silent", silent],
 ])("the report of a run lists only its targets if the one that it has missed %s", async (_, missed) => {
-  const { link, selected } = membersWith([noRecord, missed, target("ok", { Problem: describeMissed(["1"]) }), silent]);
+  const { link, selected } = membersWith([
+    noRecord,
+    missed,
+    target("ok", { Problem: "The run has missed 1." }),
+    silent,
+  ]);
   expect(await fetchRunReport(link, "1", selected)).toMatchObject({
     ok: false,
     state: "failed",
@@ -77,15 +81,43 @@ test.each([
 });
 
 test("the report of a run lists all members if the missed ones do not explain each missing record", async () => {
-  const oneOfThree = { ...target("ok", { Problem: describeMissed(["1"]) }), Targets: 3 };
+  const oneOfThree = { ...target("ok", { Problem: "The run has missed 1." }), Targets: 3 };
   const { link, selected } = membersWith([noRecord, noRecord, oneOfThree, silent]);
   expect((await fetchRunReport(link, "1", selected)).results).toHaveLength(4);
 });
 
-test("the names of missed members are read from a problem with other sentences", () => {
-  const names = ["web-1.example", "web-2"];
-  expect(missedIn(`No pool. ${describeMissed(names)} It was stopped.`)).toEqual(names);
-  expect(missedIn("No pool.")).toEqual([]);
+test("the members that a caller of 1.1.0 has missed were down, if they explain each missing record", async () => {
+  const { link, selected } = membersWith([target("ok", { Problem: "The run has missed 1." }), silent]);
+  expect((await fetchRunReport(link, "1", selected)).targets).toEqual({
+    count: 2,
+    nodes: ["0", "1"],
+    unreported: [{ node: "1", status: "unreachable", code: "was-down" }],
+  });
+});
+
+const Scope = { Filtered: true, Nodes: ["0", "1"] };
+const lost = { Code: "lost", Node: "1", Status: "unknown" };
+
+test.each([
+  ["unknown", "has not reported the end", { Scope }],
+  ["ok", "has seen no failure", { Scope, Ending: { NotOk: [] } }],
+  ["lost", "has lost it", { Scope, Ending: { NotOk: [lost] } }],
+  ["lost", "has lost it, and had too many targets to name", { Scope: { Filtered: true }, Ending: { NotOk: [lost] } }],
+])("a target without a record has the code %s if the caller %s", async (code, _, facts) => {
+  const { link, selected } = membersWith([target("ok", facts), silent, noRecord]);
+  expect(await fetchRunReport(link, "1", selected)).toMatchObject({
+    ok: false,
+    targets: { nodes: ["0", "1"], isFiltered: true, unreported: [{ node: "1", code }] },
+    results: [{ status: "ok" }, { status: "unknown" }],
+  });
+});
+
+test("a problem keeps its facts if its sentence is reworded", async () => {
+  const Ending = { NotOk: [], Problem: { Code: "service-fault", Fault: "no pool" } };
+  const { link, selected } = membersWith([target("ok", { Ending, Problem: "The run has missed 1." }), ok]);
+  expect((await fetchRunReport(link, "1", selected)).problems).toMatchObject([
+    { code: "service-fault", fault: "no pool" },
+  ]);
 });
 
 test("the report of a run explains why no member was asked", async () => {

@@ -115,7 +115,7 @@ async function deploy({
   deployed = ["web-1", ...finished];
   cluster[0] = member(1);
   const problem = await gate.finalCheck(() => deployed.length === 0);
-  return [...lines, problem ?? `ended at ${nowMs / 1000}`].join(" | ");
+  return [...lines, problem?.text ?? `ended at ${nowMs / 1000}`].join(" | ");
 }
 
 const both = lb([up(1), up(2)]);

@@ -142,6 +142,8 @@ export function adviseOn({ member, consumer }: ConsumerNote): string {
 export interface Obstacle {
   readonly reason: string;
   readonly advice?: string;
+  /** Set if the next batch would leave fewer instances than the minimum. */
+  readonly isBelowMinimum?: boolean;
 }
 
 export function obstacleOf(notes: readonly ConsumerNote[]): Obstacle | undefined {

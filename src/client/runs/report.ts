@@ -1,11 +1,24 @@
 import { isVersion } from "../../base/cluster/services.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
+import { type RunCause, type RunProblem, type RunResultCode, stopCodes } from "../../platform/run-codes.ts";
 import type { RunRequest, RunStatus } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 
 /** Returns the result of a target whose script did not start. */
-export function emptyResult(node: string, status: RunStatus, reason: string): RunResult {
-  return { node, status, exitCode: undefined, reason, output: "", outputCut: false, durationMs: 0 };
+export function emptyResult(node: string, status: RunStatus, reason: string, code: RunResultCode = status): RunResult {
+  return { node, status, code, exitCode: undefined, reason, output: "", outputCut: false, durationMs: 0 };
+}
+
+/** Returns the fields of a report that say what has gone wrong with the run as a whole. */
+export function summarizeProblems(
+  problems: readonly RunProblem[],
+  results: readonly RunCause[],
+): Pick<RunReport, "problem" | "problems" | "stop"> {
+  const [stop] = stopCodes.flatMap((code) => {
+    const result = results.find((one) => one.code === code);
+    return result ? { code, ...(result.by && { by: result.by }) } : [];
+  });
+  return { problem: problems.map(({ text }) => text).join(" "), problems, ...(stop && { stop }) };
 }
 
 /** Returns the state of a finished run. Targets skipped after an unknown result do not make the state "failed". */
@@ -35,11 +48,20 @@ export function describePlainRun(handler: string, services: readonly string[]): 
 }
 
 /** Returns the report as `serf run -format=json` prints it. */
-export function runReportJson({ deploy, drains, id, name, notes, ok, problem, results, state, urls }: RunReport) {
+export function runReportJson(report: RunReport) {
+  const { deploy, drains, id, name, notes, ok, problem, problems, results, state, stop, targets, urls } = report;
   return {
     id,
     ok,
     problem,
+    problems,
+    stop,
+    targets: {
+      count: targets.count,
+      nodes: targets.nodes,
+      filtered: targets.isFiltered,
+      unreported: targets.unreported,
+    },
     name,
     state,
     notes,
@@ -53,15 +75,20 @@ export function runReportJson({ deploy, drains, id, name, notes, ok, problem, re
       readers,
       waited_for: waitedFor,
     })),
-    results: results.map(({ node, status, exitCode, reason, output, outputCut, durationMs, phase }) => ({
-      node,
-      status,
-      exit_code: exitCode ?? null,
-      reason,
-      output,
-      output_cut: outputCut,
-      duration_ms: durationMs,
-      phase,
-    })),
+    results: results.map(
+      ({ node, status, code, by, check, exitCode, reason, output, outputCut, durationMs, phase }) => ({
+        node,
+        status,
+        code,
+        by,
+        check,
+        exit_code: exitCode ?? null,
+        reason,
+        output,
+        output_cut: outputCut,
+        duration_ms: durationMs,
+        phase,
+      }),
+    ),
   };
 }

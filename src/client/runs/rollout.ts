@@ -1,12 +1,13 @@
 /** The steps of a run or deploy, in their order. Begin to read at `Rollout.perform`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { noProblem } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
+import type { RunProblem, RunStop } from "../../platform/run-codes.ts";
 import { describeRunStop } from "../../platform/run-problem.ts";
 import type { BatchDrainer, BatchDrainOutcome } from "./drain.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { BatchChoice, HealthGate } from "./health-gate.ts";
+import type { Obstacle } from "./pool-rules.ts";
 import type { RemoteTarget } from "./remote-target.ts";
 import { emptyResult } from "./report.ts";
 import type { RunSession } from "./run-session.ts";
@@ -33,7 +34,7 @@ export class Rollout {
   private failures = 0;
   private undoneDrains = 0;
   /** Set when no batch can be chosen or drained, which stops the run. */
-  private blockedReason: string | undefined;
+  private blockedReason: RunStop | undefined;
 
   constructor(session: RunSession, targets: readonly RemoteTarget[], gate?: HealthGate, drainer?: BatchDrainer) {
     const { options } = session.spec;
@@ -47,8 +48,8 @@ export class Rollout {
     this.pending = new Set(targets);
   }
 
-  /** Starts the script on each target, never twice. Resolves to a problem of the whole run, or to `noProblem`. */
-  async perform(): Promise<string> {
+  /** Starts the script on each target, never twice. Resolves to a problem of the whole run, if there is one. */
+  async perform(): Promise<RunProblem | undefined> {
     const { dryRun } = this.options;
     if (dryRun) await this.dryRunAll();
     else await this.reserveAll();
@@ -60,7 +61,7 @@ export class Rollout {
       // This also waits until the members of earlier batches are healthy, and get requests from the balancers again.
       const choice = await this.waitForNextBatch();
       if (choice.kind === "blocked") {
-        this.blockedReason = choice.reason;
+        this.blockedReason = blockedBy(choice);
         break;
       }
 
@@ -73,7 +74,7 @@ export class Rollout {
     // The last batch has no next batch that would wait for its health and the balancers, so this step does.
     const problem = await this.gate?.finalCheck(() => this.hasEndedEarly());
     this.skipPendingTargets();
-    return problem ?? noProblem;
+    return problem;
   }
 
   private async dryRunAll(): Promise<void> {
@@ -108,7 +109,7 @@ export class Rollout {
     // A machine that died a moment ago is still listed as alive. It must not stop the deploy to the other members.
     const mayHaveDied = result.status === "unreachable" && this.session.spec.deploy && this.targets.size > 1;
     const hasDied = mayHaveDied && (await target.waitUntilMarkedFailed());
-    this.recordResult(result, !hasDied);
+    this.recordResult(hasDied ? { ...result, code: "was-down" } : result, !hasDied);
   }
 
   private async pauseBetweenBatches(): Promise<void> {
@@ -132,9 +133,12 @@ export class Rollout {
     const whyUndo = async () => (await this.gate?.checkCapacity(this.batchSize)) ?? this.whyStop();
     const outcome = await this.drainer.drain(batch, (result) => this.recordResult(result), whyUndo);
     if (outcome.kind === "drained") this.undoneDrains = 0;
-    else if (outcome.kind === "stuck") this.blockedReason = outcome.reason;
+    else if (outcome.kind === "stuck") this.blockedReason = blockedBy(outcome);
     else if (++this.undoneDrains === undoneDrainsMax)
-      this.blockedReason = describeRunStop(`${undoneDrainsMax} drains: ${outcome.reason}`);
+      this.blockedReason = blockedBy({
+        ...outcome,
+        reason: describeRunStop(`${undoneDrainsMax} drains: ${outcome.reason}`),
+      });
     return outcome;
   }
 
@@ -162,7 +166,7 @@ export class Rollout {
   }
 
   private skipPendingTargets(): void {
-    for (const { node } of this.pending) this.recordResult(emptyResult(node, "skipped", this.whyStop() ?? ""));
+    for (const { node } of this.pending) this.recordResult({ ...emptyResult(node, "skipped", ""), ...this.whyStop() });
   }
 
   private recordResult(result: RunResult, canCountAsFailure = true): void {
@@ -179,17 +183,25 @@ export class Rollout {
     return this.pending.size > 0 || this.whyTooManyFailures() !== undefined || isInterrupted;
   }
 
-  private whyTooManyFailures(): string | undefined {
+  private whyTooManyFailures(): RunStop | undefined {
     const count = this.failures + this.session.lateFailures;
-    return count > this.failuresMax ? describeRunStop(plural(count, "failure")) : undefined;
+    if (count <= this.failuresMax) return undefined;
+    return { code: "too-many-failures", reason: describeRunStop(plural(count, "failure")) };
   }
 
   /** Returns the reason why no more scripts may start, if there is one. */
-  private whyStop(): string | undefined {
-    return this.whyTooManyFailures() ?? this.session.stopReason ?? this.blockedReason;
+  private whyStop(): RunStop | undefined {
+    const { stopReason } = this.session;
+    // A cancelled script counts as a failure, but that failure is not why the run has stopped.
+    if (stopReason?.code === "cancelled") return stopReason;
+    return this.whyTooManyFailures() ?? stopReason ?? this.blockedReason;
   }
 
   private readonly isStopped = (): boolean => this.whyStop() !== undefined;
+}
+
+function blockedBy({ isBelowMinimum, reason }: Obstacle): RunStop {
+  return { code: isBelowMinimum ? "below-minimum" : "blocked", reason };
 }
 
 /** Rounds a percentage down, so that no more members are out of service than the operator allowed. */

@@ -85,7 +85,7 @@ export function checkRunOptions(options: RunOptions): void {
 export function parseDeployArguments(
   service: string,
   version: string,
-  { handler = "deploy", force = false, purpose, ...rest }: DeployOptions,
+  { handler = "deploy", force = false, purpose, isWhole = false, ...rest }: DeployOptions,
 ) {
   expectText("service", service);
   expectText("version", version);
@@ -106,7 +106,7 @@ export function parseDeployArguments(
     ...(purpose === "restart" && { Force: true, Restart: true }),
     ...(purpose === "rollback" && { Rollback: true }),
   };
-  return { handler, options, deploy };
+  return { handler, options, deploy, isWhole };
 }
 
 /**

@@ -3,6 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { messageOf } from "../../base/errors.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
+import type { RunProblem, RunStop } from "../../platform/run-codes.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { describePlainRun } from "./report.ts";
@@ -18,8 +19,8 @@ export class RunSession {
   readonly unsignedRequest: RunRequest;
   /** The request for the targets. It equals `unsignedRequest` until `sign` is called. */
   request: RunRequest;
-  /** The first problem of the whole run, or "". */
-  problem: string;
+  /** The first problem of the whole run. */
+  problem: RunProblem | undefined;
   /** The number of targets whose result has changed from ok to failed. */
   lateFailures = 0;
   hasWarnedOfOutage = false;
@@ -33,7 +34,7 @@ export class RunSession {
     this.connection = connection;
     this.side = side;
     this.spec = spec;
-    this.problem = spec.targets.problem;
+    this.problem = spec.targets.problem ? { code: "no-match", text: spec.targets.problem } : undefined;
     this.unsignedRequest = buildRunRequest(spec);
     this.request = this.unsignedRequest;
     // Lift the limit on listeners, because each restarting target adds a listener to this signal.
@@ -46,7 +47,7 @@ export class RunSession {
   }
 
   /** The reason given to the first call of `stop`, or undefined. */
-  get stopReason(): string | undefined {
+  get stopReason(): RunStop | undefined {
     return this.stopped.reason;
   }
 
@@ -55,7 +56,7 @@ export class RunSession {
     return this.detachController.signal;
   }
 
-  stop(reason: string): void {
+  stop(reason: RunStop): void {
     this.stopController.abort(reason);
   }
 
@@ -114,8 +115,8 @@ export class RunSession {
     this.notify({ kind: "warning", reason: describePlainRun(this.spec.name, services) });
   }
 
-  private abandon(problem: string): void {
-    this.problem ||= problem;
+  private abandon(text: string): void {
+    this.problem ??= { code: "other", text };
     this.connection.close();
     this.detach();
   }

@@ -1,5 +1,6 @@
 /** Holds the arguments of a run, and builds the request to the targets from those arguments. */
 
+import { namedTargetsMax } from "../../rpc/bodies/run-facts.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { FoundTargets } from "./select-targets.ts";
@@ -10,12 +11,14 @@ export interface RunSpec {
   readonly payload: Uint8Array;
   readonly options: RunOptions & { readonly user: string };
   readonly targets: FoundTargets;
+  /** Whether the caller means only some members, and not all that have the service or handler. */
+  readonly isFiltered: boolean;
   readonly drain: DrainPlan;
   readonly deploy?: RunRequest["Deploy"];
   readonly cutover?: RunRequest["Cutover"];
 }
 
-export function buildRunRequest({ cutover, deploy, name, options, targets }: RunSpec): RunRequest {
+export function buildRunRequest({ cutover, deploy, isFiltered, name, options, targets }: RunSpec): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
   // The ID is not a secret, so Math.random is enough. Loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)
@@ -28,6 +31,7 @@ export function buildRunRequest({ cutover, deploy, name, options, targets }: Run
     HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
     Name: name,
     RestartTimeoutMs: waitRestart ? Math.ceil(silenceLimitMsOf(options)) : 0,
+    Scope: { Filtered: isFiltered, ...(targets.nodes.length <= namedTargetsMax && { Nodes: [...targets.nodes] }) },
     Signs: options.sign !== undefined,
     Targets: targets.nodes.length,
     TimeoutMs: Math.ceil(timeoutMs),

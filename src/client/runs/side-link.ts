@@ -1,6 +1,6 @@
 import { type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
 import { type RpcConnection, retryOnceIfClosed } from "../connection.ts";
-import { agentLostReason, askMember } from "./ask-member.ts";
+import { agentLost, askMember } from "./ask-member.ts";
 
 export type Connect = (signal?: AbortSignal) => Promise<RpcConnection>;
 
@@ -31,7 +31,8 @@ export class SideLink {
   async ask(request: RunRequest): Promise<RunRecord> {
     const attempt = () => this.use((connection) => askMember(connection, request));
     const first = await attempt();
-    return (first?.Reason === agentLostReason ? await attempt() : first) ?? resultRecord("unknown", agentLostReason);
+    const { code, reason } = agentLost;
+    return (first?.Cause?.Code === code ? await attempt() : first) ?? resultRecord("unknown", reason, { code });
   }
 
   close(): void {

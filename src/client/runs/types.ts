@@ -1,3 +1,4 @@
+import type { RunCause, RunProblem, RunResultCode, RunStopCode } from "../../platform/run-codes.ts";
 import type { RunPhase, RunStatus } from "../../rpc/runs.ts";
 
 /**
@@ -73,6 +74,8 @@ export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart
   readonly force?: boolean | undefined;
   /** @internal Set if the deploy is a step of a restart or a rollback. The targets pass that on to their scripts. */
   readonly purpose?: "restart" | "rollback" | undefined;
+  /** @internal Set if the deploy is meant for the whole service, although `nodes` names its members. */
+  readonly isWhole?: boolean | undefined;
 }
 
 /**
@@ -97,8 +100,8 @@ export type RunProgress =
   | { readonly kind: "output"; readonly node: string; readonly text: string }
   | { readonly kind: "result"; readonly result: RunResult };
 
-/** The result of one target. */
-export interface RunResult {
+/** The result of one target. A program should act on `status` and `code`, because `reason` can be reworded. */
+export interface RunResult extends RunCause {
   readonly node: string;
   readonly status: RunStatus;
   /** Undefined unless the script exited by itself. */
@@ -156,6 +159,23 @@ export interface CheckedUrl {
   readonly answers: Readonly<Record<string, string>>;
 }
 
+/** A target of a past run whose own record is missing. Its result is the one that the run's caller saw, if known. */
+export interface UnreportedTarget {
+  readonly node: string;
+  readonly status: RunStatus;
+  readonly code: RunResultCode;
+}
+
+/** The members that a run was meant for. */
+export interface ReportedTargets {
+  readonly count: number;
+  /** Sorted by name. For a past run, the list can have fewer than `count` names. */
+  readonly nodes: readonly string[];
+  /** Whether the caller has chosen the targets by `nodes` or `tags`. Unknown if 1.1.0 has sent or stored the run. */
+  readonly isFiltered?: boolean;
+  readonly unreported: readonly UnreportedTarget[];
+}
+
 /** The results of a run. */
 export interface RunReport {
   readonly id: string;
@@ -163,6 +183,11 @@ export interface RunReport {
   readonly ok: boolean;
   /** A problem of the whole run, such as that no member matches. Otherwise empty. */
   readonly problem: string;
+  /** The parts of `problem`, each with its code and facts. */
+  readonly problems: readonly RunProblem[];
+  /** Why the run has left targets out or has cut their scripts short, if it has. */
+  readonly stop?: RunCause<RunStopCode>;
+  readonly targets: ReportedTargets;
   /** Sorted by name. */
   readonly results: readonly RunResult[];
   readonly state?: RunState;

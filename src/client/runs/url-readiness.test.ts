@@ -21,7 +21,7 @@ test.each([
   ["does not answer", undefined],
   ["no longer has the instance", []],
 ])("a result from before the deploy proves nothing if the target %s", async (_, answer) => {
-  expect((await finalCheck(listed, answer)).problem).toContain(`none has reported whether ${url} works`);
+  expect((await finalCheck(listed, answer)).problem?.text).toContain(`none has reported whether ${url} works`);
 });
 
 test("a URL that a full answer leaves out keeps its result", async () => {

@@ -1,7 +1,8 @@
 /** Decides whether the URLs of the deployed instances work for visitors. Each target requests its own URLs. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { describeServiceFault, describeUrlDown } from "../../platform/run-problem.ts";
+import type { RunProblem } from "../../platform/run-codes.ts";
+import { describeServiceFault } from "../../platform/run-problem.ts";
 import { describeRedirectWarning } from "../../platform/site-url.ts";
 import { urlProbesMax } from "../../rpc/bodies/runs.ts";
 import { findUrlObstacle, type UrlProbe } from "../../rpc/url-probes.ts";
@@ -53,7 +54,7 @@ export class UrlReadiness {
    * Checks the URLs at the end of the deploy. `instances` are those of all members. Resolves to a problem if no member
    * reports that a deployed URL works.
    */
-  async finalCheck(instances: readonly ListedInstance[], deployed: readonly string[]): Promise<string | undefined> {
+  async finalCheck(instances: readonly ListedInstance[], deployed: readonly string[]): Promise<RunProblem | undefined> {
     const targets = new Set(deployed);
     const deployedInstances = instances.filter(({ node, url }) => url !== undefined && targets.has(node));
     const urls = urlsOf(deployedInstances);
@@ -64,8 +65,10 @@ export class UrlReadiness {
     const current = instances.map((one) => (targets.has(one.node) ? withProbeResult(one, answers.get(one.node)) : one));
     const sites = sitesOf(current, Date.now()).filter(({ url }) => urls.includes(url));
     this.checked = sites.map(toCheckedUrl);
-    const problems = sites.flatMap((site) => this.checkSite(site) ?? []);
-    return problems.length > 0 ? describeServiceFault(problems.join(". ")) : undefined;
+    const faults = sites.flatMap((site) => this.checkSite(site) ?? []);
+    if (faults.length === 0) return undefined;
+    const text = describeServiceFault(faults.map((one) => one.text).join(". "));
+    return { code: "service-fault", fault: faults.map((one) => one.fault).join(". "), text };
   }
 
   private async probeAll(nodes: readonly string[]) {
@@ -77,13 +80,16 @@ export class UrlReadiness {
     return answers;
   }
 
-  private checkSite(site: Site): string | undefined {
+  /** Returns the fault of a site in two wordings: for display, and for the text that 1.1.0 reads. */
+  private checkSite(site: Site): { readonly fault: string; readonly text: string } | undefined {
     const { cluster } = this;
     const { isResting, sightings, state, url } = site;
     const failures = describeProbes(site, "fails");
-    if (state === "unknown" && !isResting) return `none has reported whether ${url} works`;
+    const unreported = `none has reported whether ${url} works`;
+    if (state === "unknown" && !isResting) return { fault: unreported, text: unreported };
     if (state === "unknown") cluster.warn(`${url} was not checked, because all its instances are out of their pools`);
-    if (state === "down" && !isResting) return describeUrlDown(url, failures);
+    if (state === "down" && !isResting)
+      return { fault: `${url} fails from every member: ${failures}`, text: `no member sees ${url} work: ${failures}` };
     if (state === "down") cluster.warn(`${url} fails, while all instances are out of their pools: ${failures}`);
     if (state === "partly") cluster.warn(`only some members see ${url} work: ${failures}`);
     if (state === "redirects") cluster.warn(describeRedirectWarning(url, sightings[0]!.answer));

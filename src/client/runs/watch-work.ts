@@ -1,14 +1,14 @@
-type WatchOutcome<T> = { readonly result: T } | { readonly abortReason: string };
+type WatchOutcome<T, Reason> = { readonly result: T } | { readonly abortReason: Reason };
 
 /**
  * Runs `work`, and calls `whyAbort` after each pause until the work ends. If `whyAbort` returns a reason or rejects,
  * the work is aborted through its signal.
  */
-export async function watchWork<T>(
+export async function watchWork<T, Reason>(
   work: (signal: AbortSignal) => Promise<T>,
   pause: () => Promise<unknown>,
-  whyAbort: () => Promise<string | undefined>,
-): Promise<WatchOutcome<T>> {
+  whyAbort: () => Promise<Reason | undefined>,
+): Promise<WatchOutcome<T, Reason>> {
   const controller = new AbortController();
   const ended = work(controller.signal).then((result) => ({ result }));
   try {

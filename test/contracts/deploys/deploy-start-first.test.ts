@@ -42,6 +42,19 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
     expect(await client.services("shop")).toContainEqual(expect.objectContaining({ id: "v1", serving: true }));
   });
 
+  test("the result has the check that a new instance has failed", async () => {
+    const script = `set -e; ${startFirst.replace('"true"', '"echo no database; false"').replace(/for id.*/, `${serf} cutover`)}`;
+    const { client } = await start(script, [{}], { start_first: "shop" });
+    const { id, results } = await client.deploy("shop", "1", {
+      handler: "job",
+      nodes: ["web-1"],
+      healthTimeoutMs: 1_000,
+    });
+    const failed = [{ code: "script-failed", check: { result: "exit code 1", output: "no database" } }];
+    expect(results).toMatchObject(failed);
+    expect((await client.runResult(id)).results).toMatchObject(failed);
+  });
+
   test("the only member that is left can deregister in a deploy's script", async () => {
     const { agents, client } = await start(`set -e; ${startFirst}`, [{}, {}], { start_first: "shop" });
     const options = { handler: "job", nodes: ["web-1"], drainMs: 50 };

@@ -50,6 +50,18 @@ test.concurrent.for<[string, string, string | undefined, Partial<StoredRun>]>([
   expect(run.record).toMatchObject({ phase: "done", status });
 });
 
+test.concurrent.for([
+  ["was killed", {}, "lost", "the agent died while the script ran: exit status 1"],
+  ["has shut down", { wasHandedOver: true }, "script-failed", "exit status 1"],
+] as const)(
+  "a script that fails after its agent %s gets the right code",
+  async ([_, facts, code, reason], { expect }) => {
+    const { run } = findRun(`${began}exit 1\n`, facts);
+    await run.perform({ kind: "takeover", isReady: Promise.resolve() });
+    expect(run.record).toMatchObject({ status: "failed", code, reason });
+  },
+);
+
 test.concurrent("a run that an agent takes over is judged only when the agent has all its checks", async ({
   expect,
 }) => {

@@ -1,14 +1,13 @@
 /** A short notation for the deploys that members remember. */
 
 import fc from "fast-check";
-import { runReasons } from "../../../src/rpc/runs.ts";
 
 /** "VERSION NODE:PREVIOUS:STATUS …". A member is ok by default. "has" means that it had the version already. */
 export function deployOf(text: string, id = 0) {
   const [version = "", ...members] = text.split(" ");
   const parsed = members.map((member) => member.split(":"));
   const results = parsed.map(([node = "", , status = "ok"]) =>
-    status === "has" ? { node, status: "ok", reason: runReasons.hasVersion } : { node, status, reason: "" },
+    status === "has" ? { node, status: "ok", code: "has-version" } : { node, status, code: status },
   );
   const former = Object.fromEntries(parsed.filter(([, previous]) => previous));
   const state = results.every(({ status }) => status === "ok") ? ("ok" as const) : ("failed" as const);

@@ -56,6 +56,21 @@ test.each([
   expect(describe(log)).toBe(expected);
 });
 
+test.each([
+  ["up down down up", true, "no server 2-4"],
+  ["up down+down down+up", true, "no server 2-3"],
+  ["up down+up up", true, ""],
+  // The balancer was asked before the service had a serving instance again.
+  ["up down up", false, ""],
+])("with a URL that worked at its last check, the pools %j (served: %j) give %j", (states, wasServed, expected) => {
+  const log = new OutageLog();
+  for (const [at, word] of states.split(" ").entries()) {
+    const pools = word.split("+").map((state) => ({ service: "shop", state, reason: "no server", wasServed }));
+    log.look(log.tracker.observe(shopIn("works")), { pools, nowMs: (at + 1) * 1_000 });
+  }
+  expect(describe(log)).toBe(expected);
+});
+
 test("an outage does not reach into time that was not watched", () => {
   const log = new OutageLog();
   watch(log, 1, "up down down");

@@ -14,7 +14,7 @@ import type { RecordFile } from "./record-file.ts";
 const gapMsMax = 15_000;
 /** The end of the watched time is saved this often. So a crash makes at most this much time unknown. */
 const saveEveryMs = { usually: 60_000, duringOutage: 2_000 };
-const rules = { confirmMs: 0, expectMs: 30_000, goneMsMax: 86_400_000, tracksPlanned: true };
+const rules = { confirmMs: 0, expectMs: 30_000, goneMsMax: 86_400_000, tracksPlanned: true, trustsPools: true };
 /** Bounds the size of the log, because members can announce any number of services, and these can fail often. */
 const limits = { outagesOfService: 100, forgottenServices: 1_000, spans: 1_000, causeLength: 300 };
 

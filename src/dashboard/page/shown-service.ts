@@ -1,7 +1,8 @@
 /** How the page presents the status of a service. No I/O. */
 
 import type { PoolHealth } from "../../services/status/pool-survey.ts";
-import { failingStage, isServing, type ServiceStatus, type Status } from "../../services/status/status.ts";
+import { findPoolOutage } from "../../services/status/service-status.ts";
+import { failingStage, type ServiceStatus, type Status } from "../../services/status/status.ts";
 import { capitalize } from "../shared/format.ts";
 import type { MemberState } from "../shared/member.ts";
 import { isUnchecked, type Service, statusMarks } from "../shared/services.ts";
@@ -43,15 +44,11 @@ export function showService(
     headline: `${name} ${lacksCheck ? "is not checked" : stateTexts[status]}`,
     explanation: explainStatus(service, instances, starts),
   };
-  const own = pools.filter((pool) => pool.service === name);
-  const isCutOff = isServing(service) && own.length > 0 && own.every(({ state }) => state === "down");
-  return isCutOff ? withPoolsDown(shown, own.length) : shown;
+  if (findPoolOutage(service, pools) === undefined) return shown;
+  return withPoolsDown(shown, pools.filter((pool) => pool.service === name).length);
 }
 
-/**
- * Shows a service as down although its status is not. `serviceStatus` believes a URL that works rather than pools that
- * are down. But a URL is requested only every 30 seconds, so its result can be older than the pools' failure.
- */
+/** Shows a service as down although its status is not. The outage log records the same periods. */
 function withPoolsDown(shown: ShownService, pools: number): ShownService {
   const { explanation, instances, name } = shown;
   const hasWorked = instances.some(({ urlResult }) => urlResult?.state === "works");

@@ -59,8 +59,8 @@ export class DemoActions {
   }
 
   async deploy(isBroken: boolean): Promise<{ version: string; exitCode: number | undefined }> {
-    const minors = [...this.cluster.visitor.last.values()].map(({ version }) => /^1\.(\d{1,6})$/.exec(version)?.[1]);
-    const version = `1.${Math.max(...minors.map((minor) => Number(minor ?? 0))) + 1}${isBroken ? "-broken" : ""}`;
+    const served = [...this.cluster.visitor.last.values()].map(({ version }) => version);
+    const version = `${nextVersion(served)}${isBroken ? "-broken" : ""}`;
     const limit = isBroken ? ["-health-timeout=5s"] : [];
     return { version, exitCode: await this.run("deploy", ...limit, "shop", version) };
   }
@@ -77,6 +77,13 @@ export class DemoActions {
   private quote(words: readonly string[]): string {
     return [this.programName, ...words].map(shellQuote).join(" ");
   }
+}
+
+/** Returns a version that is later than all of these, which the user may have deployed by hand. */
+export function nextVersion(versions: readonly string[]): string {
+  const latest = versions.toSorted(new Intl.Collator("en", { numeric: true }).compare).at(-1)!;
+  const [, start, number] = /^(.*?)(\d+)$/.exec(latest) ?? [];
+  return number === undefined ? `${latest}.1` : `${start}${BigInt(number) + 1n}`;
 }
 
 /**

@@ -12,6 +12,8 @@ export const balancer = "lb";
 export const webMembers = ["web-1", "web-2", "web-3"];
 export const firstVersion = "1.0";
 
+const greeter = { events: "query:hello", script: 'echo "Hello from $SERF_SELF_NAME"' };
+
 export function configPath(folder: string, member: string): string {
   return join(folder, member, "agent.json");
 }
@@ -36,7 +38,7 @@ export function writeMemberFiles(folder: string, ports: Ports): void {
   const savePlugin = (member: string, name: string, config: object) =>
     saveJson(join(folder, member, "plugins", `${name}.json`), { plugin: name, ...config });
 
-  saveConfig(balancer, { rpc_addr: `127.0.0.1:${ports.rpc}`, tags: { role: "lb" } });
+  saveConfig(balancer, { rpc_addr: `127.0.0.1:${ports.rpc}`, tags: { role: "lb" }, event_handlers: [greeter] });
   savePlugin(balancer, "front-door", { folder: pluginPath("front-door"), options: { port: ports.shop } });
   savePlugin(balancer, "dashboard", { options: { listen: `127.0.0.1:${ports.dashboard}` } });
 
@@ -48,6 +50,7 @@ export function writeMemberFiles(folder: string, ports: Ports): void {
       tags: { role: "web" },
       retry_join: [`127.0.0.1:${ports.gossip[balancer]}`],
       event_handlers: [
+        greeter,
         { events: "user:sale", script: `cat > ${shellQuote(options.banner)}` },
         { events: "run:deploy", script: `sh ${shellQuote(script)}`, start_first: ["shop"] },
       ],

@@ -36,6 +36,7 @@ describe.skipIf(!canOpenShellSession())("serf demo", { timeout: 240_000 }, () =>
     const { press, shell } = await startOnTerminal();
     const serf = (words: string) => shell.run(`NODE_DISABLE_COMPILE_CACHE=1 serf ${words}`);
     expect((await serf("members")).match(/ alive /g)).toHaveLength(4);
+    expect((await serf("query -timeout=2s hello")).match(/Hello from \S+/g)).toHaveLength(4);
 
     // What other members send stays text.
     await serf("event sale \"$(printf 'hi\\033[2J')\"");

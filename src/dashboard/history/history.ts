@@ -1,7 +1,9 @@
 import * as v from "valibot";
+import { replaceInstanceKeys } from "../../services/instances.ts";
 import { toJson } from "../http/json.ts";
 import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../shared/cluster-event.ts";
 import { withoutColours } from "../shared/control-characters.ts";
+import { describeCheck, describeRow, splitIntoRows } from "../shared/event-row.ts";
 import { historyEvent } from "../shared/schemas.ts";
 import { listTagChanges } from "../shared/tag-changes.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -184,14 +186,20 @@ function newestFirst(one: HistoryEntry, other: HistoryEntry): number {
   return other.timeMs - one.timeMs || other.number - one.number;
 }
 
-/** Returns the texts of an event that a search looks in. These texts include the raw tag changes. */
+/** Returns the texts of an event that a search looks in: its sentence, its rows on the page, and its raw tag changes. */
 function listSearchableTexts(event: ClusterEvent): readonly string[] {
   const described = describeEvent(event);
   const words = [toSentence(described), described.payload ?? ""];
   if (!isMemberEvent(event)) return words;
-  const { checks = [], kind, tagChanges } = event;
+  const { checks = [], kind, members, tagChanges } = event;
+  // The page omits the ID of an instance if that is its member's only instance of the service.
+  const omitIds = (text: string) => replaceInstanceKeys(text, (_, service) => service);
+  const rows = splitIntoRows(event).map((row) => toSentence(describeRow(row, omitIds)));
+  const ofChecks = checks.flatMap((check) =>
+    [check.name, omitIds(check.name)].map((name) => describeCheck({ ...check, name }, members.length > 1)),
+  );
   if (tagChanges) words.push(`${kind === "member-update" ? "changed tags: " : ""}${listTagChanges(tagChanges)}`);
-  return [...words, ...checks.flatMap(({ name, output = "", result }) => [name, result, output])].map(withoutColours);
+  return [...new Set([...words, ...rows, ...ofChecks])].map(withoutColours);
 }
 
 function dropWhile(log: TopicLog, isDropped: (oldest: HistoryEntry) => boolean): void {

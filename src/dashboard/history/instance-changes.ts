@@ -1,6 +1,7 @@
 /** Turns the lists of a member's instances into events for the history. Tags alone cannot show these changes. */
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { versionTag } from "../../base/cluster/services.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import { isInOperatorMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey, isAvailable, parseInstanceKey } from "../../services/instances.ts";
@@ -140,5 +141,7 @@ function compareMaintenance(before: ReadonlyMap<string, AnnouncedInstance>, now:
 }
 
 function writeStatement(phrase: Phrase, instances: Instances): StoredStatement[] {
-  return stateAbout(abridge(instances.map(instanceKey)), phrase).map(toStoredStatement);
+  const version = instances.length === 1 ? instances[0]!.tags?.[versionTag] : undefined;
+  const statements = stateAbout(abridge(instances.map(instanceKey)), phrase);
+  return statements.map((one) => ({ ...toStoredStatement(one), ...(version && { version }) }));
 }

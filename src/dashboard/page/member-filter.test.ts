@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Member } from "../shared/member.ts";
-import { emptyFilter, filterMembers, readFilter, sortMembers, writeFilter } from "./member-filter.ts";
+import { emptyFilter, filterMembers, frequentTags, readFilter, sortMembers, writeFilter } from "./member-filter.ts";
 
 const versions = {
   protocolMin: 1,
@@ -31,6 +31,17 @@ test("a member must match every part of the dashboard filter", () => {
   expect(find({ states: ["alive"], tag: "role=web" })).toEqual(["web-1"]);
   expect(find({ tag: "a=b=c" })).toEqual(["web-1"]);
   expect(find({ tag: "role" })).toHaveLength(3);
+});
+
+test("the search of members finds what the list shows, and no hidden tag", () => {
+  const instances = [{ service: "shop", id: "shop", port: 80, verdict: "up", tags: { version: "2.7" } }] as const;
+  const members = [
+    member("web-1", { tags: { "serf.instances": "9l8JgC", "svc.shop": "80:up" }, instances }),
+    member("db-1", { status: "failed" }),
+  ];
+  const found = ["shop 2.7", "failed", "9l8", "80:up"].map((text) => filterMembers(members, { ...emptyFilter, text }));
+  expect(found.map(namesOf)).toEqual([["web-1"], ["db-1"], [], []]);
+  expect(frequentTags(members)).toEqual([]);
 });
 
 test("a member filter survives a round trip through the page URL", () => {

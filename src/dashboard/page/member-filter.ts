@@ -1,8 +1,10 @@
-import { type Member, type MemberState, memberStates, stateOf } from "../shared/member.ts";
+import { servicesOf } from "../../services/instances.ts";
+import { type Member, type MemberState, memberStates, shownTags, stateOf } from "../shared/member.ts";
+import { nameWithVersions } from "../shared/services.ts";
 
 /** Which members the table shows. Empty parts match all members. */
 export interface MemberFilter {
-  /** Search words. Each must occur in the member's name, address or tags. */
+  /** Search words. Each must occur in the member's row: in its state, name, address, services or tags. */
   readonly text: string;
   readonly states: readonly MemberState[];
   /** "role=web", or "role" for any value. */
@@ -17,8 +19,11 @@ const searchTexts = new WeakMap<Member, string>();
 function searchText(member: Member): string {
   let text = searchTexts.get(member);
   if (text === undefined) {
-    const tags = Object.entries(member.tags).map(([tag, value]) => `${tag}=${value}`);
-    text = [member.name, `${member.address}:${member.port}`, ...tags].join("\n").toLowerCase();
+    const tags = shownTags(member).map(([tag, value]) => `${tag}=${value}`);
+    const services = nameWithVersions(servicesOf(member));
+    text = [stateOf(member), member.name, `${member.address}:${member.port}`, ...services, ...tags]
+      .join("\n")
+      .toLowerCase();
     searchTexts.set(member, text);
   }
   return text;
@@ -83,8 +88,8 @@ const comparisons: Readonly<Record<SortColumn, (one: Member, other: Member) => n
 /** The most frequent "tag=value" pairs, which the tag filter offers as suggestions. */
 export function frequentTags(members: readonly Member[], countMax = 50): readonly string[] {
   const counts = new Map<string, number>();
-  for (const { tags } of members) {
-    for (const [tag, value] of Object.entries(tags)) {
+  for (const member of members) {
+    for (const [tag, value] of shownTags(member)) {
       const pair = `${tag}=${value}`;
       counts.set(pair, (counts.get(pair) ?? 0) + 1);
     }

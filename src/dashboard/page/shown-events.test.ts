@@ -1,14 +1,12 @@
 import { expect, test } from "vitest";
 import { madeUpMember } from "../../../test/support/fakes/dashboard-stand-in.ts";
+import { History } from "../history/history.ts";
+import { InstanceChanges } from "../history/instance-changes.ts";
 import { type ClusterEvent, type LogEntry, toSentence } from "../shared/cluster-event.ts";
 import { describeForPage, splitChanges, withoutRepeatedSuspicions } from "./shown-events.ts";
 
 const members = [madeUpMember(0)];
 const present = [{ service: "shop" }] as never;
-const added = { services: ["shop/new"], text: "was added" };
-const removed = (key: string) => ({ services: [key], text: "was removed" });
-const update = (...changes: object[]) => ({ kind: "member-update", members, changes });
-const deploy = (state: string) => ({ kind: "run", state, summary: "", deploy: { service: "shop", version: "1.1" } });
 
 /** Takes events with the oldest first. Returns entries with the newest first, as the history does. */
 function toEntries(events: readonly object[]): LogEntry[] {
@@ -17,36 +15,43 @@ function toEntries(events: readonly object[]): LogEntry[] {
     .reverse();
 }
 
-const replacement = ["shop 1.1 on web-1 was added", "The old instance of shop on web-1 was removed"];
+function toRows(entries: readonly LogEntry[]): string[] {
+  return splitChanges(entries).map(({ event }) => toSentence(describeForPage(event, present)).trim());
+}
+
+/** Returns the events for successive instance lists, such as "old=1.0 new=?". */
+function eventsOf(...lists: string[]): object[] {
+  const changes = new InstanceChanges();
+  return lists.flatMap((list) => {
+    const instances = list.split(" ").map((word) => {
+      const [id, version] = word.split("=");
+      return { service: "shop", id, port: 80, verdict: "up", tags: { version } };
+    });
+    return changes.diffInstances("web-1", instances).map(([, one]) => ({ kind: "member-update", members, ...one }));
+  });
+}
+
+const replacement = ["The new instance of shop on web-1 was added", "shop 1.0 on web-1 was removed"];
 
 test.each([
-  ["a deploy, seen in two updates", [deploy("running"), update(added), update(removed("shop/old"))], replacement],
-  ["a deploy, seen in one update", [deploy("running"), update(added, removed("shop/old"))], replacement],
-  [
-    "a deploy whose last change arrives just after its end",
-    [deploy("running"), update(added), { ...deploy("ok"), timeMs: 29_900 }, update(removed("shop/old"))],
-    replacement,
-  ],
-  [
-    "a deploy that fails",
-    [deploy("running"), update(added), update(removed("shop/new"))],
-    ["shop 1.1 on web-1 was added", "shop 1.1 on web-1 was removed"],
-  ],
-  [
-    "the time after a deploy",
-    [deploy("running"), deploy("ok"), update(added)],
-    ["An instance of shop on web-1 was added"],
-  ],
-  [
-    "a join during a deploy",
-    [deploy("running"), { kind: "member-join", members }, update(added)],
-    ["An instance of shop on web-1 was added"],
-  ],
-])("the events of instances in %s", (_, events, wanted) => {
-  const rows = splitChanges(toEntries(events)).flatMap(({ event }, at, all) =>
-    event.kind === "member-update" ? toSentence(describeForPage(all.slice(at), present)) : [],
-  );
-  expect(rows.reverse()).toEqual(wanted);
+  ["a deploy, seen in two updates", ["old=1.0", "old=1.0 new=?", "new=1.1"], replacement],
+  ["a deploy, seen in one update", ["old=1.0", "new=?"], replacement],
+  ["a service without versions", ["old", "old new"], ["An instance of shop on web-1 was added"]],
+])("the events of instances in %s", (_, lists, wanted) => {
+  const [, ...rows] = toRows(toEntries(eventsOf(...lists))).reverse();
+  expect(rows).toEqual(wanted);
+});
+
+test("the search of the history finds each row by the words that the page shows", () => {
+  const outage = "shop is down: no instance works (agent failed on web-1, agent failed on web-2)";
+  const entries = toEntries([
+    ...eventsOf("old=1.0", "new=?", "other"),
+    { kind: "member-update", members, instances: { down: ["shop/new"], up: [] } },
+    { kind: "member-update", members: [], changes: [{ services: [], text: outage }] },
+  ]);
+  const history = new History();
+  for (const { event } of entries) history.add("instances", event);
+  expect(toRows(entries).filter((text) => history.find({ text }).length === 0)).toEqual([]);
 });
 
 test("a member's suspicions are merged until something else happens to that member", () => {

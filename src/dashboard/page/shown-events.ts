@@ -1,9 +1,6 @@
 /** How the page presents the events of the history. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { parseInstanceKey } from "../../services/instances.ts";
-import { groupCauses } from "../../services/status/cause-text.ts";
-import { withoutOutageAdvice } from "../../services/view/site-remarks.ts";
 import {
   type ClusterEvent,
   describeEvent,
@@ -14,8 +11,8 @@ import {
   type MemberEvent,
   membersIn,
 } from "../shared/cluster-event.ts";
+import { describeRow, splitIntoRows } from "../shared/event-row.ts";
 import { type MemberState, stateOf } from "../shared/member.ts";
-import { titleOf } from "../shared/run.ts";
 import { siteMarks } from "../shared/services.ts";
 import type { ChangeKind } from "../shared/statements.ts";
 import { rewordFailure, rewordRunText } from "./run-wording.ts";
@@ -23,16 +20,10 @@ import { omitIds } from "./shown-instances.ts";
 
 /** An instance that is up this soon after its member's join was only starting. */
 const startMsMax = 10_000;
-/** The dashboard can see the last change of a deploy's instances this long after the deploy's end. */
-const lateChangeMsMax = 2_000;
 const goodChanges: readonly ChangeKind[] = ["up", "added", "maintenance-ended"];
 
-/**
- * Returns the page's words for the first of `entries`. The others are the earlier events, the newest first. `instances`
- * are the present instances of the event's member.
- */
-export function describeForPage(entries: readonly LogEntry[], instances: readonly ListedInstance[]): EventText {
-  const { event } = entries[0]!;
+/** Returns the page's words for an event. `instances` are the present instances of the event's member. */
+export function describeForPage(event: ClusterEvent, instances: readonly ListedInstance[]): EventText {
   if (event.kind === "run") {
     const { by, ...run } = event;
     const { names, payload = "", text } = describeEvent({ ...run, summary: rewordRunText(run.summary) });
@@ -42,48 +33,14 @@ export function describeForPage(entries: readonly LogEntry[], instances: readonl
       payload: rewordFailure(payload),
     };
   }
-  const described = describeEvent(event);
-  if (!isMemberEvent(event)) return described;
-  const { names, text } = described;
-  const lead = omitIds(described.lead ?? "", instances);
-  // An event without members is about a service or its URL. The advice to test the URL is removed here: the cause often
-  // lies with the instances, and only the service's page knows whether it does.
-  if (names.length === 0) return { names, text: groupCauses(withoutOutageAdvice(text)) };
-  const { kind, services } = listStatements(event)[0]!;
-  const isAboutOne = event.changes?.length === 1 && services.length === 1 && !lead.includes("/");
-  if (!isAboutOne || (kind !== "added" && kind !== "removed")) return { lead, names, text };
-  return { lead: `${nameInstance(services[0]!, names[0]!, entries)} on `, names, text };
+  return isMemberEvent(event) ? describeRow(event, (text) => omitIds(text, instances)) : describeEvent(event);
 }
 
-/**
- * Names an instance that was added or removed in the first of `entries`. The history does not store an instance's
- * version. So an instance that is added during a deploy is named after that deploy's version.
- */
-function nameInstance(key: string, member: string, entries: readonly LogEntry[]): string {
-  const { service } = parseInstanceKey(key);
-  const isLateEnd = (one: ClusterEvent) =>
-    one.kind === "run" && one.state !== "running" && one.timeMs > entries[0]!.event.timeMs - lateChangeMsMax;
-  const events = entries.map(({ event }) => event).filter((one) => !isLateEnd(one));
-  const at = events.findIndex((one) => one.kind === "run" && one.deploy?.service === service);
-  const run = events[at];
-  const sinceStart = events
-    .slice(0, at)
-    .filter((one): one is MemberEvent => isMemberEvent(one) && membersIn(one).includes(member));
-  // A member that joins during a deploy brings the version that it already had.
-  const hasJoined = sinceStart.some(({ kind }) => kind === "member-join");
-  if (run?.kind !== "run" || run.state !== "running" || hasJoined) return `An instance of ${service}`;
-  const isNew = sinceStart.flatMap(listStatements).some((one) => one.kind === "added" && one.services.includes(key));
-  return isNew ? rewordRunText(titleOf(run)) : `The old instance of ${service}`;
-}
-
-/**
- * Gives each change of instances its own entry. Otherwise a deploy would look different on each member, depending on
- * whether the dashboard saw the new instance come and the old one go in one update or in two.
- */
+/** Returns an entry for each row of the page. */
 export function splitChanges(entries: readonly LogEntry[]): (LogEntry & { readonly key: string })[] {
   return entries.flatMap(({ event, number }) => {
-    const parts = isMemberEvent(event) && event.changes?.map((change) => ({ ...event, changes: [change] }));
-    return (parts || [event]).map((part, at) => ({ event: part, number, key: `${number}.${at}` })).reverse();
+    const rows = isMemberEvent(event) ? splitIntoRows(event) : [event];
+    return rows.map((row, at) => ({ event: row, number, key: `${number}.${at}` })).reverse();
   });
 }
 

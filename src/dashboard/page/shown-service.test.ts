@@ -5,7 +5,7 @@ import { serviceStatuses } from "../../services/status/service-status.ts";
 import type { Member } from "../shared/member.ts";
 import { groupServices } from "../shared/services.ts";
 import { buildSiteBoxes } from "./request-path.ts";
-import { showService } from "./shown-service.ts";
+import { searchTextOf, showService } from "./shown-service.ts";
 
 function pool(state: PoolHealth["state"], service = "shop"): PoolHealth {
   return { service, state, reason: "", wasServed: true, hasSilentServer: false };
@@ -40,4 +40,8 @@ test.each([
   ["unchecked", [], "shop is not checked"],
 ])("the headline of a service with the instance %j follows its pools (%#)", (states, pools, headline) => {
   expect(show(states, ...pools).headline).toBe(headline);
+});
+
+test("the search of services finds the status and the cause that a row shows", () => {
+  expect(searchTextOf(show("up+down"))).toMatch(/degraded.*check fails on web-2/s);
 });

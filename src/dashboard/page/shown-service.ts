@@ -5,7 +5,7 @@ import { findPoolOutage } from "../../services/status/service-status.ts";
 import { failingStage, type ServiceStatus, type Status } from "../../services/status/status.ts";
 import { capitalize } from "../shared/format.ts";
 import type { MemberState } from "../shared/member.ts";
-import { isUnchecked, type Service, statusMarks } from "../shared/services.ts";
+import { isUnchecked, type Service, statusMarks, versionOf } from "../shared/services.ts";
 import { type ClusterFacts, explainStatus } from "./headline.ts";
 
 export interface ShownService extends Service, ServiceStatus {
@@ -60,4 +60,10 @@ function withPoolsDown(shown: ShownService, pools: number): ShownService {
     headline: pools === 1 ? `The pool of ${name} is down` : `All pools of ${name} are down`,
     explanation: [hasWorked && "Its URL worked at the last check", explanation].filter(Boolean).join(". "),
   };
+}
+
+/** Returns the words of a service's row in lower case. */
+export function searchTextOf({ explanation, instances, label, name }: ShownService): string {
+  const ofInstances = instances.flatMap((one) => [one.url, `version ${versionOf(one)}`]);
+  return [name, label, explanation, ...ofInstances].join("\n").toLowerCase();
 }

@@ -76,7 +76,9 @@ export const event = v.variant("kind", [
       ),
     ),
     changes: v.pipe(
-      v.exactOptional(v.array(v.object({ services: v.array(v.string()), text: v.string() }))),
+      v.exactOptional(
+        v.array(v.object({ services: v.array(v.string()), text: v.string(), version: v.exactOptional(v.string()) })),
+      ),
       v.description("Only in the history: instances that were added or removed, or whose maintenance began or ended."),
     ),
     site: v.pipe(
@@ -103,7 +105,13 @@ export const event = v.variant("kind", [
       v.description("Only in the history: the checks that began to fail, if their member answered."),
     ),
   }),
-  v.object({ timeMs, kind: v.picklist(["user", "query"]), name: v.string(), ...payload, lamportTime: count }),
+  v.object({
+    timeMs,
+    kind: v.picklist(["user", "query"]),
+    name: v.string(),
+    ...payload,
+    lamportTime: v.pipe(count, v.description("0 for a query that the dashboard has sent only to other members.")),
+  }),
   v.object({ timeMs, kind: v.literal("agent"), connected: v.boolean(), problem: v.exactOptional(v.string()) }),
   v.object({ timeMs, kind: v.literal("missed"), count: v.exactOptional(count), reason: v.exactOptional(v.string()) }),
 ]);
@@ -129,7 +137,15 @@ export const historyEvent = v.union([
   v.object({ timeMs, ...runEvent }),
 ]);
 
-export const problem = v.object({ title: v.string(), status: count, detail: v.string() });
+export const problem = v.object({
+  title: v.string(),
+  status: count,
+  detail: v.string(),
+  wrong: v.pipe(
+    v.exactOptional(v.object({ parameter: v.string(), reason: v.string() })),
+    v.description("Only if a query parameter has a wrong value."),
+  ),
+});
 
 /** The schemas that the OpenAPI document defines once by name, and refers to elsewhere. */
 export const namedSchemas = { Tags: tags, Member: member, Event: event, Problem: problem };

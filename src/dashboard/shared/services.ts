@@ -101,6 +101,11 @@ export function versionOf({ tags }: ListedInstance): string {
   return version === unknownVersion ? "version unknown" : shortVersion(version);
 }
 
+/** Returns a text such as "shop 1.2" for each service and version of these instances. */
+export function nameWithVersions(instances: readonly ListedInstance[]): string[] {
+  return [...new Set(instances.map((one) => `${one.service} ${versionOf(one)}`.trim()))];
+}
+
 /** Returns the distinct versions of the instances, without instances on failed members or drained by a deploy. */
 export function versionsOf(instances: readonly ListedInstance[]): readonly string[] {
   const settled = instances.filter(({ health, reason }) => health !== "failed" && !isServiceDrain(reason));

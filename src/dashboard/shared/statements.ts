@@ -20,7 +20,10 @@ export interface Statement extends Phrase {
 }
 
 /** A statement as the history stores it. */
-export type StoredStatement = Omit<Statement, "kind">;
+export interface StoredStatement extends Omit<Statement, "kind"> {
+  /** The version of the instance, if the statement is about a single one. */
+  readonly version?: string;
+}
 
 export const addedPhrase: Phrase = { kind: "added", text: "was added" };
 export const removedPhrase: Phrase = { kind: "removed", text: "was removed" };

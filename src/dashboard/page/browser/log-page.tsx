@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { withoutColours } from "../../shared/control-characters.ts";
 import { getRecords } from "./api.ts";
 import { useFetched, WhenFetched } from "./parts/fetched.tsx";
 import { Coloured } from "./parts/output-view.tsx";
@@ -21,7 +22,8 @@ export function LogPage({ wanted }: { readonly wanted: string }): JSX.Element {
   const [isPaused, setPaused] = useState(false);
   const read = getRecords<{ readonly level: string; readonly line: string }>;
   const answer = useFetched(`/v1/logs?follow=false&level=${level}`, { read, againMs: () => 2_000, isPaused });
-  const found = answer.value?.filter(({ data }) => data.line.toLowerCase().includes(text.toLowerCase())) ?? [];
+  const found =
+    answer.value?.filter(({ data }) => withoutColours(data.line).toLowerCase().includes(text.toLowerCase())) ?? [];
   const shown = level === "debug" || text !== "" ? found : found.filter(({ data }) => !routineLine.test(data.line));
   const [lines, more] = useRows(shown.reverse(), 200);
   return (

@@ -6,7 +6,7 @@ import { servicesOf } from "../../../../services/instances.ts";
 import { failureTimes } from "../../../shared/cluster-event.ts";
 import { commonTags, describeFailing, type Member, stateOf, troubleStates } from "../../../shared/member.ts";
 import type { RunEntry } from "../../../shared/run.ts";
-import { versionOf } from "../../../shared/services.ts";
+import { nameWithVersions } from "../../../shared/services.ts";
 import { sortMembers, writeFilter } from "../../member-filter.ts";
 import { applyRunningDeploy, omitIds } from "../../shown-instances.ts";
 import { useHistory } from "../parts/fetched.tsx";
@@ -88,8 +88,5 @@ function describeMember(member: Member, deploys: readonly RunEntry[]): string {
 
 /** "shop 1.2, blog" */
 function describeServices(member: Member, deploys: readonly RunEntry[]): string {
-  const names = deploys
-    .reduce(applyRunningDeploy, servicesOf(member))
-    .map((one) => `${one.service} ${versionOf(one)}`.trim());
-  return abridge([...new Set(names)], 4).join(", ");
+  return abridge(nameWithVersions(deploys.reduce(applyRunningDeploy, servicesOf(member))), 4).join(", ");
 }

@@ -1,15 +1,20 @@
 import type { JSX, TargetedKeyboardEvent } from "preact";
+import { abridge } from "../../../../base/text/abridge.ts";
+import { servicesOf } from "../../../../services/instances.ts";
 import { type Member, shownTags, stateOf } from "../../../shared/member.ts";
+import { nameWithVersions } from "../../../shared/services.ts";
 import type { SortColumn } from "../../member-filter.ts";
 import { MemberLink } from "../parts/member-link.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
 import { useScrollArea, visibleRows } from "./scroll-area.ts";
 
+const servicesMax = 3;
+
 const columns: readonly { readonly column?: SortColumn; readonly title: string }[] = [
   { column: "state", title: "Status" },
   { column: "name", title: "Name" },
   { column: "address", title: "Address" },
-  { title: "Tags" },
+  { title: "Services and tags" },
   { column: "protocol", title: "Protocol" },
 ];
 
@@ -64,7 +69,7 @@ function toAriaSort(isSorted: boolean, isDescending: boolean): "ascending" | "de
 }
 
 function MemberRow({ index, member }: { readonly index: number; readonly member: Member }): JSX.Element {
-  const { address, name, port, tags, versions } = member;
+  const { address, name, port, versions } = member;
   return (
     <tr aria-rowindex={index}>
       <td>
@@ -73,7 +78,7 @@ function MemberRow({ index, member }: { readonly index: number; readonly member:
       <th scope="row">
         <MemberLink name={name} />
         <span class="text second-line">
-          <Tags tags={tags} />
+          <Tags member={member} />
         </span>
       </th>
       <td class="text address">
@@ -81,17 +86,19 @@ function MemberRow({ index, member }: { readonly index: number; readonly member:
         <span class="muted">:{port}</span>
       </td>
       <td class="text tags">
-        <Tags tags={tags} />
+        <Tags member={member} />
       </td>
       <td class="number">{versions.delegateCurrent}</td>
     </tr>
   );
 }
 
-function Tags({ tags }: Pick<Member, "tags">): JSX.Element {
+function Tags({ member }: { readonly member: Member }): JSX.Element {
+  const services = abridge(nameWithVersions(servicesOf(member)), servicesMax).join(", ");
   return (
     <>
-      {shownTags({ tags }).map(([tag, value]) => (
+      {services !== "" && <span class="tag">{services}</span>}
+      {shownTags(member).map(([tag, value]) => (
         <span key={tag} class="tag">
           <span class="muted">{tag}=</span>
           {value}

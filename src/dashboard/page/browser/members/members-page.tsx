@@ -97,8 +97,8 @@ function FilterBar({ change, filter, members }: FilterBarProps): JSX.Element {
       <input
         ref={search}
         type="search"
-        aria-label="Search names, addresses and tags"
-        placeholder="Search names, addresses, tags ( / )"
+        aria-label="Search members"
+        placeholder="Search names, versions, tags ( / )"
         value={text}
         onInput={(event) => change({ text: event.currentTarget.value })}
       />

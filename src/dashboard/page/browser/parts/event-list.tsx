@@ -1,13 +1,7 @@
 import type { JSX } from "preact";
 import { servicesOf } from "../../../../services/instances.ts";
-import {
-  type ClusterEvent,
-  type FailedCheck,
-  isMemberEvent,
-  type LogEntry,
-  membersIn,
-} from "../../../shared/cluster-event.ts";
-import { escapeControlCharacters } from "../../../shared/control-characters.ts";
+import { type ClusterEvent, isMemberEvent, type LogEntry, membersIn } from "../../../shared/cluster-event.ts";
+import { describeCheck } from "../../../shared/event-row.ts";
 import { runStates } from "../../../shared/run.ts";
 import type { ClusterView } from "../../cluster-view.ts";
 import { chooseEventIcon, describeForPage, splitChanges } from "../../shown-events.ts";
@@ -41,21 +35,19 @@ export function EventList({ entries, hasAges = false, isFiltered = false, view }
   const shown = entries.map((one) => (one.event.kind === "run" ? { ...one, event: withOutput(one.event) } : one));
   return (
     <ol class="events">
-      {splitChanges(shown).map(({ key }, at, all) => (
-        <EventRow key={key} entries={all.slice(at)} hasAge={hasAges} view={view} />
+      {splitChanges(shown).map(({ event, key }) => (
+        <EventRow key={key} event={event} hasAge={hasAges} view={view} />
       ))}
     </ol>
   );
 }
 
-type EventRowProps = Pick<EventListProps, "entries" | "view"> & { readonly hasAge: boolean };
+type EventRowProps = Pick<EventListProps, "view"> & { readonly event: ClusterEvent; readonly hasAge: boolean };
 
-/** Shows the first of `entries`. Its words can depend on the earlier events. */
-function EventRow({ entries, hasAge, view }: EventRowProps): JSX.Element {
-  const { event } = entries[0]!;
+function EventRow({ event, hasAge, view }: EventRowProps): JSX.Element {
   const member = view?.get(membersIn(event)[0] ?? "");
   const instances = member ? servicesOf(member) : [];
-  const { lead, names, payload, text } = describeForPage(entries, instances);
+  const { lead, names, payload, text } = describeForPage(event, instances);
   const rest = names.length - namesMax;
   return (
     <li>
@@ -85,11 +77,6 @@ function EventRow({ entries, hasAge, view }: EventRowProps): JSX.Element {
       </span>
     </li>
   );
-}
-
-function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {
-  // `\x1b[m` resets the ANSI style, so that a colour in `result` does not spill into `output`.
-  return `${escapeControlCharacters(namesMember ? `${name} on ${member}` : name)}: ${result}\x1b[m${output && `\n${output}`}`;
 }
 
 function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {

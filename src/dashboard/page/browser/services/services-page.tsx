@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { registerCommand } from "../../command-line.ts";
+import { searchTextOf } from "../../shown-service.ts";
 import { type AgentInfo, isHashiCorp } from "../api.ts";
 import type { Connection } from "../connection.ts";
 import { CommandLine } from "../parts/command-line-view.tsx";
@@ -19,14 +20,14 @@ export function ServicesPage({ connection }: { readonly connection: Connection }
   const deploys = useOpenDeploys(connection.view.members);
   const [text, setText] = useState("");
   const wanted = text.trim().toLowerCase();
-  const services = all.filter(
-    ({ instances, name }) => name.includes(wanted) || instances.some(({ url }) => url?.toLowerCase().includes(wanted)),
-  );
+  const services = wanted === "" ? all : all.filter((service) => searchTextOf(service).includes(wanted));
   return (
     <div class="send">
       <h1 class="hidden">Services</h1>
       {all.length === 0 && <NoService name="a service" agent={connection.agent} />}
-      {all.length >= servicesForSearchMin && <Field label="Search" hint="a name or a URL" value={text} set={setText} />}
+      {all.length >= servicesForSearchMin && (
+        <Field label="Search" hint="a name, a URL, a status or a version" value={text} set={setText} />
+      )}
       {all.length > 0 && <ServiceTable services={services} deploys={deploys} atFirst={rowsAtFirst} />}
       <a href={linkTo(["balancers"])}>Show the load balancers</a>
     </div>

@@ -15,6 +15,7 @@ import { findRepeatedKey, parseJson } from "../../src/base/text/json-problem.ts"
 import { decodeText } from "../../src/base/text/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
+import { splitNames, splitTagFilters } from "../../src/dashboard/page/form-values.ts";
 import { readOutput } from "../../src/dashboard/page/output.ts";
 import { parseAhosts } from "../../src/host/network/getent.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
@@ -263,6 +264,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     ),
     decode: (input) => readOutput(utf8Decode(input)),
     isRefusal: (parts) => (parts as unknown[]).length < 2,
+    resultBytesMax: (bytes) => 1000 + 100 * bytes,
+  },
+  formValues: {
+    ...shortText,
+    seeds: ["web-2, web-3,db-\\d{1,2}", "role=web,zones=a,b rack=1"].map(utf8Encode),
+    decode: (input) => [...splitNames(utf8Decode(input)), ...splitTagFilters(utf8Decode(input))],
+    isRefusal: (words) => (words as unknown[]).length < 3,
     resultBytesMax: (bytes) => 1000 + 100 * bytes,
   },
   snapshot: {

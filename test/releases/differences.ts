@@ -162,6 +162,17 @@ export const differences: readonly Difference[] = [
   },
   {
     versions: ["1.1.0"],
+    reason: "an addition",
+    what: "The HTTP API's error for a wrong query parameter has the field `wrong`.",
+    failures: [
+      [
+        "test/contracts/dashboard/dashboard-members.test.ts > GET /v1/members > GET /v1/members rejects",
+        "to deeply equal",
+      ],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
     reason: "an announced change",
     what: "`createSerf` refuses a list of seeds without a valid address.",
     failures: [

@@ -20,6 +20,20 @@ export class Problem extends Error {
   }
 }
 
+/** A query parameter has a wrong value. The body also has the parts of `detail`, so that a form can name its field. */
+export class WrongParameter extends Problem {
+  private readonly wrong: { readonly parameter: string; readonly reason: string };
+
+  constructor(parameter: string, reason: string) {
+    super(400, `The query parameter "${parameter}" is wrong: ${reason}.`);
+    this.wrong = { parameter, reason };
+  }
+
+  override get json() {
+    return { ...super.json, wrong: this.wrong };
+  }
+}
+
 const statusByCode: Readonly<Record<string, number>> = {
   AGENT_ERROR: 400,
   INVALID_OPTION: 400,

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { nearestWord } from "../../base/text/nearest-word.ts";
 import { orList } from "../../base/text/or-list.ts";
-import { Problem } from "./problem.ts";
+import { Problem, WrongParameter } from "./problem.ts";
 import type { HttpRoute } from "./route.ts";
 
 /** Validates the query parameters, and returns them parsed. Throws a Problem for one that is unknown or wrong. */
@@ -55,14 +55,14 @@ function parseOrThrow(schema: v.GenericSchema, given: unknown, what: "field" | "
     const name = v.getDotPath(issue) ?? "";
     throw new Problem(400, `Unknown field "${name}". ${suggestName(name, known, "The request body")}`);
   }
-  // A field is named by its whole path. A query parameter is named without the index of a repeated value.
-  const place = what === "field" ? v.getDotPath(issue) : String(issue.path![0].key);
-  const subject = place === null ? "The request body" : `The ${what} "${place}"`;
   const wrong =
     issue.kind === "validation"
       ? `${issue.message}, not ${issue.received}`
       : `expected ${orList(parseChoices(issue.expected))}, received ${issue.received}`;
-  throw new Problem(400, `${subject} is wrong: ${wrong}.`);
+  // A query parameter is named without the index of a repeated value. A field is named by its whole path.
+  if (what === "query parameter") throw new WrongParameter(String(issue.path![0].key), wrong);
+  const place = v.getDotPath(issue);
+  throw new Problem(400, `${place === null ? "The request body" : `The field "${place}"`} is wrong: ${wrong}.`);
 }
 
 /** Valibot describes a choice as `("true" | "false")`. */

@@ -83,6 +83,10 @@ export function forceLeaveCommand(name: string, rpcAddress: string, prune = fals
   return commandLine(["force-leave", ...rpcFlag(rpcAddress), ...(prune ? ["-prune"] : [])], [name]);
 }
 
+export function tagsCommand(tag: string, value: string, rpcAddress: string): string {
+  return commandLine(["tags", ...rpcFlag(rpcAddress), "-set", `${tag}=${value}`], []);
+}
+
 /** A command that declares an example service. HashiCorp Serf has no `register`, but its tags can do the same. */
 export function registerCommand(rpcAddress: string, isHashiCorp: boolean): string {
   return isHashiCorp

@@ -4,7 +4,7 @@ import { isSeekingCluster, notJoinedText } from "../../base/cluster/join-state.t
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../http/json.ts";
 import { duration, flag, pairs } from "../http/parameters.ts";
-import { Problem } from "../http/problem.ts";
+import { WrongParameter } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
 import type { Member } from "../shared/member.ts";
 import { payload } from "../shared/schemas.ts";
@@ -75,6 +75,9 @@ export const sendQuery = defineRoute({
     if (accepted === ndjson) openStream();
     // Unlike `ask`, `cluster.query` reports before the first answer whether the agent has accepted the query.
     const answers = await cluster.query(name, body, params);
+    // The agent reports only the queries that are meant for its own member.
+    if (!awaited.has(watch.selfName))
+      watch.history.add("messages", { timeMs: Date.now(), kind: "query", name, ...payloadJson(body), lamportTime: 0 });
     return accepted === ndjson
       ? { type: ndjson, body: streamAnswerLines(answers, awaited) }
       : json(await collectAnswers(answers, awaited));
@@ -87,7 +90,7 @@ function listQueryTargets(filter: QueryFilter, members: readonly Member[]): Set<
   const compiler = new FilterCompiler();
   for (const one of filters) {
     const test = compiler.compile(one);
-    if ("problem" in test) throw new Problem(400, `The query parameter "tag" is wrong: ${test.problem}.`);
+    if ("problem" in test) throw new WrongParameter("tag", test.problem);
   }
   const present = members.filter(({ status }) => status !== "left");
   return new Set(

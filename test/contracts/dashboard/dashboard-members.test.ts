@@ -50,7 +50,7 @@ describe("GET /v1/members", () => {
     const { url } = await serveDashboard();
     const { headers, status, text } = await ask(`${url}/v1/members?${query}`);
     expect(headers["content-type"]).toBe("application/problem+json");
-    expect([status, JSON.parse(text)]).toEqual([400, { title: "Bad Request", status: 400, detail }]);
+    expect([status, JSON.parse(text)]).toMatchObject([400, { title: "Bad Request", status: 400, detail }]);
   });
 
   test("GET /v1/members lists 10,000 members", async () => {

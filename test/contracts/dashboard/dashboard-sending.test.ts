@@ -59,6 +59,18 @@ test("the HTTP API returns the acks and responses of a query as one JSON documen
   ]);
 });
 
+test("the history gets a query for other members, which the agent does not report", async () => {
+  const { agent, url } = await serveDashboard();
+  for (const node of ["one", "two"]) {
+    agent.asked = {};
+    const answered = ask(`${url}/v1/queries/for-${node}?node=${node}`, post());
+    await waitFor(() => agent.asked.ended !== undefined, { what: "the query" });
+    agent.asked.ended?.("complete");
+    await answered;
+  }
+  expect((await askJson(`${url}/v1/history`)).entries).toMatchObject([{ event: { kind: "query", name: "for-two" } }]);
+});
+
 test("the HTTP API streams query responses, and stops the query when the client disconnects", async () => {
   const { agent, url } = await serveDashboard();
   const gone = new AbortController();

@@ -8,6 +8,7 @@ import type { Member } from "../../shared/member.ts";
 import type { PoolTroubles } from "../../shared/pool-rows.ts";
 import type { RollbackPlan, Run } from "../../shared/run.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
+import { fieldLabels } from "../form-values.ts";
 import type { OutageStart } from "../headline.ts";
 import type { DetailedInstance } from "../request-path.ts";
 
@@ -139,6 +140,11 @@ export async function sendEvent({ coalesce, name, payload }: EventToSend): Promi
   await request(`/v1/events/${encodeURIComponent(name)}?coalesce=${coalesce}`, { method: "POST", body: payload });
 }
 
+export async function changeTags(change: { set?: Record<string, string>; remove?: string[] }): Promise<void> {
+  const headers = { "Content-Type": "application/json" };
+  await request("/v1/tags", { method: "PUT", headers, body: JSON.stringify(change) });
+}
+
 export async function forceLeave(name: string, prune = false): Promise<void> {
   await request(`/v1/force-leave/${encodeURIComponent(name)}${prune ? "?prune=true" : ""}`, { method: "POST" });
 }
@@ -174,6 +180,11 @@ function withTargets({ nodes, tags, timeout }: QueryToSend, others: Record<strin
   return options;
 }
 
+interface ProblemBody {
+  readonly detail?: string;
+  readonly wrong?: { readonly parameter: keyof typeof fieldLabels; readonly reason: string };
+}
+
 /** Throws an error with the server's message if the server refuses the request. */
 async function request(path: string, options: RequestInit): Promise<Response> {
   // The path is relative, because a proxy may serve the page under a path.
@@ -182,6 +193,8 @@ async function request(path: string, options: RequestInit): Promise<Response> {
   });
   if (response.ok) return response;
   if (response.status === 401) location.reload(); // the server shows its login form in the place of the page
-  const problem = (await response.json().catch(() => ({}))) as { readonly detail?: string };
-  throw new Error(problem.detail ?? `The server answered with status ${response.status}.`);
+  const { detail, wrong } = (await response.json().catch(() => ({}))) as ProblemBody;
+  const label = wrong && fieldLabels[wrong.parameter];
+  if (label) throw new Error(`${label}: ${wrong.reason}.`);
+  throw new Error(detail ?? `The server answered with status ${response.status}.`);
 }

@@ -22,6 +22,12 @@ const groups = [
   ["runs instances members", "Deploys, instances and maintenance"],
 ] as const;
 
+/** The fields show minutes. The range includes the whole minute of its end. */
+const timeFields = [
+  { name: "since", label: "From", offsetMs: 0 },
+  { name: "until", label: "Until", offsetMs: 59_999 },
+] as const;
+
 interface EventsPageProps {
   readonly connection: Connection;
   /** The query of the page's URL, passed on to `/v1/history`. So a link can select a time range. */
@@ -29,7 +35,8 @@ interface EventsPageProps {
 }
 
 /** The timeline of the cluster, and a form that sends events and queries. */
-export function EventsPage({ connection: { agent, view }, params }: EventsPageProps): JSX.Element {
+export function EventsPage({ connection, params }: EventsPageProps): JSX.Element {
+  const { agent, view } = connection;
   const [paused, setPaused] = useState<{ readonly query: string; readonly shown: Fetched<HistoryPage> }>();
   const [rowsMax, setRowsMax] = useState(rowsAtOnce);
   const [problem, setProblem] = useState("");
@@ -90,7 +97,7 @@ export function EventsPage({ connection: { agent, view }, params }: EventsPagePr
       {agent?.readOnly ? (
         <p class="muted">This server is read-only: it does not send events or queries.</p>
       ) : (
-        <SendForm rpcAddress={agent?.rpcAddress ?? ""} />
+        <SendForm connection={connection} />
       )}
     </div>
   );
@@ -130,14 +137,16 @@ function EventFilter({ params }: Pick<EventsPageProps, "params">): JSX.Element {
           </option>
         ))}
       </select>
-      {Object.entries({ since: "From", until: "Until" }).map(([name, label]) => (
+      {timeFields.map(({ label, name, offsetMs }) => (
         <label key={name} class="check">
           {label}
           <input
             type="datetime-local"
             max="9999-12-31T23:59"
             value={localTime(params.get(name) ?? "")}
-            onChange={(event) => change(name, new Date(event.currentTarget.value).toJSON() ?? "")}
+            onChange={(event) =>
+              change(name, new Date(Date.parse(event.currentTarget.value) + offsetMs).toJSON() ?? "")
+            }
           />
         </label>
       ))}

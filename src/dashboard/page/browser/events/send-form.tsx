@@ -1,9 +1,11 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { eventCommand, queryCommand } from "../../command-line.ts";
-import { type QueryLine, sendEvent, sendQuery } from "../api.ts";
+import { fieldLabels, splitNames, splitTagFilters } from "../../form-values.ts";
+import { type AgentInfo, type QueryLine, sendEvent, sendQuery } from "../api.ts";
+import type { Connection } from "../connection.ts";
 import { CommandLine } from "../parts/command-line-view.tsx";
-import { Field, splitWords } from "../parts/field.tsx";
+import { Field } from "../parts/field.tsx";
 import { QueryAnswers } from "./query-answers.tsx";
 
 const emptyForm = { kind: "event", name: "", payload: "", coalesce: false, nodes: "", tags: "", timeout: "" };
@@ -11,15 +13,30 @@ const emptyForm = { kind: "event", name: "", payload: "", coalesce: false, nodes
 type Form = typeof emptyForm;
 
 /** Sends an event or a query, and shows the answers as they arrive. */
-export function SendForm({ rpcAddress }: { readonly rpcAddress: string }): JSX.Element {
+export function SendForm({ connection: { agent, view } }: { readonly connection: Connection }): JSX.Element {
+  const rpcAddress = agent?.rpcAddress ?? "";
   const [form, setForm] = useState<Form>(emptyForm);
   const { lines, notice, problem, send } = useSending();
   const isQuery = form.kind === "query";
-  const query = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags) };
+  const message = {
+    ...form,
+    name: form.name.trim(),
+    nodes: splitNames(form.nodes),
+    tags: splitTagFilters(form.tags),
+    timeout: form.timeout.trim(),
+  };
+  const [handled] = listHandledNames(agent, isQuery ? "query:" : "user:");
   const change = (part: Partial<Form>): void => setForm({ ...form, ...part });
+  const start = () => {
+    if (message.name === "") throw new Error("Name: enter more than spaces.");
+    if (!isQuery) return sendEvent(message);
+    const stranger = message.nodes.find((name) => view.get(name) === undefined);
+    if (stranger !== undefined) throw new Error(`${fieldLabels.node}: no member has the name "${stranger}".`);
+    return sendQuery(message);
+  };
   const submit = (event: Event): void => {
     event.preventDefault();
-    void send(isQuery ? () => sendQuery(query) : () => sendEvent(form), form.name);
+    void send(start, message.name);
   };
   return (
     <section aria-labelledby="send">
@@ -30,7 +47,14 @@ export function SendForm({ rpcAddress }: { readonly rpcAddress: string }): JSX.E
           <Choice label="Event" isChosen={!isQuery} choose={() => change({ kind: "event" })} />
           <Choice label="Query" isChosen={isQuery} choose={() => change({ kind: "query" })} />
         </fieldset>
-        <Field label="Name" id="event-name" value={form.name} isRequired set={(name) => change({ name })} />
+        <Field
+          label="Name"
+          id="event-name"
+          hint={handled ? `such as ${handled}` : ""}
+          value={form.name}
+          isRequired
+          set={(name) => change({ name })}
+        />
         <label>
           Payload
           <textarea rows={3} value={form.payload} onInput={(event) => change({ payload: event.currentTarget.value })} />
@@ -38,19 +62,19 @@ export function SendForm({ rpcAddress }: { readonly rpcAddress: string }): JSX.E
         {isQuery ? (
           <>
             <Field
-              label="Only these members"
+              label={fieldLabels.node}
               hint="such as web-1 web-2"
               value={form.nodes}
               set={(nodes) => change({ nodes })}
             />
             <Field
-              label="Only with tags"
+              label={fieldLabels.tag}
               hint="such as role=web.*"
               value={form.tags}
               set={(tags) => change({ tags })}
             />
             <Field
-              label="Time limit"
+              label={fieldLabels.timeout}
               hint="such as 5s; automatic if empty"
               value={form.timeout}
               set={(timeout) => change({ timeout })}
@@ -69,19 +93,25 @@ export function SendForm({ rpcAddress }: { readonly rpcAddress: string }): JSX.E
         <button type="submit" class="main">
           Send {form.kind}
         </button>
-        {form.name !== "" && (
-          <CommandLine text={isQuery ? queryCommand(query, rpcAddress) : eventCommand(form, rpcAddress)} />
+        {message.name !== "" && (
+          <CommandLine text={isQuery ? queryCommand(message, rpcAddress) : eventCommand(message, rpcAddress)} />
         )}
       </form>
       <p role="status">{notice}</p>
       {problem !== "" && (
-        <p class="problem" role="alert">
+        <p class="problem text" role="alert">
           {problem}
         </p>
       )}
-      {lines !== undefined && <QueryAnswers lines={lines} />}
+      {lines !== undefined && <QueryAnswers lines={lines} isBroken={problem !== ""} />}
     </section>
   );
+}
+
+/** Returns the names for which the dashboard's agent has a handler. Other members often have the same handlers. */
+function listHandledNames(agent: AgentInfo | undefined, prefix: "user:" | "query:"): string[] {
+  const filters = Object.keys(agent?.stats["event_handlers"] ?? {});
+  return filters.flatMap((filter) => (filter.startsWith(prefix) && filter.slice(prefix.length)) || []);
 }
 
 interface Sending {
@@ -97,8 +127,10 @@ function useSending(): Sending {
   const [notice, setNotice] = useState("");
   const [problem, setProblem] = useState("");
   const current = useRef(0);
+  const isSendingEvent = useRef(false);
   useEffect(() => () => void current.current++, []);
   const send: Sending["send"] = async (start, name) => {
+    if (isSendingEvent.current) return;
     current.current += 1;
     const mine = current.current;
     setProblem("");
@@ -107,7 +139,10 @@ function useSending(): Sending {
     try {
       const result = start();
       if (result instanceof Promise) {
-        await result;
+        isSendingEvent.current = true;
+        await result.finally(() => {
+          isSendingEvent.current = false;
+        });
         setNotice(`Event ${name} sent.`);
         return;
       }
@@ -119,7 +154,9 @@ function useSending(): Sending {
         setLines([...received]);
       }
     } catch (error) {
-      if (mine === current.current) setProblem((error as Error).message);
+      if (mine !== current.current) return;
+      setProblem((error as Error).message);
+      setLines((received) => (received?.length ? received : undefined));
     }
   };
   return { lines, notice, problem, send };

@@ -1,9 +1,10 @@
 import type { JSX } from "preact";
+import { isProgram } from "../../../../base/cluster/services.ts";
 import { historyOf } from "../../../shared/cluster-event.ts";
 import { clockTime } from "../../../shared/format.ts";
 import { type Member, shownTags, stateOf } from "../../../shared/member.ts";
 import { writeFilter } from "../../member-filter.ts";
-import type { MemberDetails } from "../api.ts";
+import type { AgentInfo, MemberDetails } from "../api.ts";
 import type { Connection } from "../connection.ts";
 import { EventList } from "../parts/event-list.tsx";
 import { useFetched, useHistory, WhenFetched } from "../parts/fetched.tsx";
@@ -13,6 +14,7 @@ import { linkTo } from "../place.ts";
 import { ForceLeave } from "./force-leave.tsx";
 import { MemberHealth } from "./member-health.tsx";
 import { RoundTripTimes } from "./round-trip-times.tsx";
+import { TagChanger } from "./tag-form.tsx";
 
 interface MemberPageProps {
   readonly name: string;
@@ -39,7 +41,7 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
           ) : (
             <>
               <MemberHealth member={member} />
-              <MemberFacts member={member} />
+              <MemberFacts member={member} agent={agent} />
             </>
           )}
           {(member?.status === "failed" || isMissing) && agent?.readOnly === false && (
@@ -68,7 +70,13 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
   );
 }
 
-function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
+function MemberFacts({
+  agent,
+  member,
+}: {
+  readonly member: Member;
+  readonly agent: AgentInfo | undefined;
+}): JSX.Element {
   const { address, port, suspicion, versions } = member;
   const pairs = shownTags(member);
   return (
@@ -104,6 +112,7 @@ function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
             ))}
           </dl>
         )}
+        {agent && member.status === "alive" && !isProgram(member) && <TagChanger member={member} agent={agent} />}
       </section>
       <section aria-labelledby="network">
         <h2 id="network">Network</h2>

@@ -11,15 +11,20 @@ interface ActionProps {
 /** A button that sends a request to the server. It shows the server's error message if the request fails. */
 export function Action({ act, done, label }: ActionProps): JSX.Element {
   const [problem, setProblem] = useState("");
-  const [isDone, setDone] = useState(false);
+  const [state, setState] = useState<"ready" | "busy" | "done">("ready");
   const click = (): void => {
+    if (state === "busy") return;
     setProblem("");
+    setState("busy");
     act().then(
-      () => setDone(true),
-      (error: Error) => setProblem(error.message),
+      () => setState("done"),
+      (error: Error) => {
+        setProblem(error.message);
+        setState("ready");
+      },
     );
   };
-  if (isDone) return <p role="status">{done}</p>;
+  if (state === "done") return <p role="status">{done}</p>;
   return (
     <>
       <button type="button" class="main" onClick={click}>

@@ -25,7 +25,3 @@ export function Field({ hint, id, isRequired = false, label, set, value }: Field
     </label>
   );
 }
-
-export function splitWords(text: string): readonly string[] {
-  return text.split(/\s+/).filter(Boolean);
-}

@@ -3,9 +3,10 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { shortVersion } from "../../../shared/format.ts";
 import type { Run } from "../../../shared/run.ts";
 import { type RunToStart, runCommand } from "../../command-line.ts";
+import { splitNames, splitTagFilters } from "../../form-values.ts";
 import { type AgentInfo, startDryRun, startRun } from "../api.ts";
 import { CommandLine } from "../parts/command-line-view.tsx";
-import { Field, splitWords } from "../parts/field.tsx";
+import { Field } from "../parts/field.tsx";
 import { Confirmation, describeTargetCount } from "./confirmation.tsx";
 import { RunPage } from "./run-page.tsx";
 
@@ -68,7 +69,7 @@ export function RunForm({ agent, deploy, onStart, preset }: RunFormProps): JSX.E
   const [form, setForm] = useState({ ...initialValues(deploy), ...preset });
   const [outcome, setOutcome] = useState<FormOutcome>({});
   const asDeploy = deploy && { isDeploy: true, handler: deploy.handler };
-  const run = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags), ...asDeploy };
+  const run = { ...form, nodes: splitNames(form.nodes), tags: splitTagFilters(form.tags), ...asDeploy };
   const question = outcome.question?.form === form ? outcome.question : undefined;
   const attempt = async (step: () => Promise<FormOutcome>): Promise<void> => {
     setOutcome({ isBusy: true });
@@ -102,7 +103,7 @@ export function RunForm({ agent, deploy, onStart, preset }: RunFormProps): JSX.E
     entries.map(([key, label, hint]) => (
       <Field key={key} label={label} hint={hint} value={form[key]} set={(text) => setForm({ ...form, [key]: text })} />
     ));
-  const isComplete = (deploy ? form.payload : form.name) !== "";
+  const isComplete = (deploy ? form.payload : form.name).trim() !== "";
   const isBlocked = outcome.isBusy || !isComplete;
   return (
     <div class="send">

@@ -1,4 +1,3 @@
-import { withPassCount } from "../platform/pass-count.ts";
 import type { CheckOptions } from "./options.ts";
 import type { Probe, ProbeResult } from "./probes.ts";
 
@@ -20,8 +19,8 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** The last result, and its output. While the service is down, both fields describe the last failure. */
   result = "";
   output: string | undefined;
-  /** If `result` is that of an HTTP check that has passed: the status of the response. */
-  httpStatus: number | undefined;
+  /** Whether `result` is that of an HTTP check that has passed by a redirect. */
+  isRedirect = false;
   /** When the last check began, in milliseconds since 1970. Undefined if that check failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
@@ -73,15 +72,15 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
    * Updates `result` and `output`. While the service is down, they keep the last failure even if a check passes,
    * because `result` is shown everywhere as the reason why the service is down.
    */
-  private recordResult({ httpStatus, level, output, text }: ProbeResult): void {
+  private recordResult({ isRedirect, level, output, text }: ProbeResult): void {
     if (level === "failed") this.lastFailure = text;
     else if (this.isUp === false) {
-      this.result = withPassCount(this.lastFailure, this.passesInRow, this.options.rise);
+      this.result = `${this.lastFailure}, and has since passed ${this.passesInRow} of ${this.options.rise} checks`;
       return;
     }
     this.result = text;
     this.output = output;
-    this.httpStatus = httpStatus;
+    this.isRedirect = isRedirect === true;
   }
 
   private countPass(): void {

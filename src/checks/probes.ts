@@ -23,8 +23,8 @@ export interface ProbeResult {
   readonly text: string;
   /** The end of the command's output or of the HTTP body, if the check did not pass and the output adds to `text`. */
   readonly output?: string;
-  /** The status with which an HTTP check has passed. */
-  readonly httpStatus?: number;
+  /** An HTTP check has passed with a status from 300 to 399. */
+  readonly isRedirect?: true;
 }
 
 export interface Shell {
@@ -60,14 +60,15 @@ export function probeHttp(
     const { statusCode: status = 0 } = response;
     const result = `HTTP ${status}`;
     if (!includesStatus(statuses, status)) return withOutput(failed(result), await readErrorBody(response));
+    const redirect = includesStatus("300-399", status) && ({ isRedirect: true } as const);
     if (isStream(response) && text === "") {
       dropBody(response);
-      return { ...passed(result), httpStatus: status };
+      return { ...passed(result), ...redirect };
     }
     const { body, isOpen } = await readCheckedBody(response, text, limit);
     if (!body.includes(text))
       return withOutput(failed(`${result}, but the body does not contain ${JSON.stringify(text)}`), body);
-    return { ...passed(isOpen ? `${result}, and the body has not ended` : result), httpStatus: status };
+    return { ...passed(isOpen ? `${result}, and the body has not ended` : result), ...redirect };
   });
 }
 

@@ -7,9 +7,7 @@ import { checkFields } from "./options.ts";
  */
 export function describeRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
   const [{ service = "" } = {}, check] =
-    checks.find(
-      ([, { httpStatus = 0, options }]) => options.status === checkFields.status.default && httpStatus >= 300,
-    ) ?? [];
+    checks.find(([, { isRedirect, options }]) => options.status === checkFields.status.default && isRedirect) ?? [];
   if (check === undefined) return "";
   return `the check of ${service} passes only by a redirect, ${check.result}, so a broken version passes too. Check a path that answers 200 without HTTPS or a login`;
 }

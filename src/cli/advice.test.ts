@@ -1,12 +1,10 @@
 import { expect, test } from "vitest";
 import { joinErrorText } from "../agent/messages.ts";
-import { adviseWait, notJoinedText } from "../base/cluster/join-state.ts";
 import { messageOf } from "../base/errors.ts";
 import { goBase64Decode } from "../base/go/base64.ts";
 import { dialFailureText } from "../base/go/dial-failure.ts";
 import { serfErrors } from "../base/go/serf-errors.ts";
 import { joinFailureText } from "../memberlist/sync/join-failure-text.ts";
-import { describeUndeclaredService } from "../platform/undeclared-service.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import { commandErrors, fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
@@ -50,14 +48,8 @@ test.each([
     "Error connecting to Serf agent: dial unix /s: connect: no such file or directory",
     "Is the agent running?",
   ],
-  [`the agent ${notJoinedText()}`, "the agent has not joined its cluster yet", 'Run "serf wait -joined"'],
   [`Error: ${serfErrors.notSupported}`, "Error: Feature not supported", 'The agent runs with a "protocol" below 4'],
   [`Error: ${rpcErrors.noPlugins}`, "Error: this agent runs no plugins", 'Plugins need "serf agent"'],
-  [
-    `Error: ${describeUndeclaredService("shop", [])}`,
-    'Error: This node declares no service "shop". "serf services" lists them',
-    "This command acts only on the agent",
-  ],
   [
     `${commandErrors.installingKey}: ${Object.values(goBase64Decode("!"))}`,
     "Error installing key: illegal base64 data at input byte 0",
@@ -82,10 +74,6 @@ test.each([
   expect(adviceFor(written).slice(0, advice.length)).toBe(advice);
 });
 
-test.each([
-  `Error: ${describeUndeclaredService("shob", ["shop"])}`,
-  joinError(dialFailureText("127.0.0.1:1", "ETIMEDOUT", "")),
-  `the agent ${notJoinedText()}. ${adviseWait({ join: { only_seed: "true" } })}`,
-])("the error %j gets no advice", (error) => {
-  expect(adviceFor(error)).toBe("");
+test("a join that times out gets no advice", () => {
+  expect(adviceFor(joinError(dialFailureText("127.0.0.1:1", "ETIMEDOUT", "")))).toBe("");
 });

@@ -1,12 +1,10 @@
 /** Prints errors together with what to do next. */
 
 import { existsSync } from "node:fs";
-import { notJoinedText, waitForMembersAdvice } from "../base/cluster/join-state.ts";
-import { keyAdvice } from "../base/errors.ts";
+import { keyAdvice, refusalOf } from "../base/errors.ts";
 import { endsWithDialFailure } from "../base/go/dial-failure.ts";
 import { serfErrors } from "../base/go/serf-errors.ts";
 import { reportsRefusedJoin } from "../memberlist/sync/join-failure-text.ts";
-import { reportsUnknownService } from "../platform/undeclared-service.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { Terminal } from "./command.ts";
 
@@ -51,6 +49,15 @@ export function adviseOnNodeCount(word: string): string | undefined {
   return /^\d+$/.test(word) ? `To set the number of nodes, use -nodes ${word}.` : undefined;
 }
 
+/** Returns the advice for an error of serf-ts's own that the agent has answered with. */
+export function adviseOnRefusal(error: unknown): string | undefined {
+  const refusal = refusalOf(error);
+  if (refusal === "undeclared-service") return runOnThatMemberAdvice;
+  if (refusal === "too-many-held-events")
+    return 'Run "serf wait -joined" first. "serf info" shows the state of the join.';
+  return undefined;
+}
+
 /**
  * The advice for each error message. Advice gets a line of its own, because scripts expect the error messages to be
  * exactly those of HashiCorp Serf.
@@ -59,16 +66,10 @@ const advice: readonly (readonly [applies: (error: string) => boolean, advice: s
   [reportsRefusedJoin, "Start an agent there first, or add its port to the address."],
   [reportsAbsentAgent, `Is the agent running? Start it with "${startCommand}", or set its address with -rpc-addr.`],
   [
-    // An error that already recommends "serf wait -members" needs no second way to wait.
-    (error) => error.includes(` ${notJoinedText()}`) && !error.includes(waitForMembersAdvice),
-    'Run "serf wait -joined" first. "serf info" shows the state of the join.',
-  ],
-  [
     hasCause(serfErrors.notSupported),
     'The agent runs with a "protocol" below 4, which has no queries. Remove that option, and restart it.',
   ],
   [hasCause(rpcErrors.noPlugins), 'Plugins need "serf agent". For the dashboard alone, run "serf dashboard".'],
-  [reportsUnknownService, runOnThatMemberAdvice],
   [reportsInvalidKey, keyAdvice],
   [hasCause(rpcErrors.authRequired), "Set the key with -rpc-auth or SERF_RPC_AUTH."],
   [hasCause(rpcErrors.invalidAuthToken), "The agent has another key than the one in -rpc-auth or SERF_RPC_AUTH."],

@@ -10,7 +10,7 @@ import { isOwnListener } from "../host/network/socket-user.ts";
 import { readOfProcess } from "../host/processes/processes.ts";
 import { formatUnixAddress, rpcAddressDefault } from "../rpc/address.ts";
 import { rpcAddressFromEnv, rpcKeyFromEnv } from "../rpc/run-variables.ts";
-import { commandErrors, fail } from "./advice.ts";
+import { adviseOnRefusal, commandErrors, fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
 
@@ -110,7 +110,8 @@ export async function withAgent(
   try {
     return await use(found.client, found.address);
   } catch (error) {
-    return fail(error instanceof PrefixedError ? error.message : `${failing}: ${messageOf(error)}`, terminal);
+    const problem = error instanceof PrefixedError ? error.message : `${failing}: ${messageOf(error)}`;
+    return fail(problem, terminal, adviseOnRefusal(error));
   } finally {
     found.client.close();
   }

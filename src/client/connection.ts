@@ -1,5 +1,6 @@
-import { assert, SerfError } from "../base/errors.ts";
+import { assert, type RefusalCode, SerfError } from "../base/errors.ts";
 import { isRejected } from "../base/rejected.ts";
+import { refusalOfReleasedError } from "../platform/released-texts.ts";
 import {
   type Body,
   type CommandName,
@@ -56,6 +57,8 @@ export type StreamingCommand = "monitor" | "plugin-logs" | "query" | "run" | "st
 /** A response body, and the error that came with it. `error` is empty if there was none. */
 export interface ResponseWithError<C extends CommandName> {
   readonly error: string;
+  /** The `Code` of the response's header. */
+  readonly code?: string;
   readonly body: ResponseOf<C>;
 }
 
@@ -73,11 +76,16 @@ export interface AgentLink {
   close(): void;
 }
 
+interface AnswerHeader {
+  readonly Code: string;
+  readonly Error: string;
+}
+
 /** A request that waits for its answer. After the answer, a streaming command keeps receiving records here. */
 interface PendingRequest {
   readonly command: CommandName;
   answered: boolean;
-  answer(error: string, body: unknown): void;
+  answer(header: AnswerHeader, body: unknown): void;
   record(body: unknown): void;
   /** The connection has ended. `failure` is undefined if the client closed it. */
   closed(failure: SerfError | undefined): void;
@@ -91,7 +99,7 @@ export class RpcConnection implements AgentLink {
   private readonly pendingRequests = new Map<number, PendingRequest>();
   private lastSequence = 0;
   /** A received header whose body has not arrived yet. */
-  private awaitedBody: { pendingRequest: PendingRequest; error: string } | undefined;
+  private awaitedBody: { pendingRequest: PendingRequest; header: AnswerHeader } | undefined;
   private end: ConnectionEnd | undefined;
   private unreadable = false;
   private resolveEnded: (end: ConnectionEnd) => void = () => undefined;
@@ -120,8 +128,9 @@ export class RpcConnection implements AgentLink {
   }
 
   async call<C extends CommandName>(command: C, request: RequestOf<C>): Promise<ResponseOf<C>> {
-    const { error, body } = await this.exchange(command, request);
-    if (error !== "") throw new SerfError("AGENT_ERROR", error);
+    const { error, code, body } = await this.exchange(command, request);
+    if (error !== "")
+      throw new SerfError("AGENT_ERROR", error, { refusal: (code as RefusalCode) || refusalOfReleasedError(error) });
     return body;
   }
 
@@ -139,7 +148,7 @@ export class RpcConnection implements AgentLink {
     const sequence = this.send(command, request, {
       command,
       answered: false,
-      answer: (error) => {
+      answer: ({ Error: error }) => {
         if (error === "") return receiver.accepted(false);
         this.pendingRequests.delete(sequence);
         receiver.rejected(new SerfError("AGENT_ERROR", error));
@@ -182,9 +191,9 @@ export class RpcConnection implements AgentLink {
       const sequence = this.send(command, request, {
         command,
         answered: false,
-        answer: (error, body) => {
+        answer: ({ Code: code, Error: error }, body) => {
           this.pendingRequests.delete(sequence);
-          resolve({ error, body: body as ResponseOf<C> });
+          resolve({ error, code, body: body as ResponseOf<C> });
         },
         record: () => {},
         closed: (failure) => reject(failure ?? connectionClosed()),
@@ -223,7 +232,7 @@ export class RpcConnection implements AgentLink {
     const { awaitedBody } = this;
     if (awaitedBody !== undefined) {
       this.awaitedBody = undefined;
-      return this.deliver(awaitedBody.pendingRequest, awaitedBody.error, message);
+      return this.deliver(awaitedBody.pendingRequest, awaitedBody.header, message);
     }
     const header = responseHeader(message);
     if ("problem" in header) return header.problem;
@@ -236,19 +245,19 @@ export class RpcConnection implements AgentLink {
       return undefined;
     }
     const { command, answered } = pendingRequest;
-    if (answered || responseHasBody(command, error)) this.awaitedBody = { pendingRequest, error };
-    else pendingRequest.answer(error, undefined);
+    if (answered || responseHasBody(command, error)) this.awaitedBody = { pendingRequest, header: header.value };
+    else pendingRequest.answer(header.value, undefined);
     pendingRequest.answered = true;
     return undefined;
   }
 
-  private deliver(pendingRequest: PendingRequest, error: string, message: unknown): string | undefined {
+  private deliver(pendingRequest: PendingRequest, header: AnswerHeader, message: unknown): string | undefined {
     const { response, record } = commandDeclaration(pendingRequest.command);
     const schema = response ?? record;
     assert(schema !== undefined, "only a command with a response or records waits for a body");
     const body = schema(message);
     if ("problem" in body) return body.problem;
-    if (response !== undefined) pendingRequest.answer(error, body.value);
+    if (response !== undefined) pendingRequest.answer(header, body.value);
     else pendingRequest.record(body.value);
     return undefined;
   }

@@ -1,7 +1,8 @@
 /** Finds problems in the member list, and in the members' reports about themselves. */
 
 import { isCutOff, isInstanceListMissing, isNodeHealthy, isProgram, maintenanceOf } from "../base/cluster/services.ts";
-import { isFaultOfWaitingPlugin } from "../services/consumers/plugin-fault.ts";
+import { pluginOfReleasedFault } from "../platform/released-texts.ts";
+import type { Fault } from "../rpc/examination.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { isPlaceholder } from "../services/own/deployed.ts";
 import { type FindingId, findingCatalog, groupSymptoms, type Symptom } from "./catalog.ts";
@@ -53,11 +54,12 @@ function findCutOffMembers({ members }: Facts): Symptom[] {
 function findReportedFaults(facts: Facts): Symptom[] {
   const inMaintenance = new Set(facts.members.flatMap((one) => (maintenanceOf(one) === undefined ? [] : one.name)));
   const { standby } = balancersOf(facts);
-  const waitsForStandby = (name: string, detail: string) =>
-    standby.some(({ member, consumer }) => member === name && isFaultOfWaitingPlugin(detail, consumer));
+  const waitsForStandby = (name: string, { detail, plugin = pluginOfReleasedFault(detail) }: Fault) =>
+    plugin?.state === "waiting" &&
+    standby.some(({ member, consumer }) => member === name && consumer === plugin.instance);
   const all = reportsOf(facts).flatMap(({ name, faults, notes = [] }) =>
     [...faults, ...notes.filter(({ kind }) => Object.hasOwn(findingCatalog, kind))]
-      .filter(({ kind, detail }) => kind !== "plugin-failed" || !waitsForStandby(name, detail))
+      .filter((fault) => fault.kind !== "plugin-failed" || !waitsForStandby(name, fault))
       .filter(({ kind }) => kind !== "check-failed" || !inMaintenance.has(name))
       .map(({ kind, detail }) => ({
         id: (Object.hasOwn(findingCatalog, kind) ? kind : "other") as FindingId,

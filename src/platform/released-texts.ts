@@ -5,6 +5,8 @@
  * which drops the fields that it does not know. The sentences here are those of that release, so they never change.
  */
 
+import type { RefusalCode } from "../base/errors.ts";
+import type { ProblemCode } from "./consumer-problem.ts";
 import type { FailedCheck, ReplyCode, RunCaller, RunCause, RunProblem } from "./run-codes.ts";
 
 /** For each status of a target, the reasons that have a code of their own. The first match counts. */
@@ -115,4 +117,44 @@ export function factsOfReleasedSummary(summary: string, reason = ""): ReleasedRu
   const status = ["failed", "timeout", "refused", "unreachable", "skipped"].find((one) => one in counts);
   if (node === undefined || status === undefined) return facts;
   return { ...facts, failure: { node, status, reason: why, ...causeOfReleasedReason(status, why) } };
+}
+
+/** Returns the code of an agent's error. */
+export function refusalOfReleasedError(message: string): RefusalCode | undefined {
+  if (message.startsWith("the node has not joined its cluster yet")) return "too-many-held-events";
+  if (/^This node declares no service .* lists them$/s.test(message)) return "undeclared-service";
+  return /^No plugin instance named .* shows all instances$/.test(message) ? "unknown-plugin-instance" : undefined;
+}
+
+/** Returns the code of the problem that a consumer reports in place of its routes. */
+export function codeOfReleasedConsumerProblem(problem: string): ProblemCode {
+  if (problem === "clients keep its answers for their TTL") return "dns";
+  if (problem.startsWith("the plugin has failed")) return "plugin-failed";
+  if (problem.startsWith("the plugin cannot use")) return "no-socket";
+  if (problem.includes("the plugin is disabled")) return "plugin-disabled";
+  return /the plugin is stopping| is not running: /.test(problem) ? "plugin-off" : "other";
+}
+
+/** Takes apart the fault of a plugin that does not run, such as "haproxy (waiting): PROBLEM". */
+export function pluginOfReleasedFault(detail: string): { instance: string; state: string } | undefined {
+  const [, instance, state] = /^(\S+) \((\w+)\)/.exec(detail) ?? [];
+  return instance === undefined || state === undefined ? undefined : { instance, state };
+}
+
+/** Whether the result is that of a health check that passes again, but is still down. */
+export function isReleasedResultOfRecovery(result: string): boolean {
+  return /, and has since passed \d+ of \d+ checks$/.test(result);
+}
+
+/** Returns the kind of a statement in the dashboard's history, such as "were added". */
+export function kindOfReleasedStatement(text: string) {
+  if (/^(was|were) added/.test(text)) return "added";
+  if (/^(was|were) removed/.test(text)) return "removed";
+  if (/^(is|are) in maintenance/.test(text)) return "maintenance-began";
+  return /^(is|are) out of maintenance/.test(text) ? "maintenance-ended" : "other";
+}
+
+/** Whether a stored outage was that of a service without instances. */
+export function isReleasedCauseOfNoInstance(cause: string): boolean {
+  return cause === "it has no instance";
 }

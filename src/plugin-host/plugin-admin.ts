@@ -2,12 +2,11 @@
 
 import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../base/errors.ts";
-import { suggestWord } from "../base/text/nearest-word.ts";
+import { nearestWord, suggestWord } from "../base/text/nearest-word.ts";
 import { SerialQueue } from "../host/serial-queue.ts";
 import { waitAtMost } from "../host/wait-at-most.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
-import { describeUnknownInstance } from "./error-texts.ts";
 import { type Inspection, type InspectOptions, inspectConfig } from "./inspect-plugin.ts";
 import { builtInConfig, describeOrigin, type InstanceConfig, type InstanceOrigin } from "./instance-config.ts";
 import { parsePackageSpec } from "./npm.ts";
@@ -365,7 +364,10 @@ export class PluginAdmin {
   }
 
   private unknownInstance(name: string): SerfError {
-    return new SerfError("PLUGIN_UNKNOWN", describeUnknownInstance(name, [...this.host.instances.keys()]));
+    const installed = [...this.host.instances.keys()];
+    const advice = suggestWord(name, installed, '"serf plugin list" shows all instances');
+    const refusal = nearestWord(name, installed) === undefined ? "unknown-plugin-instance" : undefined;
+    return new SerfError("PLUGIN_UNKNOWN", `No plugin instance named "${name}". ${advice}`, { refusal });
   }
 
   private unknownPlugin(name: string): SerfError {

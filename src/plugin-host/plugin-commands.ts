@@ -12,7 +12,6 @@ import type {
   PluginChange,
   PluginFound,
 } from "../rpc/plugin-actions.ts";
-import { problemTexts } from "../services/consumers/problem-codes.ts";
 import { searchPackages } from "./npm.ts";
 import { actionRules, findRefusal, hidePossibleSecrets, hideProblem } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
@@ -176,6 +175,6 @@ export class PluginCommands {
     if (instance.session !== undefined && instance.state === "running")
       return instance.session.call("action", action, words);
     const problem = (await this.isTrusted(caller)) ? instance.problem : "";
-    throw new SerfError("PLUGIN_FAILED", `${wanted} ${problemTexts.notRunning}: ${instance.state} ${problem}`.trim());
+    throw new SerfError("NOT_RUNNING", `${wanted} is not running: ${instance.state} ${problem}`.trim());
   }
 }

@@ -13,6 +13,8 @@ export interface CheckView {
   readonly state: "starting" | "up" | "warning" | "down";
   /** The last result, such as "HTTP 503". While down: the last failure, and the number of passes after it. */
   readonly result: string;
+  /** @internal While down: whether the last check has passed. Agents of 1.1.0 neither send nor forward it. */
+  readonly isRecovering?: boolean;
   /** The last 4 KiB of the output or HTTP body of a check that has not passed. Absent if `result` says as much. */
   readonly output?: string;
   /** The value of the tag `role` while the check passes, if the check sets that tag. */
@@ -29,6 +31,7 @@ export function readChecks(json: string): readonly CheckView[] | undefined {
     id: v.exactOptional(v.string()),
     state: v.picklist(["starting", "up", "warning", "down"]),
     result: v.string(),
+    isRecovering: v.exactOptional(v.boolean()),
     output: v.exactOptional(v.string()),
     role: v.exactOptional(v.string()),
     sinceMs: v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15)),

@@ -46,7 +46,8 @@ const errorsWithoutBody: ReadonlySet<string> = new Set([
 ]);
 
 export const requestHeader = body(v.object({ Command: text, Seq: unsigned }));
-export const responseHeader = body(v.object({ Error: text, Seq: unsigned }));
+/** `Code` is a `RefusalCode`. Only a few errors of serf-ts have it. */
+export const responseHeader = body(v.object({ Code: text, Error: text, Seq: unsigned }));
 
 /**
  * A command without `request` or `response` has no such body. A command with `record` streams records under the

@@ -85,6 +85,8 @@ const fault = v.object({
   kind: v.string(),
   /** Names the handler, plugin, check or seed, and its state. */
   detail: v.string(),
+  /** For the fault of a plugin. Agents of 1.1.0 neither send nor forward it. */
+  plugin: v.exactOptional(v.object({ instance: v.string(), state: v.string() })),
 });
 
 /** The state of one agent, in its own view. */

@@ -121,6 +121,16 @@ export const adaptations: readonly Change[] = [
 export const differences: readonly Difference[] = [
   {
     versions: ["1.1.0"],
+    reason: "wording",
+    what: "A cause names each reason once, a join's error has its advice, and the history has no advice for an outage.",
+    failures: [
+      ["test/contracts/services/services-text.test.ts", "check fails on a, check fails on b"],
+      ["test/contracts/services/sites.test.ts > the history has an outage", "to deeply equal"],
+      ["test/interop/agent/agent-command.test.ts > a join to an RPC port", "to match object"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
     reason: "an announced change",
     what: "The webhook's receiver does not coalesce, and the agent exits with the code of a program with on_exit=leave.",
     failures: [

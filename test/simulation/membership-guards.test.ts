@@ -128,7 +128,7 @@ describe("rejected senders", () => {
 
 describe("advice after a failed join", () => {
   const silence =
-    "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port. The port for joins is 7946 by default";
+    "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port. Join the port of its -bind, by default 7946";
   it.each<[what: string, first: Partial<MemberlistOptions>, second: Partial<MemberlistOptions>, why: string]>([
     ["with another key", { keys: [keyA] }, { keys: [keyB] }, "the member uses a different encryption key"],
     [

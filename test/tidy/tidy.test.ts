@@ -65,7 +65,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "plugin-host": ["base", "services", "host", "rpc", "serf", "agent", "plugins"],
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],
   /** Finds what is wrong with a cluster, over an agent's RPC. */
-  doctor: ["base", "services", "api-helpers", "rpc", "client"],
+  doctor: ["base", "platform", "services", "api-helpers", "rpc", "client"],
   /** A page, an HTTP API and metrics for any agent. Of `serf`, the filters of queries; of `host`, files. */
   dashboard: ["base", "platform", "services", "host", "serf", "api-helpers", "coordinate", "rpc", "client", "doctor"],
   /** Deploys a Docker Compose project, as the script of a deploy. */

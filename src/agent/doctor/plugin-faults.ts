@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Fault } from "../../rpc/examination.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
-import { describePluginFault } from "../../services/consumers/plugin-fault.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 
 type Instance = PluginActionOutput<"list">["plugins"][number];
@@ -30,8 +29,14 @@ export async function findPluginFaults(
   const failing = list.filter(hasProblem).map(({ instance, plugin, state, problem }) => ({
     kind: reportsCheck({ plugin, state }) ? "check-failed" : "plugin-failed",
     detail: describePluginFault(instance, state, isTrusted ? problem : ""),
+    plugin: { instance, state },
   }));
   return [...keeping, ...failing];
+}
+
+/** Returns a text such as "haproxy (waiting): PROBLEM". `problem` can be empty. */
+function describePluginFault(instance: string, state: string, problem: string): string {
+  return `${instance} (${state === "running" ? "reports a problem" : state})${problem && `: ${problem}`}`;
 }
 
 export function hasProblem({ state, problem }: Instance): boolean {

@@ -1,6 +1,6 @@
 /** The RPC commands that change this node's instances. Each uses `apply` to check permissions, log and answer. */
 
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, refusalOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -101,7 +101,7 @@ async function apply(client: ChangingClient, change: Change) {
     const late = change.awaitsGossip ? await ownTags.instances.announce().catch(messageOf) : undefined;
     return { error: late ? `the change is made, but some members may not know it yet: ${late}` : "", body: { Saved } };
   } catch (error) {
-    return { error: messageOf(error), body: { Saved: false } };
+    return { error: messageOf(error), refusal: refusalOf(error), body: { Saved: false } };
   }
 }
 

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import type { Duplex } from "node:stream";
-import { assert } from "../../base/errors.ts";
+import { assert, type RefusalCode } from "../../base/errors.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -208,7 +208,7 @@ export class RpcSession implements RpcClient {
     // The cast is safe: each handler has its own request type, and the command's schema has checked this request.
     const handler = commandHandlers[command] as Handler<unknown>;
     const answer = await handler(this, request, sequence);
-    this.send(sequence, answer.error, answer.body);
+    this.write(encodeHeader(sequence, answer.error, answer.refusal), answer.body);
     answer.afterwards?.();
     this.answering = false;
     if (command === "handshake" || command === "auth") this.trustIfAuthenticated();
@@ -220,8 +220,8 @@ export class RpcSession implements RpcClient {
     this.options.trusted();
   }
 
-  private send(sequence: Sequence, error: string, body?: Body | Uint8Array): void {
-    this.write(encodeHeader(sequence, error), body);
+  private send(sequence: Sequence, error: string): void {
+    this.write(encodeHeader(sequence, error));
   }
 
   private write(header: Uint8Array, body?: Body | Uint8Array): void {
@@ -273,6 +273,6 @@ export class RpcSession implements RpcClient {
   }
 }
 
-function encodeHeader(sequence: Sequence, error: string): Uint8Array {
-  return encodeFrame({ Error: error, Seq: uint64(sequence) });
+function encodeHeader(sequence: Sequence, error: string, refusal?: RefusalCode): Uint8Array {
+  return encodeFrame({ ...(refusal && { Code: refusal }), Error: error, Seq: uint64(sequence) });
 }

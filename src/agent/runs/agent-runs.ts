@@ -113,8 +113,8 @@ function createTargetDeps(
     scripts,
     instances,
     readSources: async (service) => {
-      const ofContainers = await readContainers(agent.plugins, service);
-      return [ofContainers, ...agent.programs.findProblems(service)].filter(Boolean).join("; ");
+      const { problem, urlProblem } = await readContainers(agent.plugins, service);
+      return { problem: [problem, ...agent.programs.findProblems(service)].filter(Boolean).join("; "), urlProblem };
     },
     restarts: agent.programs.restarts,
     checks: instances.checks,

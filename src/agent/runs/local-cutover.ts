@@ -30,6 +30,7 @@ import {
   type InstanceRestart,
   type Renames,
 } from "../../services/own/sources.ts";
+import type { SourceProblems } from "../services/containers.ts";
 import type { DeployUrls } from "./deploy-urls.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
@@ -46,7 +47,7 @@ export interface CutoverDeps {
    * Asks the `docker` plugin for its containers again. Resolves to the problems of containers and attached programs
    * that may affect the service, joined by "; ", or to "".
    */
-  readSources(service: string): Promise<string>;
+  readSources(service: string): Promise<SourceProblems>;
 }
 
 const phaseTransitions: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: CutoverPhase]>> = {
@@ -103,8 +104,8 @@ export function scopeOfCutover(state: CutoverState): Extract<DrainScope, { kind:
 }
 
 export class Cutover {
-  /** The last result of `readSources`. */
-  sourceProblem = "";
+  /** From the last result of `readSources`. */
+  urlProblem = "";
   private readonly record: StoredRun;
   private readonly service: string;
   private readonly state: CutoverState;
@@ -153,8 +154,10 @@ export class Cutover {
     const { Step: step } = request;
     if (step === "retreat" && state.phase !== "done") state.phase = "holding";
     const mustReadSources = step === "begin" || step === "retreat" || (this.isTakenOver && !this.hasReadSources);
-    const sourceProblem = mustReadSources ? await readSources(service) : "";
-    if (mustReadSources) this.sourceProblem = sourceProblem;
+    const { problem: sourceProblem, urlProblem } = mustReadSources
+      ? await readSources(service)
+      : { problem: "", urlProblem: this.urlProblem };
+    this.urlProblem = urlProblem;
     this.hasReadSources ||= mustReadSources;
     if (step === "begin" && state.phase === "holding") this.chooseNewInstances(request);
     const urlObstacle = step === "finish" ? await this.probeUrls() : undefined;

@@ -9,7 +9,6 @@ import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { describeRedirect } from "../../checks/redirect-remark.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
-import { findUrlLabelProblem } from "../../platform/url-label.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
@@ -274,7 +273,7 @@ export class LocalRun {
     if (serf.state !== "alive")
       return { status: "unknown", code: "lost", reason: "the agent stopped before its checks passed" };
     if (!verdict.passed) {
-      const cause = record.deploy ? await this.deps.readSources(record.deploy.service) : "";
+      const cause = record.deploy ? (await this.deps.readSources(record.deploy.service)).problem : "";
       const reason = `not healthy after ${formatDuration(limitMs)}: ${verdict.problem}${cause && ` (${cause})`}`;
       return { status: "failed", code: "unhealthy", reason };
     }
@@ -298,8 +297,8 @@ export class LocalRun {
     const { deploy, plan } = this.record;
     if (deploy === undefined || plan.healthMs === 0) return "";
     if (this.deps.instances.instancesOf(deploy.service).some((one) => one.url)) return "";
-    const problem = findUrlLabelProblem(this.cutover!.sourceProblem);
-    return problem === undefined ? "" : `no URL was checked: ${problem}`;
+    const { urlProblem } = this.cutover!;
+    return urlProblem && `no URL was checked: ${urlProblem}`;
   }
 
   private async announceTags(): Promise<void> {

@@ -16,24 +16,35 @@ interface ListedContainer {
   readonly name: string;
   readonly services: readonly string[];
   readonly problems: readonly string[];
+  readonly url_problem?: string;
   readonly host_ports?: readonly HostPorts[];
+}
+
+/** Why the instances of a service may be missing or incomplete. Each text is empty if there is no such problem. */
+export interface SourceProblems {
+  readonly problem: string;
+  /** An invalid label `serf.url` of a container. */
+  readonly urlProblem: string;
 }
 
 /**
  * Makes the plugin read the containers anew, because Docker's events can lag behind a script. Without an answer, the
- * known containers stay in use. Resolves to the problems that can concern the service, or to "". Never rejects.
+ * known containers stay in use. Resolves to the problems that can concern the service. Never rejects.
  */
 export async function readContainers(
   plugins: AgentPlugins | undefined,
   service: string,
   signal = AbortSignal.timeout(answerMsMax),
-): Promise<string> {
+): Promise<SourceProblems> {
   const mayConcern = ({ services }: ListedContainer) => services.length === 0 || services.includes(service);
   const { containers, failures } = await listContainers(plugins, signal);
-  const named = containers
-    .filter(mayConcern)
-    .flatMap(({ name, problems }) => problems.map((problem) => `container ${name}: ${problem}`));
-  return [...named, ...failures].slice(0, namedMax).join("; ");
+  const concerned = containers.filter(mayConcern);
+  const named = concerned.flatMap(({ name, problems }) => problems.map((problem) => `container ${name}: ${problem}`));
+  const mislabelled = concerned.find(({ url_problem }) => url_problem !== undefined);
+  return {
+    problem: [...named, ...failures].slice(0, namedMax).join("; "),
+    urlProblem: mislabelled ? `container ${mislabelled.name}: ${mislabelled.url_problem}` : "",
+  };
 }
 
 /** Asks each `docker` plugin instance for its containers. `failures` names the plugin instances without an answer. */

@@ -68,7 +68,9 @@ export class AgentHealth {
   async checks(node = ""): Promise<readonly CheckView[]> {
     const { serf } = this.agent;
     if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, this.timers, node);
-    return (await this.collectChecks()).map(({ passedMs: _, instance: __, passes: ___, ...view }) => view);
+    return (await this.collectChecks()).map(({ passedMs, instance: _, passes: __, ...view }) =>
+      view.state === "down" ? { ...view, isRecovering: passedMs !== undefined } : view,
+    );
   }
 
   /**

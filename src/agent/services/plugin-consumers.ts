@@ -2,16 +2,15 @@
 
 import { untilAborted } from "../../api-helpers/abort.ts";
 import { type Endpoint, parseEndpoint } from "../../base/address.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
 import { areOwnPortsClosed, ownAddresses } from "../../host/network/own-ports.ts";
+import { type ProblemCode, readProblemCode } from "../../platform/consumer-problem.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
 import { type AnnouncedBalancer, mayHaveService } from "../../services/consumers/balancer-tag.ts";
-import { codeOfProblem, problemTexts } from "../../services/consumers/problem-codes.ts";
 import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
 import {
   allServersArgument,
   type Consumer,
-  dnsProblem,
   isConsumer,
   type PluginRoutes,
   type RouteQuestion,
@@ -104,41 +103,49 @@ async function askPlugin(
   mayBeStranger: boolean,
 ): Promise<PluginRoutes> {
   const { instance: name } = view;
-  // The message of a plugin's fault can quote its files or a command's output. Members act on texts that have a code.
-  const shown = (message: string) =>
-    mayBeStranger && view.problem !== "" && message !== "" && codeOfProblem(message) === undefined ? withheld : message;
-  const without = (state: Consumer["state"], problem: string) => ({
+  // The message of a plugin's fault can quote its files or a command's output. A message with a code of its own is
+  // always sent, because members of 1.1.0 act on its words.
+  const shown = (message: string, code: ProblemCode = "other") =>
+    mayBeStranger && view.problem !== "" && message !== "" && code === "other" ? withheld : message;
+  const without = (state: Consumer["state"], code: ProblemCode, problem: string) => ({
     state,
+    code,
     problem: truncateMiddle(problem),
     routes: [],
   });
-  if (view.consumer === "dns") return without("blind", dnsProblem);
+  if (view.consumer === "dns") return without("blind", "dns", "clients keep its answers for their TTL");
   const announced = own.balancers.get(name);
   const mayServeAskedServices = announced ? mayHaveService(announced, question.services) : view.consumer === "balancer";
   if (view.state === "disabled" && announced && (await seemsUnused(own, announced)))
-    return without("blind", `${problemTexts.disabled}, and no program has the ports of its files`);
+    return without("blind", "plugin-disabled", "the plugin is disabled, and no program has the ports of its files");
   if (view.state === "disabled")
     return without(
       "silent",
-      `${problemTexts.disabled}, and its balancer runs. Enable or remove the plugin, or stop the balancer`,
+      "plugin-disabled",
+      "the plugin is disabled, and its balancer runs. Enable or remove the plugin, or stop the balancer",
     );
   if (view.state === "failed")
     return without(
       (await mayStillServe(own, name, question)) ? "silent" : "blind",
-      `${problemTexts.failed}: ${shown(view.problem)}`,
+      "plugin-failed",
+      `the plugin has failed: ${shown(view.problem)}`,
     );
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(consumerAnswerMsMax);
   try {
     const { result } = (await untilAborted(limit, call)) as { result: { json: PluginRoutes } };
-    const answer = { ...result.json, problem: truncateMiddle(shown(result.json.problem)) };
+    const code = readProblemCode(result.json.code);
+    const problem = truncateMiddle(shown(result.json.problem, code));
+    const answer = { ...result.json, problem, ...(result.json.state !== "known" && { code }) };
     // One invalid answer would make other members discard the answers of all consumers on this node.
     if (!isConsumer({ ...answer, name })) throw new Error("its answer is invalid");
     return answer;
   } catch (error) {
+    const code = error instanceof SerfError && error.code === "NOT_RUNNING" ? "plugin-off" : "other";
     return without(
       mayServeAskedServices ? "silent" : "blind",
-      limit.aborted ? "the plugin is busy or blocked" : shown(messageOf(error)),
+      code,
+      limit.aborted ? "the plugin is busy or blocked" : shown(messageOf(error), code),
     );
   }
 }

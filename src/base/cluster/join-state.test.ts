@@ -1,12 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  isNotJoinedMessage,
-  isSeekingCluster,
-  type JoinFacts,
-  joinStateOf,
-  notJoinedText,
-  whyNotJoined,
-} from "./join-state.ts";
+import { isSeekingCluster, type JoinFacts, joinStateOf, notJoinedText, whyNotJoined } from "./join-state.ts";
 
 test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
   ["without seeds", {}, "standalone", true, false],
@@ -53,8 +46,7 @@ test("an agent whose name another node holds counts as not joined, and one witho
   expect(whyNotJoined({ serf: {} })).toBeUndefined();
 });
 
-test("the message of a node that has not joined keeps its released wording, and is recognized", () => {
+test("the message of a node that has not joined keeps its released wording", () => {
   const message = `the node ${notJoinedText("i/o timeout")}`;
   expect(message).toBe("the node has not joined its cluster yet (i/o timeout)");
-  expect([message, "i/o timeout"].map(isNotJoinedMessage)).toEqual([true, false]);
 });

@@ -74,11 +74,6 @@ export function notJoinedText(lastFailure = ""): string {
   return `has not joined its cluster yet${lastFailure === "" ? "" : ` (${lastFailure})`}`;
 }
 
-/** Whether an agent's error contains `notJoinedText`. RPC carries only an error's text, so the wording must not change. */
-export function isNotJoinedMessage(message: string): boolean {
-  return message.includes(notJoinedText());
-}
-
 type Stats = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 
 /**

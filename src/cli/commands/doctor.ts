@@ -6,7 +6,6 @@ import type { Diagnosis, Finding } from "../../doctor/finding.ts";
 import { listNames } from "../../doctor/names.ts";
 import { writeShortSummary } from "../../doctor/summary.ts";
 import { examinedMax } from "../../rpc/examination.ts";
-import { groupCauses } from "../../services/status/cause-text.ts";
 import { describeStatus } from "../../services/status/status.ts";
 import { defineCommand, supportsColour, type Terminal } from "../command.ts";
 import { fitToScreen, printableJson } from "../output.ts";
@@ -71,9 +70,7 @@ function renderText(diagnosis: Diagnosis, terminal: Terminal): string {
   const { findings, statuses = [], summary } = diagnosis;
   const troubled = abridge(statuses.filter(({ status }) => status !== "up").map(describeStatus), shownMax);
   // A pipe keeps the long wording, because scripts may read it.
-  const conclusion = terminal.screen
-    ? [...troubled.map(groupCauses), writeShortSummary(diagnosis)]
-    : [...troubled, summary];
+  const conclusion = [...troubled, terminal.screen ? writeShortSummary(diagnosis) : summary];
   const blocks = findings.map((finding) => renderFinding(finding, supportsColour(terminal)));
   return fitToScreen([...blocks, conclusion.map(escapeUnprintable).join("\n")].join("\n\n"), terminal);
 }

@@ -4,7 +4,6 @@ import { boolean, type ResolvedOptions, resolveOptions, text } from "../../base/
 import { nearestWord, suggestWord } from "../../base/text/nearest-word.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { isUnknownInstanceWithoutSuggestion } from "../../plugin-host/error-texts.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
 import type { PluginChange } from "../../rpc/plugin-actions.ts";
 import { adviseOnNodeFlag } from "../advice.ts";
@@ -336,7 +335,7 @@ async function showLogs(
  */
 function clarifyError(error: unknown, instance: string | undefined): unknown {
   if (!(error instanceof SerfError)) return error;
-  const isMissing = instance !== undefined && isUnknownInstanceWithoutSuggestion(error.message);
+  const isMissing = instance !== undefined && error.refusal === "unknown-plugin-instance";
   if (isMissing && nearestWord(instance, Object.keys(subcommands)) !== undefined)
     return new SerfError("PLUGIN_UNKNOWN", describeUnknownSubcommand(instance), { cause: error });
   if (error.message !== rpcErrors.unsupportedCommand) return error;

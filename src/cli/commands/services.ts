@@ -23,7 +23,6 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
-import { groupCauses } from "../../services/status/cause-text.ts";
 import { serviceStatuses } from "../../services/status/service-status.ts";
 import { describeStatus, type ServiceStatus } from "../../services/status/status.ts";
 import { listSiteRemarks, type ReportedSite, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
@@ -134,7 +133,7 @@ function printDetailRemarks(shown: readonly ListedInstance[], details: Details |
  */
 function printStatuses(statuses: readonly ServiceStatus[], isDetailed: boolean, terminal: Terminal): void {
   for (const one of statuses.filter(({ code, status }) => (isDetailed ? status !== "up" : code === "url-fails")))
-    terminal.printError(escapeUnprintable(terminal.screen ? groupCauses(describeStatus(one)) : describeStatus(one)));
+    terminal.printError(escapeUnprintable(describeStatus(one)));
 }
 
 function printOutdatedLists(members: readonly ServiceProvider[], terminal: Terminal): void {

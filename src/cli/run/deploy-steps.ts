@@ -1,6 +1,7 @@
 /** For the progress display of a deploy: tracks each member's step, and the reason why the member waits. */
 
-import { withoutPassCount } from "../../platform/pass-count.ts";
+import { isReleasedResultOfRecovery } from "../../platform/released-texts.ts";
+import type { CheckView } from "../../rpc/checks.ts";
 import type { RunPhase } from "../../rpc/runs.ts";
 
 const checkPollMs = 1_000;
@@ -21,15 +22,17 @@ interface Step {
   failure: string;
 }
 
+type FetchFailingCheck = (node: string) => Promise<CheckView | undefined>;
+
 export class DeploySteps {
   /** Called with a line for each new step, and for each new result of a failing check. */
   onChange: ((line: string) => void) | undefined;
-  private readonly fetchFailingCheck: (node: string) => Promise<string>;
+  private readonly fetchFailingCheck: FetchFailingCheck;
   private readonly healthTimeoutMs: number;
   private readonly steps = new Map<string, Step>();
   private readonly polledSteps = new Set<Step>();
 
-  constructor(fetchFailingCheck: (node: string) => Promise<string>, healthTimeoutMs: number) {
+  constructor(fetchFailingCheck: FetchFailingCheck, healthTimeoutMs: number) {
     this.fetchFailingCheck = fetchFailingCheck;
     this.healthTimeoutMs = healthTimeoutMs;
   }
@@ -60,15 +63,20 @@ export class DeploySteps {
   private async watchCheck(node: string, step: Step): Promise<void> {
     this.polledSteps.add(step);
     const isCurrentStep = () => this.steps.get(node) === step;
+    let last: CheckView | undefined;
+    let printed = "";
     for (;;) {
       await new Promise((resolve) => setTimeout(resolve, checkPollMs).unref());
       // The result is only for display, so a failed request keeps the last result.
-      const failure = isCurrentStep() ? await this.fetchFailingCheck(node).catch(() => step.failure) : "";
+      last = isCurrentStep() ? await this.fetchFailingCheck(node).catch(() => last) : undefined;
       if (!isCurrentStep()) break;
-      // Ignore the number of passed checks. Otherwise each pass of a recovering check would print a new line.
-      const hasChanged = failure !== "" && withoutPassCount(failure) !== withoutPassCount(step.failure);
-      step.failure = failure;
-      if (hasChanged) this.onChange?.(`${node}: ${phaseTexts.checking}, ${this.describeWait(node)}`);
+      const { result = "", isRecovering = isReleasedResultOfRecovery(result) } = last ?? {};
+      step.failure = result;
+      if (result === "") printed = "";
+      // The result of a recovering check counts its passes, which would print a new line for each pass.
+      if (result === printed || (isRecovering && printed !== "")) continue;
+      printed = result;
+      this.onChange?.(`${node}: ${phaseTexts.checking}, ${this.describeWait(node)}`);
     }
     this.polledSteps.delete(step);
   }

@@ -8,6 +8,7 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { RunOptions, RunReport, RunTargets } from "../../client/runs/types.ts";
+import type { CheckView } from "../../rpc/checks.ts";
 import { fail } from "../advice.ts";
 import type { Terminal } from "../command.ts";
 import { printableJson } from "../output.ts";
@@ -69,7 +70,7 @@ interface RunDisplay {
   /** Set by a command with several runs, so that one Ctrl-C stops all of them. */
   readonly interrupts?: Interrupts;
   /** Only for a deploy: resolves to the failing result of a member's check, or to "". */
-  fetchFailingCheck?(node: string): Promise<string>;
+  fetchFailingCheck?(node: string): Promise<CheckView | undefined>;
 }
 
 /** Performs the run, and shows its progress. */
@@ -122,10 +123,9 @@ export async function deployWithProgress(
   terminal: Terminal,
   start: (options: RunOptions) => Promise<RunReport>,
 ): Promise<RunReport> {
-  const fetchFailingCheck = async (node: string): Promise<string> => {
+  const fetchFailingCheck = async (node: string) => {
     const checks = await client.checks(node);
-    const failing = checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
-    return failing?.result ?? "";
+    return checks.find((one) => one.state === "down" && [service.toLowerCase(), ""].includes(one.service));
   };
   const report = await runWithProgress({ ...display, fetchFailingCheck }, invocation, terminal, start);
   for (const line of report.ok ? describeCheckedUrls(report) : []) terminal.printError(line);

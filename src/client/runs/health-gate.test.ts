@@ -333,7 +333,9 @@ test.each([
   ["does not wait for DNS if a third member stays", { a: up, b: up, c: up }, true, 0],
   ["does not wait without DNS", { a: up, b: up }, false, 0],
 ])("the next batch %s", async (_, tags, isDns, waitedMs) => {
-  const unknown = [{ member: "a", consumer: "dns", kind: "blind", reason: "cannot confirm", isDns } as const];
+  const unknown = [
+    { member: "a", consumer: "dns", kind: "blind", reason: "cannot confirm", code: isDns ? "dns" : "other" } as const,
+  ];
   const fetchPools = async () => ({ ...noPools, unknown });
   const { gate, nowMs } = setUp(tags, ["a"], { drains: true, drainMs: 10_000, limitMs: 60_000, fetchPools });
   expect([nodesOrReason(await gate.waitForNextBatch(["b"], 1, never)), nowMs()]).toEqual([["b"], waitedMs]);

@@ -64,7 +64,7 @@ export function findStaleConsumers({ unknown }: PoolsView): ConsumerNote[] {
  * sets a short drain is assumed to use a short TTL too.
  */
 export function dnsOverlapMs({ unknown }: PoolsView, drainMs: number): number {
-  return unknown.some(({ isDns }) => isDns) ? Math.min(dnsOverlapMsMax, drainMs) : 0;
+  return unknown.some(({ code }) => code === "dns") ? Math.min(dnsOverlapMsMax, drainMs) : 0;
 }
 
 /** Returns a note if the local agent has not answered the request for the pools. The view then has no pools. */

@@ -214,11 +214,14 @@ async function requireJoinedAgent(
   // another address. The operator may mean the node at that address, and the run would miss it.
   const whyNoMemberList = whyNotJoined({ serf: stats["serf"] });
   if (whyNoMemberList !== undefined)
-    throw new SerfError("AGENT_ERROR", `the agent ${whyNoMemberList}. Run "serf wait -joined" first`);
+    throw new SerfError("AGENT_ERROR", `the agent ${whyNoMemberList}. Run "serf wait -joined" first`, {
+      refusal: "not-joined",
+    });
   if (nodes.length === 1 && nodes[0] === name) return name;
   const alone = `or run on this node alone with -node=${name}`;
   const why = whyNotJoined(stats);
-  if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
+  if (why !== undefined)
+    throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`, { refusal: "not-joined" });
   if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
   // The join state "first" means that this seed has found no other member, but there may be some. After a restart, a
   // seed waits only briefly for them. HashiCorp Serf and members behind a partition need longer to find it.

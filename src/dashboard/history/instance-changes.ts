@@ -14,7 +14,6 @@ import {
   removedPhrase,
   type StoredStatement,
   stateAbout,
-  toStoredStatement,
 } from "../shared/statements.ts";
 import type { Topic } from "./history.ts";
 
@@ -143,5 +142,5 @@ function compareMaintenance(before: ReadonlyMap<string, AnnouncedInstance>, now:
 function writeStatement(phrase: Phrase, instances: Instances): StoredStatement[] {
   const version = instances.length === 1 ? instances[0]!.tags?.[versionTag] : undefined;
   const statements = stateAbout(abridge(instances.map(instanceKey)), phrase);
-  return statements.map((one) => ({ ...toStoredStatement(one), ...(version && { version }) }));
+  return statements.map((one) => ({ ...one, ...(version && { version }) }));
 }

@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import { isReleasedCauseOfNoInstance } from "../../platform/released-texts.ts";
 import type { ObservedService } from "../../services/status/observed-service.ts";
 import { type OutageChange, OutageTracker, type ReviewInputs } from "../../services/status/outage-tracker.ts";
 import { isWithdrawn } from "../../services/status/service-memory.ts";
@@ -206,8 +207,8 @@ function isRetired(entry: Pick<ServiceRecord, "isWithdrawn" | "goneSinceMs">): b
  */
 function upgradeOldRecord(entry: ServiceRecord, lastLookMs: number): void {
   const [last, before] = entry.outages.toReversed();
-  if (entry.isWithdrawn !== undefined || last?.cause !== noInstanceCause || (last.untilMs ?? Infinity) < lastLookMs)
-    return;
+  if (entry.isWithdrawn !== undefined || last === undefined) return;
+  if (!isReleasedCauseOfNoInstance(last.cause) || (last.untilMs ?? Infinity) < lastLookMs) return;
   entry.goneSinceMs = last.fromMs;
   entry.isWithdrawn = before?.isPlanned === true && before.untilMs === last.fromMs;
 }

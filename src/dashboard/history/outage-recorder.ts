@@ -68,13 +68,15 @@ export class OutageRecorder {
     const isExpiry = change === "expiring";
     const remark = listSiteRemarks(site).find(({ kind }) => (kind === "expiring") === isExpiry)!;
     const subject = { service, url, change, ...(isExpiry && { untilMs: certificate!.untilMs }) };
-    this.add({ site: subject }, `${service} ${titles[change]}. ${withAdvice(remark)}`, nowMs);
+    // An outage gets no advice to test the URL. The cause often lies with the instances, as the service's page shows.
+    const message = remark.kind === "down" ? `${remark.text}.` : withAdvice(remark);
+    this.add({ site: subject }, `${service} ${titles[change]}. ${message}`, nowMs);
   }
 
   /** Adds an event about a service. It has the kind "member-update" without members, and its text in `changes`. */
   private add(subject: Subject, text: string, timeMs: number): void {
     this.markRecorded(subject);
-    const changes = [{ services: [], text }];
+    const changes = [{ kind: "other" as const, services: [], text }];
     this.history.add("health", { timeMs, kind: "member-update", members: [], changes, ...subject });
   }
 

@@ -1,7 +1,6 @@
 import { STATUS_CODES } from "node:http";
-import { isNotJoinedMessage } from "../../base/cluster/join-state.ts";
 import type { KeyReport } from "../../base/cluster/key-report.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, refusalOf } from "../../base/errors.ts";
 
 /** An answer that is an error. The detail is a sentence for people: what failed, with which value, and what to do next. */
 export class Problem extends Error {
@@ -59,7 +58,8 @@ export function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   const { code } = error as { readonly code?: unknown };
   const status = typeof code === "string" ? (statusByCode[code] ?? 500) : 500;
-  if (code === "AGENT_ERROR" && isNotJoinedMessage(describeError(error)))
+  const refusal = refusalOf(error);
+  if (refusal === "not-joined" || refusal === "too-many-held-events")
     return new Problem(503, describeError(error), { "Retry-After": "2" });
   // No `Retry-After` here: the agent may have carried out the request, and a retry would repeat it.
   if (code === "CONNECTION_CLOSED")

@@ -1,7 +1,6 @@
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { abridge, listAbridged } from "../../base/text/abridge.ts";
 import { listServices, servicesOf } from "../../services/instances.ts";
-import { groupCauses } from "../../services/status/cause-text.ts";
 import {
   describeStatus,
   failingStage,
@@ -122,8 +121,7 @@ export function explainStatus(
 ): string {
   const start = findOutageStart(status, starts);
   const pause = describeMaintenance(instances);
-  const cause =
-    status.code === "maintenance" || status.code === "none" ? pause || status.cause : groupCauses(status.cause);
+  const cause = status.code === "maintenance" || status.code === "none" ? pause || status.cause : status.cause;
   return start ? `Since ${describeStart(start)}: ${cause}` : asSentence(cause);
 }
 
@@ -150,7 +148,7 @@ function describeHealth(alive: number, maintenance: number, facts: ClusterFacts,
     const { service, status } = troubled;
     return {
       state: status === "down" ? "failed" : "suspected",
-      text: groupCauses(describeStatus(troubled)),
+      text: describeStatus(troubled),
       more,
       service,
     };

@@ -5,8 +5,6 @@
 
 import { unknownVersion } from "../../base/cluster/services.ts";
 import { parseInstanceKey } from "../../services/instances.ts";
-import { groupCauses } from "../../services/status/cause-text.ts";
-import { withoutOutageAdvice } from "../../services/view/site-remarks.ts";
 import { describeEvent, type EventText, type FailedCheck, listStatements, type MemberEvent } from "./cluster-event.ts";
 import { escapeControlCharacters } from "./control-characters.ts";
 import { shortVersion } from "./format.ts";
@@ -22,9 +20,8 @@ export function splitIntoRows(event: MemberEvent): MemberEvent[] {
 /** `shortenKeys` can turn the keys in a text, such as "shop/ID", into "shop". */
 export function describeRow(row: MemberEvent, shortenKeys: (text: string) => string): EventText {
   const { lead = "", names, text } = describeEvent(row);
-  // An event without members is about a service or its URL. The advice to test the URL is removed here: the cause often
-  // lies with the instances, and only the service's page knows whether it does.
-  if (names.length === 0) return { names, text: groupCauses(withoutOutageAdvice(text)) };
+  // An event without members is about a service or its URL.
+  if (names.length === 0) return { names, text };
   const shortLead = shortenKeys(lead);
   const { kind, services } = listStatements(row)[0]!;
   const isAboutOne = row.changes?.length === 1 && services.length === 1 && !shortLead.includes("/");

@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import { causeCodes, statuses } from "../../services/status/status.ts";
 import { runEvent, runState } from "./run-schemas.ts";
+import { changeKinds } from "./statements.ts";
 
 export const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
@@ -77,7 +78,14 @@ export const event = v.variant("kind", [
     ),
     changes: v.pipe(
       v.exactOptional(
-        v.array(v.object({ services: v.array(v.string()), text: v.string(), version: v.exactOptional(v.string()) })),
+        v.array(
+          v.object({
+            kind: v.exactOptional(v.picklist(changeKinds)),
+            services: v.array(v.string()),
+            text: v.string(),
+            version: v.exactOptional(v.string()),
+          }),
+        ),
       ),
       v.description("Only in the history: instances that were added or removed, or whose maintenance began or ended."),
     ),

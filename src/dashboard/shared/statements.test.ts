@@ -16,10 +16,10 @@ test.each([
   ["is in maintenance: was removed", "maintenance-began", [a], [instance("a", "was removed")]],
   ["are in maintenance", "maintenance-began", [a, b], [instance("a", ""), instance("b", "")]],
   ["is out of maintenance", "maintenance-ended", [instance("a", "")], [a]],
-])("the history stores the released text %j, which is read back as %s", (text, kind, before, after) => {
+])("the history stores %j with the kind %s, which it derives for a record of 1.1.0", (text, kind, before, after) => {
   const changes = new InstanceChanges();
   changes.diffInstances("web", before);
   const stored = changes.diffInstances("web", after).flatMap(([, change]) => change.changes ?? []);
-  expect(stored).toEqual([{ services: expect.any(Array), text }]);
-  expect(readStoredStatement(stored[0]!).kind).toBe(kind);
+  expect(stored).toEqual([{ kind, services: expect.any(Array), text }]);
+  expect(readStoredStatement({ services: [], text }).kind).toBe(kind);
 });

@@ -1,12 +1,11 @@
-/**
- * The phrases for what has happened to instances or to a member, such as "was added". The history stores such phrases
- * without their kind, and the API sends them. So their wording must not change, and only this file writes or parses it.
- */
+/** The phrases for what has happened to instances or to a member, such as "was added". */
 
 import type { ServiceHealth } from "../../base/cluster/service-instance.ts";
+import { kindOfReleasedStatement } from "../../platform/released-texts.ts";
 
 /** The kinds of change that the page shows in a special way. */
-export type ChangeKind = "added" | "removed" | "up" | "maintenance-began" | "maintenance-ended" | "other";
+export const changeKinds = ["added", "removed", "up", "maintenance-began", "maintenance-ended", "other"] as const;
+export type ChangeKind = (typeof changeKinds)[number];
 
 /** A change, with its text for a subject in the singular. */
 export interface Phrase {
@@ -21,6 +20,8 @@ export interface Statement extends Phrase {
 
 /** A statement as the history stores it. */
 export interface StoredStatement extends Omit<Statement, "kind"> {
+  /** Absent in the records of 1.1.0. */
+  readonly kind?: ChangeKind;
   /** The version of the instance, if the statement is about a single one. */
   readonly version?: string;
 }
@@ -45,16 +46,8 @@ export function stateAbout(services: readonly string[], { kind, text }: Phrase):
   return services.length === 0 ? [] : [{ kind, services, text: services.length === 1 ? text : toPlural(text) }];
 }
 
-export function toStoredStatement({ services, text }: Statement): StoredStatement {
-  return { services, text };
-}
-
-const storedPhrases = [addedPhrase, removedPhrase, phraseMaintenance(""), phraseMaintenance(undefined)];
-
-/** Recovers the kind of a stored statement from the start of its text. */
-export function readStoredStatement({ services, text }: StoredStatement): Statement {
-  const phrase = storedPhrases.find((one) => text.startsWith(one.text) || text.startsWith(toPlural(one.text)));
-  return { kind: phrase?.kind ?? "other", services, text };
+export function readStoredStatement({ kind, services, text }: StoredStatement): Statement {
+  return { kind: kind ?? kindOfReleasedStatement(text), services, text };
 }
 
 function toPlural(text: string): string {

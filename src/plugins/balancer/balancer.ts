@@ -1,8 +1,7 @@
 /** Decides when a load balancer is updated, lets its servers drain, and shows its status. */
 
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
-import { problemTexts } from "../../services/consumers/problem-codes.ts";
 import { allServersArgument, type PluginRoutes, type PoolRoute } from "../../services/consumers/routes.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
@@ -254,7 +253,7 @@ export class Balancer<O extends CommonOptions> {
     if (!(await endsInTime))
       throw new Error(this.report.failure ?? `an update of ${definition.driver.title} has not ended`);
     const found = await finding;
-    if (found === undefined) throw new Error(problemTexts.stopping);
+    if (found === undefined) throw new SerfError("NOT_RUNNING", "the plugin is stopping");
     if (found.kind === "stopped")
       return {
         found: { state: "known", problem: `${definition.driver.title} does not run`, routes: [], isStopped: true },
@@ -265,7 +264,9 @@ export class Balancer<O extends CommonOptions> {
       const text = applied ? await renderer.render(applied, wanted).catch(() => "") : "";
       const file = { path: definition.config, loaded: reconciler.runningText, wanted: text };
       const files = whyNotServing === undefined ? fileRoutes(file, endpoints, isDrain) : [];
-      return { found: { state: "blind", problem: (files.length > 0 && failure) || found.why, routes: [], files } };
+      const blind = { state: "blind", routes: [], files } as const;
+      if (files.length > 0 && failure) return { found: { ...blind, problem: failure } };
+      return { found: { ...blind, problem: found.why, code: found.code ?? "other" } };
     }
     const routes = toPoolRoutes(endpoints, found.servers, wanted, this.appliedOptions.template !== "");
     const problem = this.report.failure ?? (found.kind === "partial" ? found.why : "");

@@ -116,7 +116,7 @@ export interface RunningServer {
 export type RunningServers =
   | { readonly kind: "known"; readonly servers: readonly RunningServer[] }
   | { readonly kind: "partial"; readonly servers: readonly RunningServer[]; readonly why: string }
-  | { readonly kind: "blind"; readonly why: string }
+  | { readonly kind: "blind"; readonly why: string; readonly code?: "no-socket" }
   | { readonly kind: "stopped" };
 
 /** Controls HAProxy or nginx, which runs as the plugin's child process or as a system service. */

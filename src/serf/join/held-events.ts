@@ -79,7 +79,7 @@ export class HeldEvents {
     if (this.held.size >= options.eventsWaitingMax) {
       mark("too many events are held");
       const why = `the node ${notJoinedText(joining().status.lastFailure)}, and ${this.held.size} user events wait for that`;
-      done(new SerfError("NOT_JOINED", why));
+      done(new SerfError("NOT_JOINED", why, { refusal: "too-many-held-events" }));
       return;
     }
     const lamportTime = Math.max(this.nextTime, events.received.clock.time);

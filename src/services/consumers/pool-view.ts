@@ -9,12 +9,12 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
-import { codeOfProblem, type ProblemCode } from "./problem-codes.ts";
+import type { ProblemCode } from "../../platform/consumer-problem.ts";
+import { codeOfReleasedConsumerProblem } from "../../platform/released-texts.ts";
 import {
   type Absence,
   type AbsentMember,
   type Consumer,
-  dnsProblem,
   type MemberRoutes,
   type PoolRoute,
   programConsumer,
@@ -77,10 +77,8 @@ export interface UnknownConsumer extends ConsumerNote {
   readonly kind: "stale" | "off" | "blind" | "unasked";
   /** The consumer is known to be a load balancer. */
   readonly isBalancer?: boolean;
-  /** The kind of the problem that the consumer has reported, if it is a known one. */
+  /** The kind of the problem that the consumer has reported. */
   readonly code?: ProblemCode | undefined;
-  /** The consumer is the plugin `dns`. */
-  readonly isDns?: boolean;
   /** The member is not in the member list. The agent knows it only from its data directory. */
   readonly isSaved?: boolean;
   /** For the kind "unasked": the member is listed as failed. */
@@ -195,11 +193,11 @@ export function withCause(reason: string, cause: string): string {
 function classifyConsumer(one: Consumer): Omit<UnknownConsumer, "member" | "consumer"> | undefined {
   const { problem, state, isBalancer = false } = one;
   if (state === "known") return undefined;
-  const code = codeOfProblem(problem);
+  const code = one.code ?? codeOfReleasedConsumerProblem(problem);
   if (state === "silent")
     return { isBalancer, code, kind: "stale", reason: withCause("has stopped answering", problem) };
   const reason = withCause("cannot confirm", problem);
-  return { isBalancer, code, kind: "blind", reason, ...(problem === dnsProblem && { isDns: true }) };
+  return { isBalancer, code, kind: "blind", reason };
 }
 
 function classifyAbsentMember({

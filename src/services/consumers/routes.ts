@@ -6,6 +6,7 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Decode } from "../../base/bytes.ts";
+import { type ProblemCode, readProblemCode } from "../../platform/consumer-problem.ts";
 
 export const endpointsMax = 16_384;
 export const questionBytesMax = 1024 * 1024;
@@ -99,15 +100,14 @@ const consumerStates = ["known", "partial", "blind", "silent"] as const;
 /** The `Consumer.name` of a program that uses `node.service`. */
 export const programConsumer = "program";
 
-/** The `problem` of the plugin `dns`. Members recognize the plugin by this text, which released agents send. */
-export const dnsProblem = "clients keep its answers for their TTL";
-
 export interface Consumer {
   /** The name of the plugin instance, or `programConsumer`. */
   readonly name: string;
   readonly state: ConsumerState;
   /** Why the consumer does not know all routes, or cannot apply changes of the members. Otherwise empty. */
   readonly problem: string;
+  /** The kind of `problem`, if the state is not "known". Agents of 1.1.0 neither send nor forward it. */
+  readonly code?: ProblemCode;
   readonly routes: readonly PoolRoute[];
   /** The pools of a balancer, including empty ones. Absent in the answer about a drain. */
   readonly pools?: readonly PoolSummary[];
@@ -184,10 +184,11 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
   if (typeof isBehind !== "boolean" || !isListOf(readers, consumersMax, isConsumer)) return undefined;
   return {
     isBehind,
-    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped, isBalancer, standbyAt }) => ({
+    readers: readers.map(({ name, state, problem, code, routes, pools, files, isStopped, isBalancer, standbyAt }) => ({
       name,
       state,
       problem,
+      ...(code !== undefined && { code: readProblemCode(code) }),
       routes: routes.map(copyRoute),
       ...(pools && { pools: pools.map(copySummary) }),
       ...(files && { files: files.map(copyRoute) }),

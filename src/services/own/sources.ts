@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Checked } from "../../base/options/options.ts";
-import { describeUndeclaredService } from "../../platform/undeclared-service.ts";
+import { nearestWord, suggestWord } from "../../base/text/nearest-word.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
 import { checkInstanceCount, type Declaration, readDeclaration, readService, serviceToJson } from "./declaration.ts";
@@ -237,7 +237,12 @@ function unknownInstanceError(sources: Sources, { service, id }: InstanceChoice)
     return invalidOptionError(
       `This node has no instance of ${service} with the id ${id}. It has ${ids.slice(0, 10).join(", ")}`,
     );
-  return invalidOptionError(describeUndeclaredService(service, [...new Set(declared.map((one) => one.service))]));
+  const services = [...new Set(declared.map((one) => one.service))];
+  const advice = suggestWord(service, services, '"serf services" lists them');
+  const refusal = nearestWord(service, services) === undefined ? "undeclared-service" : undefined;
+  return new SerfError("INVALID_OPTION", `This node declares no service ${JSON.stringify(service)}. ${advice}`, {
+    refusal,
+  });
 }
 
 function valueOrThrow<T>(read: Checked<T>): T {

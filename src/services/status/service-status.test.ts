@@ -120,7 +120,7 @@ test("if the tag of a frozen balancer names no service, its last answer does", (
 
 test.each([
   ["silent+up", "not all agents answer, but their instances may still serve (agent is silent on web-1)"],
-  ["silent+down", "1 of 2 instances fails (agent is silent on web-1, check fails on web-2)"],
+  ["silent+down", "1 of 2 instances fails (agent is silent on web-1; check fails on web-2)"],
 ])("with the instances %s, one that still serves does not count as failing", (instances, cause) => {
   expect(serviceStatuses(shopIn(instances), { pools: [], nowMs: 0 })).toMatchObject([{ status: "degraded", cause }]);
 });

@@ -31,10 +31,7 @@ export interface ServiceStatus {
   readonly cause: string;
 }
 
-/**
- * The cause for the codes "vanished" and "left". The dashboard's file of outages stores causes without their codes, and
- * recognizes these two by this text. So its wording must not change.
- */
+/** The cause for the codes "vanished" and "left". */
 export const noInstanceCause = "it has no instance";
 
 export type Stage = "site" | "balancers" | "instances";

@@ -44,11 +44,6 @@ export function withAdvice({ kind, text }: SiteRemark): string {
   return kind === "works" || kind === "redirects" ? `${text}.` : `${text}. ${siteAdvice[kind]}`;
 }
 
-/** Removes the advice that `withAdvice` adds for a site that is down. The dashboard's history stores the whole text. */
-export function withoutOutageAdvice(message: string): string {
-  return message.replace(siteAdvice.down, "");
-}
-
 /** Returns the field `sites` of a JSON answer, or `{}` if no instance has a URL. Pass all instances of a service. */
 export function reportSites(instances: readonly ListedInstance[], nowMs: number): { sites?: ReportedSite[] } {
   const sites = sitesOf(instances, nowMs).map((site) => ({ ...site, messages: listSiteRemarks(site).map(withAdvice) }));

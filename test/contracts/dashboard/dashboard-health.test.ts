@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../../src/agent/index.ts";
 import { createRpcServer } from "../../../src/agent/rpc/rpc-server.ts";
+import { SerfError } from "../../../src/base/errors.ts";
 import { silentLogger, silentMetrics } from "../../../src/host/loggers.ts";
 import { AgentStandIn, member } from "../../support/fakes/agent-stand-in.ts";
 import { ask, askJson, EventStream, serveDashboard, serveDashboardOf } from "../../support/fakes/dashboard.ts";
@@ -76,6 +77,9 @@ test("the dashboard is not ready and lists no services while its agent searches 
   agent.stats = () => ({ agent: { name: "one" }, event_handlers: {}, join: { state: "joined" } });
   expect(await warningOf()).toBeUndefined();
   agent.userEvent = () => Promise.reject(new Error("the node has not joined its cluster yet"));
+  await askJson(`${url}/v1/events/deploy`, post, 503);
+  // The code counts, whatever the words are.
+  agent.userEvent = () => Promise.reject(new SerfError("NOT_JOINED", "later", { refusal: "too-many-held-events" }));
   await askJson(`${url}/v1/events/deploy`, post, 503);
 });
 

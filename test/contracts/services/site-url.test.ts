@@ -88,6 +88,7 @@ test("an invalid label is a problem that repeats no password, and the container 
   expect(readLabels({ "serf.service": "shop:80", "serf.url": "https://ann:secret@shop.example/" })).toEqual({
     services: [{ name: "shop", port: 80, check: { fall: 2 }, tags: {} }],
     problems: ["invalid label serf.url: the url must have no user or password, because every member can read it"],
+    urlProblem: "invalid label serf.url: the url must have no user or password, because every member can read it",
   });
 });
 
@@ -99,7 +100,9 @@ test.each(["localhost:8080", "127.0.0.1", "[::1]", "169.254.1.1"])("a label that
 test("a deploy says that an invalid label has kept it from checking a URL", async () => {
   const bench = new TargetBench();
   const problem = "container shop-1: invalid label serf.url: the url must be one such as https://shop.example/health";
-  Object.assign(bench.deps, { readSources: async () => `container db: it has no network; ${problem}` });
+  Object.assign(bench.deps, {
+    readSources: async () => ({ problem: `container db: it has no network; ${problem}`, urlProblem: problem }),
+  });
   bench.start({ Deploy: { Force: false, Service: "shop", Version: "1" }, HealthTimeoutMs: 1_000 });
   await bench.target.cutOver({ ID: "1", Step: "begin", NewIDs: [] } as never, "script");
   await bench.end(exit(0));

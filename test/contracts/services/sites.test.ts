@@ -121,7 +121,7 @@ test("the history has an outage, its end and an expiring certificate, and no oth
   await expect
     .poll(history, soon)
     .toEqual([
-      expect.stringContaining(`shop is down. No member sees ${url} work: HTTP 502 on owner. Request the URL`),
+      `shop is down. No member sees ${url} work: HTTP 502 on owner.`,
       `shop works again. ${url} works: HTTP 200 on owner.`,
       expect.stringContaining(`The certificate of ${url} expires at ${new Date(untilMs).toISOString().slice(0, 10)}`),
     ]);

@@ -19,7 +19,7 @@ const kinds: readonly Kind[] = requirePeer("serf") === undefined ? ["ours"] : ["
 describe("a join to an RPC port", () => {
   const sandbox = useSandbox();
 
-  test.each(kinds)("serf join and serf agent -join name the RPC port as a cause on stderr (%s)", async (kind) => {
+  test.each(kinds)("serf join and serf agent -join name the RPC port as a cause (%s)", async (kind) => {
     const [seed, agent] = await Promise.all([
       sandbox.startAgent({ kind, name: "seed" }),
       sandbox.startAgent({ kind: "ours", name: "web" }),
@@ -30,8 +30,7 @@ describe("a join to an RPC port", () => {
     ]) {
       expect(await serfCommand("ours", [...words, seed.rpcAddress])).toMatchObject({
         code: 1,
-        stdout: expect.stringContaining("Failed to join"),
-        stderr: expect.stringMatching(/RPC port.*-bind/),
+        stdout: expect.stringMatching(/Failed to join.*RPC port.*-bind/),
       });
     }
   });

@@ -7,7 +7,6 @@ import { unknownVersion } from "../../../src/base/cluster/services.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
 import { toRunEvent } from "../../../src/dashboard/runs/served-runs.ts";
 import type { Member } from "../../../src/dashboard/shared/member.ts";
-import { siteAdvice } from "../../../src/services/view/site-remarks.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
 import { DashboardStandIn, madeUpMember } from "../../support/fakes/dashboard-stand-in.ts";
 import { requirePeer } from "../../support/peers/peers.ts";
@@ -294,15 +293,13 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     expect(await site.locator("a").count()).toBe(0);
   });
 
-  test("the overview blames a failing check, gives no advice on the URL, and shows a removal in grey", async () => {
+  test("the overview blames a failing check, and shows a removal in grey", async () => {
     const members = [madeUpMember(0, { tags: { "svc.shop": "80:down" } })];
     const { page, server } = await open(members);
     const update = { timeMs: 1, kind: "member-update" } as const;
-    server.report({ ...update, members: [], changes: [{ services: [], text: `shop is down. ${siteAdvice.down}` }] });
     server.report({ ...update, members: [madeUpMember(1)], changes: [{ services: ["search"], text: "was removed" }] });
     await page.locator(".events li:has(.shape.left)").getByText("was removed").waitFor();
     expect(await textOf(page)).toContain("The check of shop fails");
-    expect(await textOf(page)).not.toContain("Check DNS");
   });
 
   test("the pages of members have no count of 0, and no tags that encode instances", async () => {

@@ -52,7 +52,7 @@ const withoutInstances = {
     probePreviouslyPassing: async () => [],
   },
   restarts: { listRecentlyEnded: () => [] },
-  readSources: async () => "",
+  readSources: async () => ({ problem: "", urlProblem: "" }),
 };
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {

@@ -6,7 +6,6 @@
 import { isIP } from "node:net";
 import type { ServiceOptions } from "../../../base/cluster/service-instance.ts";
 import { readUrl } from "../../../platform/site-url.ts";
-import { describeInvalidUrlLabel } from "../../../platform/url-label.ts";
 import { isLocalAddress } from "../../../services/instance-list.ts";
 import { weightMax } from "../../../services/instances.ts";
 import { readDeclaration, readService } from "../../../services/own/declaration.ts";
@@ -32,8 +31,15 @@ export function isLabelled(labels: Labels): boolean {
   return ownLabels(labels).length > 0 && labels["com.docker.compose.oneoff"] !== "True";
 }
 
+interface DeclaredServices {
+  readonly services: ServiceOptions[];
+  readonly problems: string[];
+  /** The one of `problems` that concerns the label `serf.url`. A deploy reports it, because it then checks no URL. */
+  readonly urlProblem?: string | undefined;
+}
+
 /** Returns the services that the labels declare. `port` is the port inside the container, or 0 if there is none. */
-export function readLabels(labels: Labels): { services: ServiceOptions[]; problems: string[] } {
+export function readLabels(labels: Labels): DeclaredServices {
   const own = ownLabels(labels);
   const weight = labels["serf.weight"];
   if (weight && !(/^\d+$/.test(weight) && Number(weight) <= weightMax))
@@ -47,7 +53,8 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
     ...(url && "value" in url && { url: url.value }),
   };
   const services: ServiceOptions[] = [];
-  const problems = url && "problem" in url ? [describeInvalidUrlLabel(url.problem)] : [];
+  const urlProblem = url && "problem" in url ? `invalid label serf.url: ${url.problem}` : undefined;
+  const problems = urlProblem === undefined ? [] : [urlProblem];
   for (const [key, value] of own) {
     if (/^serf\.service($|\.)/.test(key)) {
       const read = readServiceLabel(value);
@@ -62,7 +69,7 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
         `unknown label ${key}: use serf.service, serf.url, serf.weight, serf.tag.KEY, serf.network or serf.check.host`,
       );
   }
-  return { services, problems };
+  return { services, problems, urlProblem };
 }
 
 /** Parses `serf.url`. Refuses a local address: the agent would not request it, and the site would count as down. */

@@ -2,7 +2,6 @@
 
 import { readFile } from "node:fs/promises";
 import { canonicalIp, formatEndpoint } from "../../../base/address.ts";
-import { problemTexts } from "../../../services/consumers/problem-codes.ts";
 import { refusesConnections } from "../../balancer/blocked-binds.ts";
 import { readCommandLine } from "../../balancer/child-process.ts";
 import type { RunningServer, RunningServers } from "../../balancer/driver.ts";
@@ -85,7 +84,8 @@ export class ServerFinder {
     if (closed.length > 0 && !closed.includes(false)) return { kind: "stopped" };
     return {
       kind: "blind",
-      why: `${problemTexts.noSocket} ${paths.join(" or ")}. Check that HAProxy runs, the path, and the agent's rights`,
+      code: "no-socket",
+      why: `the plugin cannot use ${paths.join(" or ")}. Check that HAProxy runs, the path, and the agent's rights`,
     };
   }
 

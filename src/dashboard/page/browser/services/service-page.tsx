@@ -1,7 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { unknownVersion } from "../../../../base/cluster/services.ts";
-import { groupCauses } from "../../../../services/status/cause-text.ts";
 import { failingStage } from "../../../../services/status/status.ts";
 import { withAdvice } from "../../../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../../../services/view/versions.ts";
@@ -144,7 +143,7 @@ function Outages({ isChecked, past }: { readonly past: OutageHistory; readonly i
               state={outage.isPlanned ? "maintenance" : "failed"}
               label={formatOutageLength(outage, past.nowMs)}
             />
-            <span class="text">{asSentence(groupCauses(outage.cause))}</span>
+            <span class="text">{asSentence(outage.cause)}</span>
             <Timestamp timeMs={outage.fromMs} />
           </li>
         ))}

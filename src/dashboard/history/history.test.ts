@@ -34,6 +34,22 @@ test("a partly written line in the dashboard history loses no earlier or later e
   expect(times(open())).toEqual([4, 2, 1]);
 });
 
+test("a run that 1.1.0 has stored gets its facts, and is found by the words that the page shows", () => {
+  const summary = "2 ok. The run has missed a. The run had 3 targets. Only 2 reported it.";
+  const event = { timeMs: 1, kind: "run", name: "deploy", id: "1", state: "failed", summary, by: "claimed:root@web" };
+  const lines = [
+    { format: "serf-dashboard", version: 1 },
+    { number: 1, event },
+  ].map((one) => `${JSON.stringify(one)}\n`);
+  writeFileSync(join(folder, "history-runs.ndjson"), lines.join(""));
+  const history = open();
+  const [found] = history.events({ text: "a was down, by root on web" });
+  expect(found).toMatchObject(event);
+  // This writes the file anew, with the facts.
+  history.amend(1, found!);
+  expect(open().events({ kind: ["run"] })).toMatchObject([{ ...event, facts: { counts: { ok: 2, unreachable: 1 } } }]);
+});
+
 test("routine events neither evict a failure from the history nor grow its file without limit", () => {
   const history = open();
   history.add("failures", { timeMs: 1, kind: "member-failed", members: [member("a", "failed")] });

@@ -1,9 +1,11 @@
 import * as v from "valibot";
 import { replaceInstanceKeys } from "../../services/instances.ts";
 import { toJson } from "../http/json.ts";
+import { factsOfReleasedEvent } from "../runs/run-facts.ts";
 import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../shared/cluster-event.ts";
 import { withoutColours } from "../shared/control-characters.ts";
 import { describeCheck, describeRow, splitIntoRows } from "../shared/event-row.ts";
+import { describeRunRow } from "../shared/run-texts.ts";
 import { historyEvent } from "../shared/schemas.ts";
 import { listTagChanges } from "../shared/tag-changes.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -78,7 +80,7 @@ export class History {
       };
       this.logs.set(topic, log);
       for (const record of log.file?.read(historyRecord) ?? []) {
-        if (record.event !== undefined) this.storeEvent(log, record.number, record.event);
+        if (record.event !== undefined) this.storeEvent(log, record.number, withFacts(record.event));
         else log.droppedMs = record.droppedMs;
       }
       if (log.file?.wasDamaged) log.droppedMs = Date.now();
@@ -182,6 +184,10 @@ export class History {
   }
 }
 
+function withFacts(event: v.InferOutput<typeof historyEvent>): ClusterEvent {
+  return event.kind === "run" ? { ...event, facts: event.facts ?? factsOfReleasedEvent(event) } : event;
+}
+
 function newestFirst(one: HistoryEntry, other: HistoryEntry): number {
   return other.timeMs - one.timeMs || other.number - one.number;
 }
@@ -190,6 +196,10 @@ function newestFirst(one: HistoryEntry, other: HistoryEntry): number {
 function listSearchableTexts(event: ClusterEvent): readonly string[] {
   const described = describeEvent(event);
   const words = [toSentence(described), described.payload ?? ""];
+  if (event.kind === "run") {
+    const row = describeRunRow(event);
+    words.push(toSentence(row), row.payload);
+  }
   if (!isMemberEvent(event)) return words;
   const { checks = [], kind, members, tagChanges } = event;
   // The page omits the ID of an instance if that is its member's only instance of the service.

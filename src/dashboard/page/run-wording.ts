@@ -1,60 +1,66 @@
-/**
- * Rewords the texts of runs for display. The API and the history keep the original texts, because programs read them.
- */
+/** The sentences about a service's last deploy. No I/O. */
 
-import { failedCheckIn } from "../../base/text/check-result.ts";
-import { describeDownMembers, rewordProblem, serviceFaultIn } from "../../platform/run-problem.ts";
-import { replaceUnsignedCallers } from "../../platform/unsigned-caller.ts";
-import { formatCount, groupDigits, shortVersion } from "../shared/format.ts";
-import { countsInSummary, kindOf, type RunEntry } from "../shared/run.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import { groupBy } from "../../base/group-by.ts";
+import { listAbridged } from "../../base/text/abridge.ts";
+import { capitalize, formatCount, shortVersion } from "../shared/format.ts";
+import { hasVersionFailed, kindOf, type Run, type RunEntry, wasStopped } from "../shared/run.ts";
+import {
+  describeDown,
+  describeFailedCheck,
+  describeFailure,
+  describeOutcome,
+  nameCaller,
+} from "../shared/run-texts.ts";
 
-/** Rewords a run's title, caller, summary or reason. `unsignedMark` follows each caller without a signature. */
-export function rewordRunText(text: string, unsignedMark = ""): string {
-  const shortened = shortVersion(text);
-  const reworded = summarizeDownMembers(shortened) ?? rewordProblem(shortened, "The version is installed, but ");
-  return replaceUnsignedCallers(reworded, (user, node) => `${user && `${user} on `}${node}${unsignedMark}`);
-}
-
-/** Rewords the reason of a failed run, which `explainFailure` has written. */
-export function rewordFailure(reason: string): string {
-  const failedCheck = describeFailedCheck(reason);
-  return failedCheck === undefined ? rewordRunText(reason) : `The new instance ${failedCheck}`;
-}
-
-/** Returns a text such as "failed its health check on web-1: HTTP 500, no database", if that is the reason. */
-function describeFailedCheck(reason: string): string | undefined {
-  const check = failedCheckIn(reason);
-  const [node] = reason.split(": ");
-  return check && `failed its health check on ${node}: ${check.result}${check.output ? `, ${check.output}` : ""}`;
-}
-
-/** Returns a summary such as "2 ok, web-1 was down", if members that were down explain all missing results. */
-function summarizeDownMembers(summary: string): string | undefined {
-  const down = describeDownMembers(summary);
-  if (down === undefined) return undefined;
-  const counts = [...countsInSummary(summary)]
-    .filter(([status, size]) => status !== "unknown" || size !== down.count)
-    .map(([status, size]) => `${groupDigits(size)} ${status}`);
-  return [...counts, down.text].join(", ");
-}
+const namedMembersMax = 3;
 
 /** Describes a deploy that has not succeeded, or not yet, or a plain run that has followed a deploy. */
-export function describeDeploy({ deploy, name, progress, reason, state, summary }: RunEntry): string {
+export function describeDeploy(run: RunEntry): string {
+  const { deploy, facts, name, progress } = run;
   if (deploy === undefined)
     return `A plain run of the handler ${name} has followed the last deploy, without its protection.`;
-  const version = shortVersion(deploy.version);
   if (progress) {
     const { done, targets } = progress;
     return `${describeActivity(deploy)}: ${done} of ${formatCount(targets, "member")} done.${describeWait(progress)}`;
   }
-  const failedCheck = describeFailedCheck(reason ?? "");
-  if (failedCheck !== undefined) return `Version ${version} ${failedCheck.replace(/\.$/, "")}.`;
-  const fault = serviceFaultIn(reason ?? summary);
-  const why = rewordRunText(fault ?? reason ?? summary).replace(/\.$/, "");
-  if (fault !== undefined) return `Version ${version} is installed, but ${why}.`;
-  const [firstStatus] = countsInSummary(summary).keys();
-  const failure = firstStatus === "refused" ? "was refused" : "has failed";
-  return `The ${kindOf({ deploy })} of ${version} ${state === "failed" ? failure : "is not confirmed"}: ${why}.`;
+  const advice = hasVersionFailed(facts) && !deploy.restart ? " Fix it, and deploy again." : "";
+  return `${describeEnd(run, shortVersion(deploy.version)).replace(/\.$/, "")}.${advice}`;
+}
+
+function describeEnd(run: RunEntry, version: string): string {
+  const { facts, reason, state, summary } = run;
+  const { failure, problems, unfinished } = facts;
+  const subject = `The ${kindOf(run)} of ${version}`;
+  const [fault] = problems.flatMap((one) => (one.code === "service-fault" ? one.fault : []));
+  if (wasStopped(facts)) return `${subject} was stopped${failure?.by ? ` by ${nameCaller(failure.by)}` : ""}`;
+  if (failure?.check) return `Version ${version} ${describeFailedCheck(failure)}`;
+  if (fault !== undefined && (failure === undefined || failure.code === "was-down"))
+    return `Version ${version} is installed, but ${fault}`;
+  if (failure?.code === "was-down") return `${subject} has missed a member: ${describeDown(unfinished["was-down"]!)}`;
+  if (state !== "failed") return `${subject} is not confirmed: ${describeFailure(facts) || (reason ?? summary)}`;
+  const verb = failure?.status === "refused" ? "was refused" : "has failed";
+  return `${subject} ${verb}: ${describeFailure(facts) || describeOutcome(facts)}`;
+}
+
+/** Says which versions serve after a deploy that has not succeeded. Returns "" if only its own version serves. */
+export function describeServing(
+  { deploy, state }: Pick<Run, "deploy" | "state">,
+  instances: readonly ListedInstance[],
+): string {
+  if (deploy === undefined || state === "ok" || state === "running") return "";
+  const serving = instances.filter((one) => one.serving);
+  const groups = [...groupBy(serving, ({ tags }) => tags[versionTag] ?? unknownVersion)];
+  const name = (version: string) =>
+    version === unknownVersion ? "an unknown version" : `version ${shortVersion(version)}`;
+  if (groups.length > 1) {
+    const nodesOf = (own: readonly ListedInstance[]) =>
+      listAbridged([...new Set(own.map(({ node }) => node))], namedMembersMax);
+    return groups.map(([version, own]) => `${capitalize(name(version))} serves on ${nodesOf(own)}.`).join(" ");
+  }
+  const [only = unknownVersion] = groups[0] ?? [];
+  return only === unknownVersion || only === deploy.version ? "" : `${capitalize(name(only))} still serves.`;
 }
 
 export function describeActivity({ restart, version }: NonNullable<RunEntry["deploy"]>): string {

@@ -13,9 +13,9 @@ import {
 } from "../shared/cluster-event.ts";
 import { describeRow, splitIntoRows } from "../shared/event-row.ts";
 import { type MemberState, stateOf } from "../shared/member.ts";
+import { describeRunRow } from "../shared/run-texts.ts";
 import { siteMarks } from "../shared/services.ts";
 import type { ChangeKind } from "../shared/statements.ts";
-import { rewordFailure, rewordRunText } from "./run-wording.ts";
 import { omitIds } from "./shown-instances.ts";
 
 /** An instance that is up this soon after its member's join was only starting. */
@@ -24,15 +24,7 @@ const goodChanges: readonly ChangeKind[] = ["up", "added", "maintenance-ended"];
 
 /** Returns the page's words for an event. `instances` are the present instances of the event's member. */
 export function describeForPage(event: ClusterEvent, instances: readonly ListedInstance[]): EventText {
-  if (event.kind === "run") {
-    const { by, ...run } = event;
-    const { names, payload = "", text } = describeEvent({ ...run, summary: rewordRunText(run.summary) });
-    return {
-      names: names.map((name) => rewordRunText(name)),
-      text: by ? `${text.replace(/\.$/, "")}, by ${rewordRunText(by)}` : text,
-      payload: rewordFailure(payload),
-    };
-  }
+  if (event.kind === "run") return describeRunRow(event);
   return isMemberEvent(event) ? describeRow(event, (text) => omitIds(text, instances)) : describeEvent(event);
 }
 

@@ -8,20 +8,31 @@ import { toJson } from "../http/json.ts";
 import { describedFlag, duration, flag, pairLists, wholeNumber } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { defineRoute, json } from "../http/route.ts";
+import { findRunEvent, withFinalResult } from "../runs/final-result.ts";
 import { mergeKnownDeploys } from "../runs/known-deploys.ts";
+import { explainFailure } from "../runs/run-facts.ts";
 import { toDashboardRun } from "../runs/served-runs.ts";
-import { withFinalResult } from "../shared/final-result.ts";
-import { explainFailure, progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
+import { progressOf, type Run, type RunEntry, summarizeRun } from "../shared/run.ts";
 import { runEntry as runEntrySchema, run as runSchema } from "../shared/run-schemas.ts";
 
+const facts = { counts: { ok: 1 }, unfinished: {}, problems: [] };
 const results = [
-  { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },
+  {
+    node: "web-1",
+    status: "ok",
+    code: "ok",
+    exitCode: 0,
+    reason: "",
+    output: "done\n",
+    outputCut: false,
+    durationMs: 840,
+  },
 ];
 export const runAnswers = [
   {
     type: "application/json",
     schema: runSchema,
-    example: { id: "ID", name: "backup", state: "ok", dryRun: false, problem: "", results },
+    example: { id: "ID", name: "backup", state: "ok", dryRun: false, problem: "", facts, results },
   },
 ];
 
@@ -116,7 +127,8 @@ const entry = {
   state: "ok",
   startedMs: 1_700_000_000_000,
   by: "ann (signed)",
-  summary: "2 ok",
+  summary: "1 ok",
+  facts,
 };
 
 const listAnswers = [
@@ -195,16 +207,27 @@ function entriesOf(runs: RunList["runs"], history: History, all = runs): RunEntr
     const { deploy, id } = listed;
     const isLastDeploy = deploy && all.find((one) => one.deploy?.service === deploy.service)?.id === id;
     return {
-      ...withFinalResult(entryOf(toDashboardRun(listed)), events),
+      ...withFinalResult(entryOf(toDashboardRun(listed)), findRunEvent(id, events)),
       ...(isLastDeploy && rollbackOf(listed, all)),
     };
   });
 }
 
 function entryOf(run: Omit<Run, "dryRun">): RunEntry {
-  const { by = "", deploy, id, name, startedMs = 0, state } = run;
+  const { by = "", deploy, facts, id, name, startedMs = 0, state } = run;
   const progress = state === "running" && { progress: progressOf(run) };
-  return { id, name, state, deploy, startedMs, by, summary: summarizeRun(run), ...explainFailure(run), ...progress };
+  return {
+    id,
+    name,
+    state,
+    deploy,
+    startedMs,
+    by,
+    summary: summarizeRun(run),
+    ...explainFailure(facts),
+    facts,
+    ...progress,
+  };
 }
 
 export const showRun = defineRoute({

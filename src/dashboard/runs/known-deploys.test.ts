@@ -5,7 +5,17 @@ import { mergeKnownDeploys } from "./known-deploys.ts";
 
 function entry(id: string, state: RunEntry["state"], more: Partial<RunEntry> = {}): RunEntry {
   const deploy = { service: "shop", version: id };
-  return { id, name: "deploy", state, deploy, startedMs: Number(id), by: "", summary: "", ...more };
+  return {
+    id,
+    name: "deploy",
+    state,
+    deploy,
+    startedMs: Number(id),
+    by: "",
+    summary: "",
+    facts: { counts: {} },
+    ...more,
+  };
 }
 
 function event(id: string, state: RunEntry["state"], timeMs = Number(id)): ClusterEvent {
@@ -31,6 +41,13 @@ test("a service has the deploys of all sources and the plain runs of their handl
 test("the history supplies a result that the members have lost, but never calls a deploy running", () => {
   const found = known({ listed: [entry("1", "unknown")], events: [event("2", "running"), event("1", "ok")] });
   expect(found.map(({ state }) => state)).toEqual(["unknown", "ok"]);
+});
+
+test("the server's own deploy gives way to the members' records only if those have more results", () => {
+  const withCounts = (counts: object) => [entry("1", "failed", { facts: { counts } })];
+  const chosen = (own: object) => known({ own: withCounts(own), listed: withCounts({ ok: 2 }) })[0]!.facts.counts;
+  expect(chosen({ ok: 1, unknown: 1 })).toEqual({ ok: 2 });
+  expect(chosen({ ok: 1, failed: 1 })).toEqual({ ok: 1, failed: 1 });
 });
 
 test("a deploy without a result names the silent members", () => {

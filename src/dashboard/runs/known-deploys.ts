@@ -3,6 +3,7 @@
 import { listAbridged } from "../../base/text/abridge.ts";
 import type { ClusterEvent } from "../shared/cluster-event.ts";
 import type { RunEntry } from "../shared/run.ts";
+import { knowsMore } from "./final-result.ts";
 
 interface DeploySources {
   /** The deploys that this server has started. Members have no record of one that was refused or has not begun. */
@@ -22,7 +23,7 @@ export function mergeKnownDeploys(service: string, { events, listed, own, silent
   const byId = new Map<string, RunEntry>();
   for (const run of [...own, ...listed, ...recordedDeploys(events)]) {
     const known = byId.get(run.id);
-    if (known === undefined || (known.state === "unknown" && run.state !== "unknown")) byId.set(run.id, run);
+    if (known === undefined || (known.state !== "running" && replaces(run, known))) byId.set(run.id, run);
   }
   const runs = [...byId.values()];
   const handlers = new Set(runs.flatMap(({ deploy, name }) => (deploy?.service === service ? name : [])));
@@ -32,6 +33,12 @@ export function mergeKnownDeploys(service: string, { events, listed, own, silent
     .filter(({ deploy, name }) => (deploy ? deploy.service === service : handlers.has(name)))
     .map((run) => ({ ...(run.state === "unknown" && missingResults), ...run, ...rollbacks.get(run.id) }))
     .sort((one, other) => other.startedMs - one.startedMs);
+}
+
+/** A list can be a few seconds old, so a deploy that it shows as running does not replace a result. */
+function replaces(run: RunEntry, known: RunEntry): boolean {
+  if (known.state === "unknown" && run.state !== "unknown") return true;
+  return run.state !== "running" && knowsMore(run.facts, known.facts);
 }
 
 /**

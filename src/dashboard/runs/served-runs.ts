@@ -14,13 +14,16 @@ import type {
   RunResult,
   RunTargets,
 } from "../../client/runs/types.ts";
+import type { RunCaller } from "../../platform/run-codes.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterWatch } from "../cluster/cluster-watch.ts";
 import { Problem } from "../http/problem.ts";
-import type { ClusterEvent } from "../shared/cluster-event.ts";
+import type { RunEvent } from "../shared/cluster-event.ts";
 import type { Member } from "../shared/member.ts";
-import { countsInSummary, explainFailure, type Run, type RunRow, summarizeRun } from "../shared/run.ts";
+import { type Run, type RunRow, summarizeRun } from "../shared/run.ts";
+import { findRunEvent, knowsMore, withFinalResult } from "./final-result.ts";
+import { explainFailure, factsOf } from "./run-facts.ts";
 import { RunListing } from "./run-listing.ts";
 
 /** The limit on concurrent runs and look-ups of results, because each of them can hold 32 MiB of output. */
@@ -89,7 +92,7 @@ export class ServedRuns {
     onStart: (run: Run) => void,
     start: (control: RunOptions) => Promise<RunReport>,
   ): Promise<Run> {
-    tracker.begin(Date.now(), describeCaller({ From: this.watch.selfName, Signer: "", User: "dashboard" }));
+    tracker.begin(Date.now(), { from: this.watch.selfName, signer: "", user: "dashboard" });
     const onProgress = (progress: RunProgress): void => {
       tracker.applyProgress(progress);
       if (progress.kind === "targets" && progress.nodes.length > 0) onStart(this.retainAndRecord(tracker));
@@ -110,22 +113,22 @@ export class ServedRuns {
   }
 
   async find(id: string): Promise<Run> {
-    const known = this.retained.get(id);
-    // A retained run whose state is "unknown" is read again, because a missing result may have arrived by now.
-    if (known !== undefined && known.view.state !== "unknown") return known.view;
-    const tracker = new RunTracker("", false);
+    const known = this.retained.get(id)?.view;
+    // A retained run that lacks a result is read again, because the result may have arrived by now.
+    if (known !== undefined && (known.state === "running" || !known.facts.counts["unknown"])) return known;
     const report = await this.withConcurrencyLimit(() => this.cluster.runResult(id));
+    const { from = "", signer = "", startedMs, user = "" } = report;
+    const tracker = new RunTracker("", false);
+    if (startedMs !== undefined) tracker.begin(startedMs, { from, signer, user });
+    tracker.end(report);
+    const { view } = tracker;
+    if (known !== undefined && view.state !== "running" && !knowsMore(view.facts, known.facts)) return known;
+    const end = findRunEvent(id, this.watch.history.events({ topic: ["runs"] }));
+    const { facts, state } = withFinalResult(view, end);
     // If the agent did not list a member when the run started, the targets' records show a complete run. Only the
     // history has that member as unreachable.
-    const events = this.watch.history.events({ topic: ["runs"] });
-    const end = events.find((event) => event.kind === "run" && event.id === id);
-    const { from: From = "", signer: Signer = "", startedMs, user: User = "" } = report;
-    if (startedMs !== undefined) tracker.begin(startedMs, describeCaller({ From, Signer, User }));
-    const missed = report.ok && end?.kind === "run" && countsInSummary(end.summary).has("unreachable");
-    tracker.end(
-      missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
-    );
-    return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
+    const problem = report.ok && state !== "ok" ? `The run ended with ${end!.summary}` : view.problem;
+    return { ...view, facts, state, problem };
   }
 
   /** The recent deploys that this server has started, without dry runs. */
@@ -196,19 +199,19 @@ function withForgottenTargets(
   const missed = select({ tags })
     .filter((member) => !asked.has(member.name) && named.has(member))
     .filter((member) => service === undefined || serviceNamesIn(member.tags).includes(service))
-    .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
+    .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart", "was-down"));
   return missed.length === 0
     ? report
     : { ...report, ok: false, state: "failed", results: [...report.results, ...missed] };
 }
 
-export function toRunEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent {
-  const { by, deploy, id, name, state } = run;
+export function toRunEvent(run: Omit<Run, "dryRun">, timeMs: number): RunEvent {
+  const { by, deploy, facts, id, name, state } = run;
   const summary = state === "running" ? "" : summarizeRun(run);
   const restart = deploy?.restart && { restart: deploy.restart };
   const what = deploy && { deploy: { service: deploy.service, version: deploy.version, ...restart } };
-  const why = state !== "running" && explainFailure(run);
-  return { timeMs, kind: "run", name, id, state, summary, ...why, ...what, ...(by !== undefined && { by }) };
+  const why = state !== "running" && explainFailure(facts);
+  return { timeMs, kind: "run", name, id, state, summary, facts, ...why, ...what, ...(by !== undefined && { by }) };
 }
 
 /**
@@ -217,9 +220,30 @@ export function toRunEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEve
  */
 export function toDashboardRun(listed: ListedRun): Omit<Run, "dryRun"> {
   const { deploy, from, id, name, notes = [], problem, results, signer, startedMs, state, user } = listed;
-  const by = describeCaller({ From: from, Signer: signer, User: user });
+  const caller = { from, signer, user };
+  const facts = factsOf({ ...listed, rows: rowsOf(listed), caller });
   const remarks = [problem, ...notes].filter(Boolean).join(" ");
-  return { id, name, state, deploy, startedMs, by, problem: remarks, results: results.map(rowOf) };
+  return {
+    id,
+    name,
+    state,
+    deploy,
+    startedMs,
+    by: callerText(caller),
+    problem: remarks,
+    facts,
+    results: results.map(rowOf),
+  };
+}
+
+function callerText({ from, signer, user }: RunCaller): string {
+  return describeCaller({ From: from, Signer: signer, User: user });
+}
+
+/** Returns a row for each target. A target without a record of its own gets the result that the run's caller saw. */
+function rowsOf({ results, targets }: RunReport): RunRow[] {
+  const unreported = targets.unreported.map(({ code, node, status }) => emptyResult(node, status, "", code));
+  return [...new Map([...results, ...unreported].map((result) => [result.node, rowOf(result)])).values()];
 }
 
 function rowOf({ phase, ...result }: RunResult): RunRow {
@@ -229,7 +253,12 @@ function rowOf({ phase, ...result }: RunResult): RunRow {
 /** Builds the current state of one run from the calls of `onProgress` and `onNotice`. */
 class RunTracker {
   readonly stopping = new AbortController();
-  private head: Omit<Run, "results">;
+  private head: Omit<Run, "facts" | "results">;
+  private caller: RunCaller | undefined;
+  private outcome: Pick<RunReport, "problems" | "targets"> = {
+    problems: [],
+    targets: { count: 0, nodes: [], unreported: [] },
+  };
   private readonly rows = new Map<string, RunRow>();
   /** Why the run is held up. It is cleared when the status of any target changes. */
   private waiting: string | undefined;
@@ -239,18 +268,22 @@ class RunTracker {
   }
 
   get view(): Run {
-    return { ...this.head, waiting: this.waiting, results: [...this.rows.values()] };
+    const { caller, head, outcome, waiting } = this;
+    const rows = [...this.rows.values()];
+    return { ...head, waiting, facts: factsOf({ ...outcome, rows, state: head.state, caller }), results: rows };
   }
 
-  begin(startedMs: number, by: string): void {
-    this.head = { ...this.head, startedMs, by };
+  begin(startedMs: number, caller: RunCaller): void {
+    this.caller = caller;
+    this.head = { ...this.head, startedMs, by: callerText(caller) };
   }
 
   applyProgress(progress: RunProgress): void {
     if (progress.kind === "targets") {
       this.head = { ...this.head, id: progress.id };
+      this.outcome = { problems: [], targets: { count: progress.nodes.length, nodes: progress.nodes, unreported: [] } };
       for (const node of progress.nodes)
-        this.rows.set(node, { node, status: "waiting", reason: "", output: "", outputCut: false, durationMs: 0 });
+        this.rows.set(node, { ...emptyResult(node, "unknown", "", "under-way"), status: "waiting" });
     } else if (progress.kind === "result") this.setRow(progress.result);
     else {
       const row = this.rows.get(progress.node)!;
@@ -274,13 +307,16 @@ class RunTracker {
       notes,
       ok,
       problem,
-      results,
+      problems,
       state = ok ? "ok" : "failed",
       stoppable,
+      targets,
     } = report;
     this.head = { ...this.head, id, name, problem, state, deploy, notes: notes?.slice(), stoppable };
     this.waiting = undefined;
-    for (const result of results) this.setRow(rowOf(result), results.length);
+    this.outcome = { problems, targets };
+    const rows = rowsOf(report);
+    for (const row of rows) this.setRow(row, rows.length);
   }
 
   private setRow(row: RunRow, targets = this.rows.size): void {

@@ -18,11 +18,15 @@ export type ClusterEvent = { readonly timeMs: number } & (
   | { readonly kind: "agent"; readonly connected: boolean; readonly problem?: string }
   | { readonly kind: "missed"; readonly count?: number; readonly reason?: string }
   | { readonly kind: "failure"; readonly name: string; readonly failure: MemberFailure }
-  | ({ readonly kind: "run"; readonly summary: string; readonly reason?: string } & Pick<
-      Run,
-      "by" | "deploy" | "id" | "name" | "state"
-    >)
+  | RunEvent
 );
+
+export interface RunEvent extends Pick<Run, "by" | "deploy" | "facts" | "id" | "name" | "state"> {
+  readonly timeMs: number;
+  readonly kind: "run";
+  readonly summary: string;
+  readonly reason?: string;
+}
 
 export interface MemberEvent {
   readonly timeMs: number;

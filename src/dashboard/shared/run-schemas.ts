@@ -1,6 +1,7 @@
 /** The schemas of runs, deploys and rollbacks in the API and in the history. */
 
 import * as v from "valibot";
+import { resultCodes, stepCodes } from "../../platform/run-codes.ts";
 
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
 
@@ -13,6 +14,46 @@ const failureOfRun = v.pipe(
   v.description("The first member that has failed or has not run it, and why."),
 );
 
+const caller = v.object({ user: v.string(), from: v.string(), signer: v.string() });
+
+const code = v.picklist([...resultCodes, ...stepCodes]);
+
+/** The result of one target. */
+const targetResult = {
+  node: v.string(),
+  status: v.pipe(
+    v.string(),
+    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
+  ),
+  code: v.pipe(code, v.description("Why it has the status. Later versions can add codes.")),
+  reason: v.string(),
+  by: v.pipe(v.exactOptional(caller), v.description("Who has cancelled the run.")),
+  check: v.exactOptional(v.object({ result: v.string(), output: v.exactOptional(v.string()) })),
+};
+
+const text = v.string();
+const problem = v.variant("code", [
+  v.object({ code: v.literal("service-fault"), text, fault: v.string() }),
+  v.object({ code: v.literal("missed"), text, nodes: v.array(v.string()) }),
+  v.object({ code: v.literal("missing-reports"), text, targets: count, reported: count }),
+  v.object({ code: v.picklist(["no-match", "no-record", "other"]), text }),
+]);
+
+export const runFacts = v.object({
+  counts: v.pipe(v.record(v.string(), count), v.description("The number of targets by status.")),
+  unfinished: v.pipe(
+    v.record(v.string(), v.array(v.string())),
+    v.description("By code: the first targets that are not ok."),
+  ),
+  failure: v.pipe(
+    v.optional(v.object({ ...targetResult, lastLine: v.optional(v.string()) })),
+    v.description("The target that explains best why the run is not ok. `lastLine` is from its failed script."),
+  ),
+  problems: v.array(problem),
+  isFiltered: v.pipe(v.optional(v.boolean()), v.description("Whether `node` or `tag` was given. Absent if unknown.")),
+  caller: v.optional(caller),
+});
+
 /** The fields of a run's event in the history. */
 export const runEvent = {
   kind: v.literal("run"),
@@ -23,16 +64,13 @@ export const runEvent = {
   reason: failureOfRun,
   deploy: v.exactOptional(v.object({ service: v.string(), version: v.string(), restart })),
   by: v.exactOptional(v.string()),
+  /** Absent in the files of 1.1.0. */
+  facts: v.exactOptional(runFacts),
 };
 
 export const runRow = v.object({
-  node: v.string(),
-  status: v.pipe(
-    v.string(),
-    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
-  ),
+  ...targetResult,
   exitCode: v.optional(v.number()),
-  reason: v.string(),
   output: v.string(),
   /** The beginning of the output is missing. */
   outputCut: v.boolean(),
@@ -88,6 +126,7 @@ export const run = v.object({
   /** Set while this server can stop the run, so that no further script starts. */
   stoppable: v.optional(v.boolean()),
   problem: v.string(),
+  facts: runFacts,
   results: v.array(runRow),
 });
 
@@ -101,6 +140,7 @@ export const runEntry = v.object({
   by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
   summary: v.string(),
   reason: failureOfRun,
+  facts: runFacts,
   progress: v.pipe(
     v.exactOptional(
       v.object({

@@ -1,13 +1,16 @@
 import type { InferOutput } from "valibot";
 import { groupDigits } from "./format.ts";
 import type { MemberState } from "./member.ts";
-import type { rollbackPlan, run, runEntry, runRow } from "./run-schemas.ts";
+import type { rollbackPlan, run, runEntry, runFacts, runRow } from "./run-schemas.ts";
 
 /** The status and output of one target of a run. */
 export type RunRow = InferOutput<typeof runRow>;
 /** A run as the API sends it. */
 export type Run = InferOutput<typeof run>;
 export type RunEntry = InferOutput<typeof runEntry>;
+/** How a run has gone. The page makes all its sentences about a run from these. */
+export type RunFacts = InferOutput<typeof runFacts>;
+export type RunFailure = NonNullable<RunFacts["failure"]>;
 
 export type RollbackPlan = InferOutput<typeof rollbackPlan>;
 export type RollbackStep = RollbackPlan["steps"][number];
@@ -29,24 +32,15 @@ export function summarizeRun({ problem, results }: Pick<Run, "problem" | "result
   return [statuses, problem].filter(Boolean).join(". ");
 }
 
-/** Returns the counts by status in a text of `summarizeRun`. The history stores only that text. */
-export function countsInSummary(summary: string): Map<string, number> {
-  const [counts = ""] = summary.split(". ");
-  const parts = [...counts.matchAll(/(?:^|, )([\d,]+) (\w+)(?=, |$)/g)];
-  return new Map(parts.map(([, size, status]) => [status!, Number(size!.replaceAll(",", ""))]));
+/** Whether somebody has stopped the run, and no target had failed before. */
+export function wasStopped({ failure }: RunFacts): boolean {
+  return failure?.code === "interrupted" || failure?.code === "cancelled";
 }
 
-/** A failure's reason is cut to this length, because it comes from a member and can be very long. */
-const reasonLengthMax = 600;
-
-/**
- * Names the first member whose script or check has failed, and why. If a run has failed without such a member, names
- * the first member that has refused it or was unreachable, or else the first that was skipped.
- */
-export function explainFailure({ results, state }: Pick<Run, "results" | "state">): { reason: string } | undefined {
-  const kinds = [["failed", "timeout"], ...(state === "failed" ? [["refused", "unreachable"], ["skipped"]] : [])];
-  const [first] = kinds.flatMap((kind) => results.find(({ status }) => kind.includes(status)) ?? []);
-  return first && { reason: `${first.node}: ${first.reason}`.slice(0, reasonLengthMax) };
+/** Whether the deployed version itself has failed, so that a repeat of the deploy would not help. */
+export function hasVersionFailed({ failure, problems }: RunFacts): boolean {
+  const codes = ["script-failed", "unhealthy", "failed", "timeout"];
+  return codes.includes(failure?.code ?? "") || problems.some(({ code }) => code === "service-fault");
 }
 
 /** Returns the progress of a run, and the phase of each target that has begun but not finished. */
@@ -73,3 +67,9 @@ export const runStates = {
   waiting: "left",
   skipped: "left",
 } as const satisfies Record<string, MemberState>;
+
+/** Returns the shape and the word for a whole run. */
+export function labelRun({ facts, state }: Pick<Run, "facts" | "state">): { state: MemberState; label: string } {
+  if (state !== "running" && wasStopped(facts)) return { state: "suspected", label: "stopped" };
+  return { state: runStates[state], label: state };
+}

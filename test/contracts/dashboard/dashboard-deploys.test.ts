@@ -44,7 +44,30 @@ test("a deploy that waits says why, and stays listed after it was stopped", { ti
   const { id } = await post("1", "wait=false&minAvailable=2");
   await expect.poll(texts, soon).toEqual([expect.stringMatching(/^Deploying 1: 0 of 2 members done. Waiting: .*shop/)]);
   await ask(`${url}/v1/runs/${id}`, { method: "DELETE" });
-  await expect.poll(texts, soon).toEqual(["The deploy of 1 has failed: web-1: interrupted."]);
+  await expect.poll(texts, soon).toEqual(["The deploy of 1 was stopped."]);
+});
+
+test("each failed deploy keeps the last line of its script", { timeout: 60_000 }, async () => {
+  const { client, post, texts, url } = await start('echo one; echo "no database for $v"; false');
+  await client.deploy("shop", "1", quick);
+  await post("2", "", 502);
+  const wanted = [2, 1].map(
+    (n) => `The deploy of ${n} has failed: web-1: no database for ${n}. Fix it, and deploy again.`,
+  );
+  await expect.poll(texts, soon).toEqual(wanted);
+  expect((await askJson(`${url}/v1/history?text=database`)).entries).toHaveLength(2);
+});
+
+test("a member that dies during its step is named in each list", { timeout: 120_000 }, async () => {
+  const { agents, client, openGate, texts, url } = await start(`[ $SERF_SELF_NAME = web-1 ] || { ${gate}; }`);
+  const lists = async () =>
+    Promise.all(["runs", "deploys", "deploys/shop"].map(async (path) => (await askJson(`${url}/v1/${path}`)).runs[0]));
+  const onProgress = ({ kind, node }) => kind === "started" && node === "web-2" && void agents[1]!.shutdown();
+  await client.deploy("shop", "1", { ...quick, onProgress, restartTimeoutMs: 500 });
+  openGate();
+  await expect.poll(texts, soon).toEqual([expect.stringMatching(/: web-2 stopped answering during the run\.$/)]);
+  const [first, ...others] = (await lists()).map(({ facts }) => facts);
+  expect(others).toEqual([first, first]);
 });
 
 test("a rollback has the command's plan, is refused if outdated, and ends when it is stopped", async () => {
@@ -85,7 +108,7 @@ test("a deploy stays listed after its only member has failed", { timeout: 60_000
 test("each list keeps a result after a member has failed, and names a missed member", {
   timeout: 120_000,
 }, async () => {
-  const { agents, client, url } = await start("true");
+  const { agents, client, texts, url } = await start("true");
   const summaries = () =>
     Promise.all(
       ["runs", "deploys", "deploys/shop"].map(async (path) => (await askJson(`${url}/v1/${path}`)).runs[0].summary),
@@ -97,6 +120,7 @@ test("each list keeps a result after a member has failed, and names a missed mem
   expect.soft(await summaries()).toEqual(["2 ok", "2 ok", "2 ok"]);
   await client.deploy("shop", "2", { ...quick, minAvailable: 0 });
   await expect.poll(summaries, soon).toEqual(Array(3).fill(expect.stringContaining("1 ok. The run has missed web-2.")));
+  expect((await texts())[0]).toBe("The deploy of 2 has missed a member: web-2 was down.");
 });
 
 test("a dashboard that starts while a member is down names the missing result of a deploy", async () => {

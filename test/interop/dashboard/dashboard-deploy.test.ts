@@ -54,13 +54,14 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   openGate();
   expect(statuses(await running)).toBe("ok skipped");
   await go("");
-  await deploys.getByText("failed").waitFor();
+  await deploys.getByText("stopped", { exact: true }).waitFor();
   expect(agents[1]!.metrics().map(({ name }) => name)).toContain("serf.queries._serf_ping");
 
   await go("services/shop");
+  await see("The deploy of 1.2 was stopped by dashboard on web-2.");
   await click("Deploy 1.2 to web-2");
-  await see("Deploy version 1.2 of shop on this member?");
-  await see(/^serf deploy .*-node=web-2 shop 1\.2$/);
+  await see("web-1: no change, web-2");
+  await see(/^serf deploy -rpc-addr=\S+ shop 1\.2$/);
   await page.locator(":focus").getByText("Cancel").waitFor();
   await page.keyboard.press("Escape");
   await expect.poll(() => page.locator("button:focus").allTextContents()).toEqual(["Start deploy"]);

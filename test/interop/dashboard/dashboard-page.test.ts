@@ -5,7 +5,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { unknownVersion } from "../../../src/base/cluster/services.ts";
 import { pageFiles } from "../../../src/dashboard/page/index.ts";
-import { toRunEvent } from "../../../src/dashboard/runs/served-runs.ts";
+import { toDashboardRun, toRunEvent } from "../../../src/dashboard/runs/served-runs.ts";
 import type { Member } from "../../../src/dashboard/shared/member.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
 import { DashboardStandIn, madeUpMember } from "../../support/fakes/dashboard-stand-in.ts";
@@ -318,6 +318,7 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
       {
         node: "web-1",
         status: "failed",
+        code: "script-failed",
         reason: "exit status 1",
         output: "one\n<b>no database\n\n",
         outputCut: false,
@@ -325,10 +326,12 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
       },
     ];
     const deploy = { service: "shop", version: "2", restart: true } as const;
-    const run = { id: "a", name: "deploy", state: "failed", deploy, problem: "", by: "claimed:lb", results } as const;
+    const targets = { count: 1, nodes: ["web-1"], unreported: [] };
+    const caller = { from: "lb", user: "", signer: "" };
+    const listed = { id: "a", name: "deploy", state: "failed", deploy, problem: "", problems: [], targets, results };
+    const run = toDashboardRun({ ...listed, ...caller } as never);
     const event = toRunEvent(run, 1);
     server.report(event);
-    server.answers.set("/v1/runs/a", run);
     for (const path of ["deploys", "deploys/shop", "runs"])
       server.answers.set(`/v1/${path}`, { runs: [{ ...event, startedMs: 1 }], unanswered: [] });
     for (const view of ["", "services/shop", "runs", "events"]) {
@@ -336,6 +339,23 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
       await expectText(page, /restart.*web-1: <b>no database/s);
       expect(await textOf(page)).not.toMatch(/unsigned|exit status/);
     }
+  });
+
+  test("the question before a deploy says which member is down, and does not list it as a target", async () => {
+    const { page } = await open(withShop({}), "services/shop");
+    const results = [
+      { node: "web-1", status: "unreachable", code: "was-down" },
+      { node: "web-2", status: "skipped", code: "would-run" },
+    ];
+    const json = { state: "failed", results, facts: { unfinished: { "was-down": ["web-1"] } } };
+    await page.route(/dryRun=true/, (route) => route.fulfill({ json }));
+    await page.getByRole("button", { name: "Deploy" }).click();
+    await page.getByLabel("Version", { exact: true }).fill("2");
+    await page.keyboard.press("Enter");
+    await expectText(
+      page,
+      /web-1 is down, and will be left out\.\s+Deploy version 2 of shop on this member\?\s+web-2\s/,
+    );
   });
 
   test("the page of runs does not deny runs that it cannot read", async () => {
@@ -358,7 +378,8 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     const members = [madeUpMember(0, { instances: [old, fresh], outdated: "" }), madeUpMember(1, { instances: [old] })];
     const { page, server } = await open(members, "services/shop");
     const progress = { targets: 2, done: 0, phases: [{ node: "web-1", phase: "running" }] };
-    const run = { id: "a", state: "running", by: "", summary: "", startedMs: 1, progress };
+    const facts = { counts: {}, unfinished: {}, problems: [] };
+    const run = { id: "a", state: "running", by: "", summary: "", startedMs: 1, facts, progress };
     server.answers.set("/v1/deploys/shop", { runs: [{ ...run, deploy: { service: "shop", version: "2" } }] });
     await expectText(page, /Deploying 2/);
     const stops = page.getByRole("list", { name: "Instances" }).getByRole("listitem");

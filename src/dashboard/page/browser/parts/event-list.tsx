@@ -2,12 +2,11 @@ import type { JSX } from "preact";
 import { servicesOf } from "../../../../services/instances.ts";
 import { type ClusterEvent, isMemberEvent, type LogEntry, membersIn } from "../../../shared/cluster-event.ts";
 import { describeCheck } from "../../../shared/event-row.ts";
-import { runStates } from "../../../shared/run.ts";
+import { labelRun } from "../../../shared/run.ts";
 import type { ClusterView } from "../../cluster-view.ts";
 import { chooseEventIcon, describeForPage, splitChanges } from "../../shown-events.ts";
 import { omitIds } from "../../shown-instances.ts";
 import { linkTo } from "../place.ts";
-import { useFailureOutput } from "../runs/failure-output.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Timestamp } from "./moment.tsx";
 import { Output } from "./output-view.tsx";
@@ -27,15 +26,13 @@ interface EventListProps {
 
 /** Events, the newest first. */
 export function EventList({ entries, hasAges = false, isFiltered = false, view }: EventListProps): JSX.Element {
-  const withOutput = useFailureOutput(entries.flatMap(({ event }) => (event.kind === "run" ? event : [])));
   if (entries.length === 0) {
     const text = isFiltered ? "No event matches the filter." : "No events yet. They appear here when they happen.";
     return <p class="muted">{text}</p>;
   }
-  const shown = entries.map((one) => (one.event.kind === "run" ? { ...one, event: withOutput(one.event) } : one));
   return (
     <ol class="events">
-      {splitChanges(shown).map(({ event, key }) => (
+      {splitChanges(entries).map(({ event, key }) => (
         <EventRow key={key} event={event} hasAge={hasAges} view={view} />
       ))}
     </ol>
@@ -82,7 +79,7 @@ function EventRow({ event, hasAge, view }: EventRowProps): JSX.Element {
 function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {
   if (isMemberEvent(event)) return <StateShape state={chooseEventIcon(event)} />;
   if (event.kind === "failure") return <StateShape state="failed" />;
-  if (event.kind === "run") return <StateShape state={runStates[event.state]} />;
+  if (event.kind === "run") return <StateShape state={labelRun(event).state} />;
   const isTrouble = event.kind === "missed" || (event.kind === "agent" && !event.connected);
   return (
     <svg class={isTrouble ? "shape suspected" : "shape sent"} viewBox="0 0 16 16" aria-hidden="true">

@@ -1,8 +1,8 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { asSentence } from "../../../shared/format.ts";
+import { listAbridged } from "../../../../base/text/abridge.ts";
+import { asSentence, shortVersion } from "../../../shared/format.ts";
 import type { Run } from "../../../shared/run.ts";
-import { rewordRunText } from "../../run-wording.ts";
 
 interface ConfirmationProps {
   readonly dryRuns: readonly Run[];
@@ -14,9 +14,13 @@ interface ConfirmationProps {
 /** Asks before a run or a deploy starts, and shows the warnings and refusals of its dry runs. */
 export function Confirmation({ cancel, children, confirm, dryRuns }: ConfirmationProps): JSX.Element {
   const refusals = dryRuns.flatMap(({ results }) => results).filter(({ status }) => status === "refused");
+  const down = dryRuns.flatMap(({ facts }) => facts.unfinished["was-down"] ?? []);
   const warnings = [
     ...dryRuns.flatMap((run) => run.warnings ?? []),
-    ...refusals.slice(0, 3).map(({ node, reason }) => `${node} refuses it: ${rewordRunText(reason)}`),
+    ...(down.length > 0
+      ? [`${listAbridged(down, 3)} ${down.length === 1 ? "is" : "are"} down, and will be left out.`]
+      : []),
+    ...refusals.slice(0, 3).map(({ node, reason }) => `${node} refuses it: ${shortVersion(reason)}`),
   ];
   const cancelButton = useRef<HTMLButtonElement>(null);
   useEffect(() => cancelButton.current?.focus(), []);

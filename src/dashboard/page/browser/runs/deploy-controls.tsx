@@ -1,16 +1,16 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { toExactExpression } from "../../../../base/cluster/whole-expression.ts";
+import { withoutColours } from "../../../shared/control-characters.ts";
 import { shortVersion } from "../../../shared/format.ts";
 import type { RollbackPlan, RunEntry } from "../../../shared/run.ts";
-import { findMembersToFinish, offerRollback } from "../../rollback-offer.ts";
-import { describeDeploy } from "../../run-wording.ts";
+import { type FinishOffer, offerFinish } from "../../finish-offer.ts";
+import { describeDeploy, describeServing } from "../../run-wording.ts";
 import type { ShownService } from "../../shown-service.ts";
 import { isHashiCorp } from "../api.ts";
 import type { Connection } from "../connection.ts";
 import { Headline } from "../parts/state-mark.tsx";
 import { linkTo } from "../place.ts";
-import { useFailureOutput } from "./failure-output.ts";
 import { RollbackForm } from "./rollback-form.tsx";
 import { RunForm } from "./run-form.tsx";
 
@@ -35,12 +35,9 @@ export function ServiceHeader({
   const [choice, setChoice] = useState<Choice>();
   const last = deploys.find(({ deploy }) => deploy !== undefined);
   const running = findRunning(deploys);
-  const undoable = deploys.find(({ rollback }) => rollback);
-  const offer = undoable && offerRollback(undoable, instances);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && instances.length > 0;
   const steps = rollback?.steps ?? [];
-  const behind = last ? findMembersToFinish(last, instances) : [];
-  const finish = { payload: last?.deploy?.version ?? "", nodes: behind.map(toExactExpression).join(" ") };
+  const finish = last && offerFinish(last, instances, steps);
   const close = (): void => {
     setChoice(undefined);
     document.querySelector("main")?.focus({ preventScroll: true });
@@ -62,9 +59,9 @@ export function ServiceHeader({
                 Roll back{steps.length === 1 && ` to ${shortVersion(steps[0]!.version)}`}
               </button>
             )}
-            {behind.length > 0 && (
+            {finish && (
               <button type="button" {...toggles("finish")}>
-                Deploy {shortVersion(finish.payload)} to {behind.length === 1 ? behind[0] : `${behind.length} members`}
+                {labelFinish(finish)}
               </button>
             )}
             <button type="button" class="main" {...toggles("deploy")}>
@@ -80,7 +77,7 @@ export function ServiceHeader({
               key={choice}
               agent={agent}
               deploy={{ service: name, handler: last?.name ?? "deploy" }}
-              preset={choice === "finish" ? finish : undefined}
+              preset={choice === "finish" && finish ? toPreset(finish) : undefined}
               onStart={close}
             />
           ) : (
@@ -90,10 +87,19 @@ export function ServiceHeader({
       )}
       {running && <DeployState run={running} />}
       {last && deploys[0] !== running && (
-        <DeployState run={deploys[0]!} note={deploys[0] === undoable ? offer?.note : undefined} />
+        <DeployState run={deploys[0]!} note={describeServing(deploys[0]!, instances)} />
       )}
     </>
   );
+}
+
+function labelFinish({ lacking, version }: FinishOffer): string {
+  if (lacking.length === 0) return `Finish the deploy of ${shortVersion(version)}`;
+  return `Deploy ${shortVersion(version)} to ${lacking.length === 1 ? lacking[0] : `${lacking.length} members`}`;
+}
+
+function toPreset({ isFiltered, lacking, version }: FinishOffer) {
+  return { payload: version, nodes: isFiltered ? lacking.map(toExactExpression).join(" ") : "" };
 }
 
 export function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined {
@@ -109,13 +115,12 @@ function DeployState({
   readonly note?: string | undefined;
 }): JSX.Element | null {
   const { deploy, id, progress, state } = run;
-  const withOutput = useFailureOutput([run]);
   if (deploy && state === "ok") return null;
   return (
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {note} {describeDeploy(withOutput(run))}{" "}
+        {note} {withoutColours(describeDeploy(run))}{" "}
         <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>

@@ -2,14 +2,14 @@ import type { JSX } from "preact";
 import { listTag } from "../../../../base/cluster/services.ts";
 import { instancesOf } from "../../../../services/instances.ts";
 import { withoutColours } from "../../../shared/control-characters.ts";
+import { shortVersion } from "../../../shared/format.ts";
 import type { Member } from "../../../shared/member.ts";
-import { type RunEntry, runStates, titleOf } from "../../../shared/run.ts";
-import { rewordFailure, rewordRunText } from "../../run-wording.ts";
+import { labelRun, type RunEntry, titleOf } from "../../../shared/run.ts";
+import { describeFailure, describeOutcome, nameCaller } from "../../../shared/run-texts.ts";
 import { useFetched } from "../parts/fetched.tsx";
 import { Timestamp } from "../parts/moment.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
 import { linkTo } from "../place.ts";
-import { useFailureOutput } from "./failure-output.ts";
 
 export interface ListedRuns {
   readonly runs: readonly RunEntry[];
@@ -17,21 +17,29 @@ export interface ListedRuns {
 }
 
 export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
-  const withOutput = useFailureOutput(runs);
   return (
     <ul class="rows">
-      {runs.map(withOutput).map((run) => (
-        <li key={run.id}>
-          <StateMark state={runStates[run.state]} label={run.state} />
-          <span class="text">
-            <a href={linkTo(["runs", run.id])}>{rewordRunText(titleOf(run))}</a>
-            {run.deploy?.restart && " restart"} by {rewordRunText(run.by)}: {rewordRunText(run.summary)}
-          </span>
-          <Timestamp timeMs={run.startedMs} isAge />
-          {run.reason && <span class="muted text details">{rewordFailure(withoutColours(run.reason))}</span>}
-        </li>
+      {runs.map((run) => (
+        <RunItem key={run.id} run={run} />
       ))}
     </ul>
+  );
+}
+
+function RunItem({ run }: { readonly run: RunEntry }): JSX.Element {
+  const { deploy, facts, id, startedMs } = run;
+  const failure = withoutColours(describeFailure(facts));
+  return (
+    <li>
+      <StateMark {...labelRun(run)} />
+      <span class="text">
+        <a href={linkTo(["runs", id])}>{shortVersion(titleOf(run))}</a>
+        {deploy?.restart && " restart"}
+        {facts.caller && ` by ${nameCaller(facts.caller)}`}: {describeOutcome(facts)}
+      </span>
+      <Timestamp timeMs={startedMs} isAge />
+      {failure !== "" && <span class="muted text details">{failure}</span>}
+    </li>
   );
 }
 

@@ -78,7 +78,7 @@ export function RunForm({ agent, deploy, onStart, preset }: RunFormProps): JSX.E
   /** Finds the targets with a dry run. If they equal `confirmed`, starts the real run. If not, asks the operator. */
   const start = async (confirmed?: readonly string[]): Promise<FormOutcome> => {
     const dryRunResult = await startDryRun(run);
-    const targets = dryRunResult.results.map(({ node }) => node);
+    const targets = dryRunResult.results.flatMap(({ code, node }) => (code === "was-down" ? [] : node));
     if (targets.length === 0) return { dryRunId: dryRunResult.id };
     if (JSON.stringify(targets) !== JSON.stringify(confirmed))
       return { question: { form, targets, dryRunResult, hasChanged: confirmed !== undefined } };
@@ -178,8 +178,11 @@ function ConfirmationText({
   const versions = new Map(Object.entries(dryRunResult.deploy?.former ?? {}));
   const { isDeploy, name, nodes, payload, tags } = run;
   const batch = run.batch || (isDeploy ? "1" : "");
-  const describe = (node: string) =>
-    versions.has(node) ? shortVersion(`${node}: ${versions.get(node)} → ${payload}`) : node;
+  const done = new Set(dryRunResult.results.flatMap(({ code, node }) => (code === "has-version" ? node : [])));
+  const describe = (node: string) => {
+    if (done.has(node)) return `${node}: no change`;
+    return versions.has(node) ? shortVersion(`${node}: ${versions.get(node)} → ${payload}`) : node;
+  };
   return (
     <>
       <p>

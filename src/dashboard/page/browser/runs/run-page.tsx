@@ -1,13 +1,11 @@
 import type { JSX } from "preact";
-import { isRunStop } from "../../../../platform/run-problem.ts";
 import { listServices } from "../../../../services/instances.ts";
-import { withFinalResult } from "../../../shared/final-result.ts";
-import { asSentence, fullTime } from "../../../shared/format.ts";
+import { asSentence, fullTime, shortVersion } from "../../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../../shared/member.ts";
-import { kindOf, type Run, type RunRow, runStates, summarizeRun, titleOf } from "../../../shared/run.ts";
-import { offerRollback } from "../../rollback-offer.ts";
-import { rewordRunText } from "../../run-wording.ts";
-import { type AgentInfo, type HistoryPage, stopRun } from "../api.ts";
+import { kindOf, labelRun, type Run, type RunRow, runStates, titleOf, wasStopped } from "../../../shared/run.ts";
+import { describeOutcome, describeResult, nameCaller } from "../../../shared/run-texts.ts";
+import { describeServing } from "../../run-wording.ts";
+import { type AgentInfo, stopRun } from "../api.ts";
 import { Action } from "../parts/action.tsx";
 import { useFetched, WhenFetched } from "../parts/fetched.tsx";
 import { MemberLink } from "../parts/member-link.tsx";
@@ -21,7 +19,7 @@ const stateTexts = { running: "is running", ok: "succeeded", failed: "did not su
 
 interface ClusterProps {
   readonly agent: AgentInfo | undefined;
-  /** Without the members, a rollback is offered whatever version serves. */
+  /** Without the members, the page does not say which versions serve. */
   readonly members?: readonly Member[] | undefined;
 }
 
@@ -35,27 +33,29 @@ export function RunPage({ agent, id, members }: ClusterProps & { readonly id: st
 }
 
 function RunResults({ agent, members = [], run }: ClusterProps & { readonly run: Run }): JSX.Element {
-  const { by, deploy, dryRun, id, notes = [], results, startedMs, stoppable } = run;
-  const events = useFetched<HistoryPage>("/v1/history?topic=runs&limit=200").value?.entries.map(({ event }) => event);
-  const { state, summary } = withFinalResult({ ...run, summary: summarizeRun(run) }, events ?? []);
-  const { note } = offerRollback(run, deploy ? listServices(members, deploy.service) : []);
+  const { deploy, dryRun, facts, id, notes = [], startedMs, state, stoppable } = run;
+  const { caller, failure } = facts;
+  // A member that has died does not know the result that the run's caller has given it.
+  const results = run.results.map((row) => (row.node === failure?.node ? { ...row, ...failure } : row));
+  const note = describeServing(run, deploy ? listServices(members, deploy.service) : []);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const text = `${dryRun ? "The dry run" : deploy ? `The ${kindOf(run)} of` : "The run"} ${titleOf(run)} ${stateTexts[state]}`;
+  const verdict = state !== "running" && wasStopped(facts) ? "was stopped" : stateTexts[state];
+  const text = `${dryRun ? "The dry run" : deploy ? `The ${kindOf(run)} of` : "The run"} ${titleOf(run)} ${verdict}`;
   return (
     <div class="send">
       <Headline
-        state={dryRun && state === "ok" ? "left" : runStates[state]}
-        text={rewordRunText(text)}
-        more={rewordRunText(summary)}
+        state={dryRun && state === "ok" ? "left" : labelRun(run).state}
+        text={shortVersion(text)}
+        more={describeOutcome(facts)}
       />
       {run.waiting && <p class="warning text">Waiting: {run.waiting}</p>}
-      {startedMs !== undefined && (
+      {startedMs !== undefined && caller && (
         <p class="muted text">
-          Started {fullTime(startedMs)} by {rewordRunText(by ?? "", unsigned)}
+          Started {fullTime(startedMs)} by {nameCaller(caller, unsigned)}
         </p>
       )}
       {run.warnings?.map((warning) => (
@@ -81,7 +81,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
           <li key={row.node}>
             <StateMark state={stateOfRow(row)} label={row.status} />
             <span class="text">
-              <MemberLink name={row.node} /> {rewordRunText(reasonOf(row), unsigned)}
+              <MemberLink name={row.node} /> {describeResult(row, unsigned)}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
             {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}
@@ -91,14 +91,6 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
       <p>{more}</p>
     </div>
   );
-}
-
-/**
- * Returns the text after a member's name. The reason "stopped after 1 failure" is reworded, because it describes the
- * whole run but would seem to describe that member.
- */
-function reasonOf({ reason, status }: RunRow): string {
-  return status === "skipped" && isRunStop(reason) ? `did not start, because the run ${reason}` : reason;
 }
 
 function stateOfRow({ status }: RunRow): MemberState {

@@ -10,8 +10,3 @@ export function describeExit(code: number | null, signal: string | null): string
   if (signal !== null) return `signal: ${goSignalNames[signal] ?? signal}`;
   return code === 0 ? undefined : `exit status ${code}`;
 }
-
-/** Whether the reason of a run ends with the exit code of a member's script, as in "web-1: exit status 3". */
-export function endsWithExitStatus(reason: string): boolean {
-  return /: exit status \d+$/.test(reason);
-}

@@ -1,5 +1,5 @@
 /**
- * Writes and parses the text for the result of a health check. Members store this text with a deploy's output, and other
+ * Writes the text for the result of a health check. Members store this text with a deploy's output, and other
  * releases show it. So its wording must not change.
  */
 
@@ -24,11 +24,4 @@ export function excerptOf(output: string): string {
 
 export function describeFailingInstance(key: string, check: CheckResult): string {
   return `${key} fails its check: ${explainResult(check)}`;
-}
-
-/** Returns the result of the first instance that `describeFailingInstance` has described in `text`. */
-export function failedCheckIn(text: string): CheckResult | undefined {
-  const [, result, output] =
-    / fails its check: (.+?)(?: \(output: (.*?)\))?(?:$|; \S+ fails its check: )/.exec(text) ?? [];
-  return result === undefined ? undefined : { result, output };
 }

@@ -4,6 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { connectSerf } from "../../client/connect.ts";
+import type { RunResult } from "../../client/runs/types.ts";
+import { buildSurveyQuestion } from "../../services/consumers/balancer-states.ts";
+import { viewPools } from "../../services/consumers/pool-view.ts";
 import { agentRunningText } from "../agent/banner.ts";
 import { balancer, configPath, shopUrl, webMembers, writeMemberFiles } from "./member-files.ts";
 import type { Ports } from "./ports.ts";
@@ -55,13 +58,21 @@ export class DemoCluster {
       const { plugins } = await client.plugin("list", {});
       const failed = plugins.find(({ state }) => state === "failed");
       if (failed !== undefined) throw new Error(`The plugin ${failed.instance} has failed: ${failed.problem}`);
-      const hasServers = plugins.some(({ status }) => status.startsWith(`${webMembers.length} servers`));
-      return hasServers && plugins.every(({ state }) => state === "running");
+      return (
+        plugins.every(({ state }) => state === "running") && (await countRoutedServers(client)) === webMembers.length
+      );
     });
     const { result } = await client.plugin("call", { name: "dashboard", action: "login", words: [] });
     this.dashboardLink = String(result);
     void this.visitor.visit(shopUrl(this.ports), this.signal);
     await this.waitUntil("an answer of each member", () => this.visitor.last.size === webMembers.length);
+  }
+
+  /** Resolves to the results of the newest run or deploy. */
+  async readLastResults(): Promise<readonly RunResult[]> {
+    const client = await connectSerf({ address: `127.0.0.1:${this.ports.rpc}` });
+    const { runs } = await client.listRuns().finally(() => client.close());
+    return runs[0]?.results ?? [];
   }
 
   /** Returns the members whose agent the user has started by hand, after the demo's own agent was killed. */
@@ -123,4 +134,10 @@ export class DemoCluster {
       }
     }
   }
+}
+
+async function countRoutedServers(client: SerfClient): Promise<number> {
+  const instances = await client.services("shop");
+  const { pools } = viewPools(await client.routes(buildSurveyQuestion(instances), [balancer]), instances);
+  return pools.flatMap(({ servers }) => servers).filter(({ state }) => state === "routed").length;
 }

@@ -11,8 +11,7 @@ interface Step {
   readonly name: string;
   /** How many requests may fail during the step. */
   readonly failedMax: number;
-  /** `output` fills with the lines that the step's command prints. */
-  play(actions: DemoActions, cluster: DemoCluster, output: readonly string[]): Promise<string>;
+  play(actions: DemoActions, cluster: DemoCluster): Promise<string>;
 }
 
 const steps: readonly Step[] = [
@@ -60,11 +59,11 @@ const steps: readonly Step[] = [
   {
     name: "broken version",
     failedMax: 0,
-    async play(actions, cluster, output) {
+    async play(actions, cluster) {
       const { members, visitor } = cluster;
       const before = visitor.last.get(members[0]!.name)!.version;
       expectExit((await actions.deploy(true)).exitCode, 1);
-      const [, failed] = /fails its check: HTTP 500.*^1 failed: (\S+)/ms.exec(output.join("\n")) ?? [];
+      const failed = (await cluster.readLastResults()).find(({ check }) => check !== undefined)?.node;
       if (failed === undefined) throw new Error("The deploy has failed for another reason than a health check");
       await waitForAnswers(cluster, members, `version ${before}`, (answer) => answer.version === before);
       return `it fails its health check on ${failed}, the deploy stops, and each member still serves ${before}`;
@@ -83,7 +82,7 @@ export async function playSteps(cluster: DemoCluster, terminal: Terminal): Promi
     const { failed, requests } = visitor;
     output = [];
     try {
-      const seen = await play(actions, cluster, output);
+      const seen = await play(actions, cluster);
       const counts = { failed: visitor.failed - failed, requests: visitor.requests - requests };
       if (counts.failed > failedMax) throw new Error(describeRequests(counts));
       terminal.print(`ok  ${name}: ${seen} (${describeRequests(counts)})`);

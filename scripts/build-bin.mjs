@@ -20,6 +20,7 @@ const bundles = [
   "serf-simulate",
   "serf-dashboard",
   "serf-setup",
+  "serf-catch-up",
   "serf-demo",
   "serf-demo-front-door",
   "serf-demo-shop",

@@ -4,6 +4,7 @@
 // - serf-agent.cjs: `serf agent` and `serf dev`. They are large, so the other commands do not load them.
 // - serf-simulate.cjs and serf-dashboard.cjs: `serf simulate` and `serf dashboard`, separate for the same reason.
 // - serf-setup.cjs: `serf init` and `serf site`. They need both the agent's configuration and the client.
+// - serf-catch-up.cjs: the client with which an agent deploys a release that it has missed.
 // - serf-demo.cjs: `serf demo`. Its two plugins are serf-demo-front-door.cjs and serf-demo-shop.cjs.
 // - serf-plugin-thread.cjs: the code of a plugin's thread, with the built-in plugins.
 // - serf-re2js.cjs and serf-dns-packet.cjs: regular expressions and multicast DNS for the agent.
@@ -37,6 +38,7 @@ const partsApart = {
       "serf-simulate": /^\.\.\/simulate\/simulate\.ts$/,
       "serf-dashboard": /^(\.\.\/)+dashboard\/index\.ts$/,
       "serf-setup": /^\.\/setup-bundle\.ts$/,
+      "serf-catch-up": /^\.\/catch-up-deploy\.ts$/,
       "serf-demo": /^\.\.\/demo\/demo\.ts$/,
     };
     for (const [name, filter] of Object.entries(parts))
@@ -160,6 +162,7 @@ const bundles = [
   "serf-simulate",
   "serf-dashboard",
   "serf-setup",
+  "serf-catch-up",
   "serf-demo",
   "serf-demo-front-door",
   "serf-demo-shop",
@@ -189,6 +192,7 @@ await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
 });
 await bundle("src/plugins/index.ts", "serf-plugins");
 await bundle("src/client/index.ts", "serf-client");
+await bundle("src/cli/agent/catch-up-deploy.ts", "serf-catch-up");
 await bundle("src/cli/simulate/simulate.ts", "serf-simulate");
 await bundle("src/dashboard/index.ts", "serf-dashboard");
 await bundle("src/cli/commands/setup-bundle.ts", "serf-setup", {

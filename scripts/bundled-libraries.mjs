@@ -38,6 +38,7 @@ const permitted = {
     "tdigest",
     "valibot",
   ],
+  "serf-catch-up": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-setup": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-demo": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-demo-front-door": ["jsonc-parser", "valibot"],

@@ -40,6 +40,7 @@ export type { Endpoint } from "./base/address.ts";
 export type { JoinState, JoinStatus } from "./base/cluster/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "./base/cluster/key-report.ts";
 export type {
+  Behind,
   InstanceStanding,
   ListedInstance,
   ListedService,

@@ -14,6 +14,7 @@ export type { MissedEvents, Subscription } from "../api-helpers/subscription.ts"
 export type { JoinState, JoinStatus } from "../base/cluster/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/cluster/key-report.ts";
 export type {
+  Behind,
   InstanceStanding,
   ListedInstance,
   ListedService,

@@ -5,6 +5,7 @@ export type { Payload } from "../api-helpers/payload.ts";
 export type { MissedEvents, Subscription } from "../api-helpers/subscription.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/cluster/key-report.ts";
 export type {
+  Behind,
   InstanceStanding,
   ListedInstance,
   ListedService,

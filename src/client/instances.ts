@@ -95,8 +95,9 @@ function checkId(id: string | undefined): string {
   return id ?? "";
 }
 
-/** @internal */
-export async function fetchMembersWithInstances(link: AgentLink): Promise<readonly AgentMember[]> {
-  const { Members } = await link.call("members-filtered", { Instances: true, Name: "", Status: "", Tags: {} });
+/** @internal With `releaseOf`, each member also has its release of that service. */
+export async function fetchMembersWithInstances(link: AgentLink, releaseOf?: string): Promise<readonly AgentMember[]> {
+  const request = { Instances: true, Name: "", Status: "", Tags: {}, ...(releaseOf && { ReleaseOf: releaseOf }) };
+  const { Members } = await link.call("members-filtered", request);
   return Members.map(decodeMember);
 }

@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { describeFileFailure } from "../host/files/file-failure.ts";
 import { readJsonFile } from "../host/files/json-file.ts";
 import { makePrivateDirectory, writeFileWhole } from "../host/files/replace-file.ts";
-import type { Project } from "./project.ts";
+import type { CutoverStatus } from "../rpc/cutover.ts";
 
 const imageSchema = v.object({
   /** The image's name in the Compose file. */
@@ -28,11 +28,17 @@ const recordSchema = v.object({
 export type RecordedImage = v.InferOutput<typeof imageSchema>;
 export type ImageRecord = Omit<v.InferOutput<typeof recordSchema>, "version">;
 
+interface RecordPlace {
+  readonly deployStatus: Pick<CutoverStatus, "dataDir">;
+  readonly folder: string;
+  readonly script: { readonly service: string };
+}
+
 /**
  * Returns the path of the service's record. It is in the project's folder if the agent has no `data_dir`, or if the
  * script runs as another user than the agent. Even root must not write there, because the agent could not read the file.
  */
-export function recordPathOf({ deployStatus, folder, script }: Project): string {
+export function recordPathOf({ deployStatus, folder, script }: RecordPlace): string {
   const { dataDir } = deployStatus;
   return join(isOwnFolder(dataDir) ? join(dataDir, "images") : join(folder, ".serf-images"), script.service);
 }

@@ -6,9 +6,15 @@ import { messageOf } from "../base/errors.ts";
 import { builtImagesOf, hasVersionInTag, isFetchedAtEachStart } from "./config.ts";
 import { type Container, repositoryOf } from "./container.ts";
 import { type Image, isInContainerdStore } from "./docker.ts";
+import type { RecordedImage } from "./image-record.ts";
 import type { KeptImages } from "./kept-images.ts";
 import type { Project } from "./project.ts";
-import { chooseRecordedImages, refusalToRepeat } from "./same-code.ts";
+import {
+  chooseRecordedImages,
+  refusalToRepeat,
+  refuseBuildInCatchUp,
+  refuseMountedCodeInCatchUp,
+} from "./same-code.ts";
 
 /**
  * Matches the registry's own words for a refused login, as the error of a pull quotes them. Nothing else is reliable:
@@ -41,6 +47,12 @@ export class Images {
     else await this.build(await this.pullAll());
     const unversioned = await this.fetchUnversioned();
     this.fetched = await docker.findImages([...this.kept.names, ...unversioned]);
+    if (deployStatus.isCatchUp && !deployStatus.isRollback) refuseMountedCodeInCatchUp(this.project, this.described);
+  }
+
+  /** The fetched images of this version, as they would be recorded. */
+  private get described(): RecordedImage[] {
+    return [...this.fetched].map(([name, image]) => this.kept.describe(name, image, this.pulled.has(name)));
   }
 
   /** Throws if a new container has another image than `fetch` got, as when another site's deploy has moved the tag. */
@@ -171,6 +183,7 @@ export class Images {
     // A registry that cannot be asked may well have this version, and the project's files may be much older.
     if (!absentImage.test(failure) && this.isFromRegistry(composeService, failure))
       throw new Error(`${withLoginAdvice(failure, image)}. To build the image on this machine, set pull_policy: never`);
+    refuseBuildInCatchUp(this.project, image);
     // If the deploy fails, the built image is renamed to the tag serf-failed, so that the next attempt builds again.
     this.restoreCommands.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
     // Report the build, because the operator may have mistyped the version, or may expect a deleted older image.
@@ -188,7 +201,10 @@ export class Images {
     const canBuild = hasSource && (!usesRegistry || absentImage.test(failure));
     // An image whose tag names the version is the right one. A build would give today's code an old version's tag.
     const isMeant = hasVersionInTag(this.project, composeService) && !deployStatus.isForced;
-    if (canBuild && (!isMeant || pull_policy === "build")) return "build";
+    if (canBuild && (!isMeant || pull_policy === "build")) {
+      refuseBuildInCatchUp(this.project, image);
+      return "build";
+    }
     if (usesRegistry && !isMeant)
       throw new Error(`${withLoginAdvice(failure, image)}. To use this machine's image, set pull_policy: never`);
     const hint = canBuild ? ". To build it again, add -force" : "";

@@ -75,6 +75,10 @@ export class KeptImages {
     return wasPulled || (digestOf(name, image) !== undefined && !isInContainerdStore(image));
   }
 
+  describe(name: string, image: Image, wasPulledNow = false): RecordedImage {
+    return { name, id: image.id, digest: digestOf(name, image), isPulled: wasPulledNow || this.isPulled(name, image) };
+  }
+
   /** Records the images of the deployed version, which are in `fetched`. `pulled` has the names that the deploy has pulled. */
   async record(fetched: ReadonlyMap<string, Image>, pulled: ReadonlySet<string>): Promise<void> {
     const { deployStatus, script, version } = this.project;
@@ -129,10 +133,6 @@ export class KeptImages {
 
   private get all(): RecordedImage[] {
     return this.state.kept.flatMap(({ images }) => images);
-  }
-
-  private describe(name: string, image: Image, wasPulledNow = false): RecordedImage {
-    return { name, id: image.id, digest: digestOf(name, image), isPulled: wasPulledNow || this.isPulled(name, image) };
   }
 
   /** Records the images of the containers that were started before this machine had a record. */

@@ -17,6 +17,7 @@ import type { DeployScript } from "./deploy-script.ts";
 import { Docker } from "./docker.ts";
 import type { Engine, Environment } from "./engine.ts";
 import { EnvFile } from "./env-file.ts";
+import { readRecord, recordPathOf } from "./image-record.ts";
 import { readUpstreams } from "./nginx.ts";
 import { planDeploy } from "./plan.ts";
 import { Secrets } from "./secrets.ts";
@@ -41,11 +42,12 @@ export async function readProject(path: string, version: string, script: DeployS
   const compose = new Compose(docker, { variables: { VERSION: version } });
   const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);
-  const [[config, otherVersionConfig], deployStatus, listed] = await Promise.all([
+  const [[config, otherVersionConfig], status, listed] = await Promise.all([
     readBoth().catch(explainNoFile),
     script.cutover().readStatus(),
     docker.listAll().catch(() => undefined),
   ]);
+  const deployStatus = withoutUnrecordedRollback(status, version, folder, script);
   const allContainers = listed ?? (await listRelevant(docker, config.name));
   const containers = allContainers.filter(({ isOneOff, project }) => project === config.name && !isOneOff);
   const running = containers.filter(({ isStopped }) => !isStopped);
@@ -99,6 +101,13 @@ export async function readProject(path: string, version: string, script: DeployS
     upstreams: await readUpstreams(docker, neighbours),
     plan,
   };
+}
+
+/** A machine that catches up with a rollback may never have run that version. It then pulls, as in a deploy. */
+function withoutUnrecordedRollback(status: CutoverStatus, version: string, folder: string, script: DeployScript) {
+  if (!status.isCatchUp || !status.isRollback) return status;
+  const record = readRecord(recordPathOf({ deployStatus: status, folder, script }), () => undefined);
+  return { ...status, isRollback: record?.kept.some((one) => one.version === version) === true };
 }
 
 /** For a machine with a damaged container, which Docker cannot inspect. Another site's container must not stop a deploy. */

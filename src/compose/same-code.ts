@@ -1,4 +1,4 @@
-/** Refuses a rollback or a restart if the recorded images cannot be known to give the code that the version ran. */
+/** Refuses a rollback, a restart or a catch-up if the images cannot be known to give the code of the version. */
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { isAbsolute, join, relative, resolve } from "node:path";
@@ -43,6 +43,23 @@ export function refusalToRepeat({ deployStatus, script, version }: Project, why:
   return new Error(
     `${why}. Make sure that the registry or the project's files have version ${version}, and run "${deploy}"`,
   );
+}
+
+/** A machine that has missed a deploy has also missed the files that the owner may have copied for it. */
+export function refuseBuildInCatchUp(project: Project, image: string): void {
+  if (project.deployStatus.isCatchUp)
+    throw refusalToRepeat(project, `${image} would be built from files that may be older than the version`);
+}
+
+export function refuseMountedCodeInCatchUp(project: Project, images: readonly RecordedImage[]): void {
+  const { config, plan } = project;
+  const containers = versionedContainersOf(project);
+  for (const composeService of plan.versioned.filter((one) => !selectsByVersion(project, one))) {
+    const image = images.find(({ name }) => name === config.services[composeService]!.image);
+    const isUnchanged = containers.some((one) => one.composeService === composeService && one.imageId === image?.id);
+    const mount = image && findMountedCode(project, composeService, image, isUnchanged);
+    if (mount) throw refusalToRepeat(project, `${composeService} may run the code in ${mount}`);
+  }
 }
 
 /** The agent does not know what the operator has started with "docker compose up". A restart would silently undo it. */
@@ -114,10 +131,10 @@ function findMountedCode(project: Project, composeService: string, image: Record
   const sources = volumes.flatMap(({ source, type }) => (type === "bind" ? source : []));
   const source = sources.find((one) => mayBeCode(one) && !isDeclaredAsData(context, one));
   if (source === undefined) return undefined;
-  const advice = isInFolder(context, source)
-    ? `. If that has only data, list it in ${context}/.dockerignore, and repeat the rollback`
-    : "";
-  return `${source}, which a rollback does not restore${advice}`;
+  const advice = isInFolder(context, source) ? `. If that has only data, list it in ${context}/.dockerignore` : "";
+  return project.deployStatus.isRollback
+    ? `${source}, which a rollback does not restore${advice && `${advice}, and repeat the rollback`}`
+    : `${source}, which may be older than the version${advice}`;
 }
 
 /** Whether a line of `.dockerignore` names this path, or a folder above it. Only wildcards at a line's end count. */

@@ -167,6 +167,10 @@ export const findingCatalog = {
     "Failed members stay in pools, because their services answer",
     "Open the gossip port between these machines, for UDP and TCP. To remove one now, run serf force-leave NAME there.",
   ),
+  "member-behind": problem(
+    "A member has missed a release",
+    'It gets no requests while a member with the release serves. With "catch_up" in its handler, it updates itself.',
+  ),
   "service-versions-differ": problem(
     "The versions of a service differ",
     "This is normal during a deploy or a canary. Otherwise choose a version. A deploy skips the members that already have it.",

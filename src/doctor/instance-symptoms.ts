@@ -15,6 +15,7 @@ import {
 import { isDrain, isInOperatorMaintenance } from "../services/drain-marks.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
+import { describeBehind, listBehind } from "../services/releases/behind-text.ts";
 import { observeServices } from "../services/status/observed-service.ts";
 import { failingStage, type ServiceStatus } from "../services/status/status.ts";
 import { countVersions } from "../services/view/versions.ts";
@@ -37,6 +38,7 @@ export function findInstanceSymptoms(facts: Facts): Symptom[] {
     ...reportFailedDeploys(facts),
     ...findInstancesInMaintenance(alive),
     ...findVanishedInstances(alive),
+    ...findMembersBehind(alive),
     ...findMixedServiceVersions(alive),
     ...findZeroWeightServices(facts, statuses),
   ];
@@ -144,8 +146,18 @@ function findVanishedInstances(alive: readonly AgentMember[]): Symptom[] {
   return [...groupSymptoms("instance-missing", named(false)), ...groupSymptoms("program-crashed", named(true))];
 }
 
+function findMembersBehind(alive: readonly AgentMember[]): Symptom[] {
+  return listBehind(alive.flatMap(servicesOf)).map((one) => ({
+    id: "member-behind",
+    members: [one.node],
+    evidence: `${one.service} on ${describeBehind(one)}`,
+  }));
+}
+
+/** Leaves out the instances that are behind. They have their own finding, and their version is no choice. */
 function findMixedServiceVersions(alive: readonly AgentMember[]): Symptom[] {
-  return [...countVersions(alive)].flatMap(([service, versions]) => {
+  const others = alive.map((member) => ({ ...member, instances: member.instances?.filter(({ behind }) => !behind) }));
+  return [...countVersions(others)].flatMap(([service, versions]) => {
     const isDeploying = versions.some(([, all]) => all.some(({ reason }) => isDrain(reason)));
     if (versions.length === 1 || isDeploying) return [];
     const pairs = versions.flatMap(([version, all]) =>

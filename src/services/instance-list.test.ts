@@ -36,7 +36,8 @@ test("the longest valid list fits into a message, and a longer one is refused", 
     },
   } as const;
   const list = Array.from({ length: 1_064 }, (_, index) => ({ ...good, ...long, id: `${index}`.padEnd(128, "x") }));
-  expect(encodeList(list).length).toBeLessThan(listBytesMax);
-  expect(decodeList(encodeList(list))).toEqual({ value: list });
+  const whole = { instances: list, releases: new Map([[long.service, { deployed: "1" }]]) };
+  expect(encodeList(whole).length).toBeLessThan(listBytesMax);
+  expect(decodeList(encodeList(whole))).toEqual({ value: whole });
   expect(readList([...list, good])).toEqual({ problem: expect.stringContaining("at most") });
 });

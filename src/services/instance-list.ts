@@ -3,11 +3,13 @@
 import { createHash } from "node:crypto";
 import { canonicalIp } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
+import type { MemberRelease } from "../base/cluster/release.ts";
 import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
 import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/cluster/services.ts";
 import type { Checked } from "../base/options/options.ts";
 import { readUrlFields } from "../platform/site-url.ts";
 import { instanceKey, weightMax } from "./instances.ts";
+import { type MemberReleases, readMemberRelease } from "./releases/release.ts";
 
 export const instancesMax = 1_000;
 /**
@@ -20,20 +22,40 @@ const tagsBytesMax = 512;
 const programBytesMax = 288;
 export const reasonLengthMax = 256;
 
-export function encodeList(instances: readonly AnnouncedInstance[]): Uint8Array {
-  return utf8Encode(JSON.stringify(instances));
+export interface InstanceList {
+  readonly instances: readonly AnnouncedInstance[];
+  readonly releases: MemberReleases;
+}
+
+/** The first instance of each service carries the member's release of that service. */
+export function encodeList({ instances, releases }: InstanceList): Uint8Array {
+  const unsent = new Map(releases);
+  const entries = instances.map((one) => {
+    const release = unsent.get(one.service);
+    return unsent.delete(one.service) ? { ...one, release } : one;
+  });
+  return utf8Encode(JSON.stringify(entries));
 }
 
 export function hashList(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("base64url").slice(0, 12);
 }
 
-export function decodeList(bytes: Uint8Array): Checked<readonly AnnouncedInstance[]> {
+export function decodeList(bytes: Uint8Array): Checked<InstanceList> {
+  let entries: readonly { readonly service: string; readonly release?: unknown }[];
   try {
-    return readList(JSON.parse(utf8Decode(bytes)));
+    entries = JSON.parse(utf8Decode(bytes));
   } catch {
     return { problem: "it is not valid JSON" };
   }
+  const read = readList(entries);
+  if ("problem" in read) return read;
+  const releases = new Map<string, MemberRelease>();
+  for (const { release, service } of entries) {
+    const own = release === undefined ? undefined : readMemberRelease(release);
+    if (own) releases.set(service, own);
+  }
+  return { value: { instances: read.value, releases } };
 }
 
 /** Validates a parsed list. Drops unknown fields, as from a later serf-ts, and reads an unknown verdict as "down". */

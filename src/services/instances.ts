@@ -91,7 +91,8 @@ export function describeInstance(
   announced: AnnouncedInstance,
   memberWeight = weightOf(member),
 ): ListedInstance {
-  const { service, id, port, address = member.address, tags = noTags, kept, program, url, urlResult } = announced;
+  const { service, id, port, address = member.address, tags = noTags, program, url, urlResult } = announced;
+  const { behind, kept } = announced;
   const health = healthOf(member, announced);
   const available = isAvailable({ health });
   // A member's weight of 0 overrides the weights of its instances, so that operators can drain a whole machine.
@@ -114,6 +115,7 @@ export function describeInstance(
     ...(url !== undefined && { url }),
     ...(urlResult !== undefined && { urlResult }),
     ...(member.outdated !== undefined && { outdated: true }),
+    ...(behind !== undefined && { behind }),
   };
 }
 
@@ -121,8 +123,9 @@ function weightOf({ tags: { weight = "" } }: ServiceProvider): number {
   return /^\d{1,6}$/.test(weight) && Number(weight) <= weightMax ? Number(weight) : 1;
 }
 
-function healthOf(member: ServiceProvider, { maintenance, verdict }: AnnouncedInstance): ServiceHealth {
+function healthOf(member: ServiceProvider, { behind, maintenance, verdict }: AnnouncedInstance): ServiceHealth {
   if (member.status !== "alive") return member.status === "leaving" ? "leaving" : "failed";
   if ((maintenanceOf(member) ?? maintenance) !== undefined) return "maintenance";
-  return isNodeHealthy(member) ? verdict : "down";
+  if (!isNodeHealthy(member)) return "down";
+  return behind?.isHeld && isAvailable({ health: verdict }) ? "behind" : verdict;
 }

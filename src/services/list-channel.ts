@@ -1,11 +1,10 @@
 /** Serves this node's list of instances over a channel, and fetches the lists of other members. */
 
-import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
 import type { Timers } from "../base/host.ts";
 import type { Checked } from "../base/options/options.ts";
 import type { ChannelPeer } from "../memberlist/channels/channel.ts";
 import type { Serf } from "../serf/serf.ts";
-import { decodeList, hashList, isLocalAddress, listBytesMax } from "./instance-list.ts";
+import { decodeList, hashList, type InstanceList, isLocalAddress, listBytesMax } from "./instance-list.ts";
 import { answerQuestion, askQuestion, type Question } from "./question.ts";
 
 const listQuestion: Question = {
@@ -15,9 +14,8 @@ const listQuestion: Question = {
   answerMsMax: 10_000,
 };
 
-export interface FetchedList {
+export interface FetchedList extends InstanceList {
   readonly hash: string;
-  readonly instances: readonly AnnouncedInstance[];
 }
 
 export function serveList(serf: Serf, list: () => Uint8Array): void {
@@ -40,6 +38,6 @@ export function fetchList(serf: Serf, timers: Timers, owner: ChannelPeer, done: 
 function decodeFetchedList(bytes: Uint8Array, isNeighbour: boolean): Checked<FetchedList> {
   const read = decodeList(bytes);
   if ("problem" in read) return { problem: `the list is invalid: ${read.problem}` };
-  const instances = read.value.filter(({ address = "" }) => isNeighbour || !isLocalAddress(address));
-  return { value: { hash: hashList(bytes), instances } };
+  const instances = read.value.instances.filter(({ address = "" }) => isNeighbour || !isLocalAddress(address));
+  return { value: { hash: hashList(bytes), instances, releases: read.value.releases } };
 }

@@ -39,6 +39,7 @@ import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
 import { servicesOf } from "../../src/services/instances.ts";
 import { readService } from "../../src/services/own/declaration.ts";
+import { listReplaced, readReleaseNote } from "../../src/services/releases/release.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const shortText = { inputBytesMax: 4_096 };
@@ -61,6 +62,16 @@ function isProblem(result: unknown): boolean {
   return typeof result === "object" && result !== null && "problem" in result;
 }
 
+const release = {
+  id: "c",
+  version: "2",
+  handler: "deploy",
+  timeoutMs: 0,
+  healthTimeoutMs: 1,
+  isRollback: false,
+  replaces: "b=1 =0",
+};
+
 export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
   text: {
     ...shortText,
@@ -81,23 +92,36 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
   "instance-list": {
     ...shortText,
     seeds: [
-      encodeList([
-        { service: "api", id: "api", port: 80, verdict: "up" },
-        {
-          service: "api",
-          id: "b",
-          port: 81,
-          verdict: "down",
-          address: "fd00::1",
-          weight: 2,
-          tags: { a: "b" },
-          maintenance: "",
-          url: "https://shop.example/",
-          urlResult: { state: "works", answer: "HTTP 200", certificate: { fromMs: 1, untilMs: 2 } },
-        },
-      ]),
+      encodeList({
+        releases: new Map([["api", { last: release, deployed: "2", catchUp: ["deploy"], oldIds: ["b"] }]]),
+        instances: [
+          { service: "api", id: "api", port: 80, verdict: "up" },
+          {
+            service: "api",
+            id: "b",
+            port: 81,
+            verdict: "down",
+            address: "fd00::1",
+            weight: 2,
+            tags: { a: "b" },
+            maintenance: "",
+            url: "https://shop.example/",
+            urlResult: { state: "works", answer: "HTTP 200", certificate: { fromMs: 1, untilMs: 2 } },
+          },
+        ],
+      }),
     ],
     decode: decodeList,
+    isRefusal: isProblem,
+    resultBytesMax: (bytes) => 4000 + 20 * bytes,
+  },
+  "release-note": {
+    ...shortText,
+    seeds: [utf8Encode(JSON.stringify({ release, isPinned: false }))],
+    decode: (input) => {
+      const note = readReleaseNote(utf8Decode(input));
+      return note?.release ? listReplaced(note.release) : { problem: "no release" };
+    },
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 4000 + 20 * bytes,
   },

@@ -6,6 +6,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { reasonLengthMax } from "../../services/instance-list.ts";
 import { readServices } from "../../services/own/declaration.ts";
 import { noSources, type Sources, withConfigured, withRegistered } from "../../services/own/sources.ts";
+import { readRelease } from "../../services/releases/release.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { savedUrls, withUrls } from "./saved-urls.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
@@ -31,6 +32,9 @@ const file = {
           handler: v.string(),
           port: v.number(),
           isConfigured: v.boolean(),
+          release: v.optional(v.pipe(v.unknown(), v.transform(readRelease))),
+          isPinned: v.optional(v.boolean()),
+          triedRelease: v.optional(v.string()),
           fronts: v.optional(v.array(v.object({ member: v.string(), port: v.number() }))),
           formerPools: v.optional(v.array(v.object({ name: v.string(), member: v.string(), standbys: ids }))),
           formerUrls: v.optional(v.object({ version: v.string(), urls: v.array(v.string()) })),

@@ -183,6 +183,7 @@ export class Cutover {
       isForced: record.deploy!.force,
       isRestart: record.deploy!.restart === true,
       isRollback: record.deploy!.rollback === true,
+      ...(record.deploy!.catchUp && { isCatchUp: true }),
       isFirst: record.deploy!.former === "",
       formerVersion: record.deploy!.former,
       dataDir: records.dataDir,

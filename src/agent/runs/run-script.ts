@@ -71,7 +71,18 @@ export class RunScript {
     const { id, name, from, signer, user, deploy } = this.record;
     const { host, records, serf } = this.deps;
     const input = deploy ? { service: deploy.service, payload: utf8Encode(`${deploy.version}\n`) } : { payload };
-    const trigger = { kind: "run", name, id, from, signer, user, token, isRestart: deploy?.restart, ...input } as const;
+    const trigger = {
+      kind: "run",
+      name,
+      id,
+      from,
+      signer,
+      user,
+      token,
+      isRestart: deploy?.restart,
+      isCatchUp: deploy?.catchUp,
+      ...input,
+    } as const;
     const onOutput = (printed: Uint8Array): boolean => {
       const chunk = this.maskToken(printed);
       this.addOutput(chunk);

@@ -27,6 +27,8 @@ export interface EventScript {
   readonly signers?: string;
   /** The services that are deployed start-first: their new instances start while the old instances still run. */
   readonly startFirst?: readonly string[];
+  /** The member may run this script by itself, to deploy a release that it has missed. */
+  readonly catchUp?: true;
   /**
    * Selects members by their tags. A member event must be about a selected member. For user events, queries and runs,
    * this node must be selected.
@@ -53,7 +55,7 @@ export interface InvalidScript {
   readonly hint?: string | undefined;
 }
 
-const keys = ["events", "script", "timeout", "concurrency", "tags", "signers", "start_first"] as const;
+const keys = ["events", "script", "timeout", "concurrency", "tags", "signers", "start_first", "catch_up"] as const;
 /** The highest `concurrency`. It is limited, because each running script is a shell with its own open files. */
 const concurrencyMax = 64;
 /** 24 hours, within the longest delay of Node's timers (24.8 days). */
@@ -113,7 +115,8 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
     return {
       problem: '"signers" works only with "events" like "run:deploy". Every member can send events and queries',
     };
-  return ofRuns.startFirst ? { problem: '"start_first" works only with "events" like "run:deploy"' } : scripts;
+  const key = (ofRuns.startFirst && "start_first") ?? (ofRuns.catchUp && "catch_up");
+  return key ? { problem: `"${key}" works only with "events" like "run:deploy"` } : scripts;
 }
 
 /** Whether the handler's `start_first` lists the service. An entry such as "site-*" matches names by their prefix. */
@@ -132,14 +135,20 @@ function isServicePrefix(entry: string): boolean {
 function readRunOptions({
   signers,
   start_first: names,
-}: Readonly<Record<string, unknown>>): Pick<EventScript, "signers" | "startFirst"> | InvalidScript {
+  catch_up: catchUp = false,
+}: Readonly<Record<string, unknown>>): Pick<EventScript, "catchUp" | "signers" | "startFirst"> | InvalidScript {
+  if (typeof catchUp !== "boolean") return { problem: '"catch_up" must be true or false' };
   if (signers !== undefined && (typeof signers !== "string" || signers === ""))
     return { problem: '"signers" must be the path of a file' };
   const given = names === undefined ? [] : [names].flat().filter((name) => name !== "");
   const startFirst = given.map((name) => (typeof name === "string" ? name.trim().toLowerCase() : ""));
   if (!startFirst.every((name) => isServiceName(name) || isServicePrefix(name)))
     return { problem: '"start_first" must be a list of services, like ["shop"]' };
-  return { ...(signers !== undefined && { signers }), ...(startFirst.length > 0 && { startFirst }) };
+  return {
+    ...(signers !== undefined && { signers }),
+    ...(startFirst.length > 0 && { startFirst }),
+    ...(catchUp && { catchUp }),
+  };
 }
 
 function describeUnknown(key: string): string {

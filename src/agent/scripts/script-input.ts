@@ -19,6 +19,7 @@ export type ScriptTrigger =
       /** The service, if the run is a deploy. */
       readonly service?: string | undefined;
       readonly isRestart?: boolean | undefined;
+      readonly isCatchUp?: boolean | undefined;
       readonly token?: string | undefined;
       readonly payload: Uint8Array;
     };
@@ -51,6 +52,7 @@ function namedEnvironment(event: ScriptTrigger): Record<string, string> {
         SERF_RUN_FROM: event.from,
         SERF_RUN_SERVICE: event.service ?? "",
         SERF_RUN_RESTART: event.isRestart ? "1" : "",
+        SERF_RUN_CATCH_UP: event.isCatchUp ? "1" : "",
         SERF_RUN_TOKEN: event.token ?? "",
         SERF_RUN_SIGNER: event.signer ?? "",
         SERF_RUN_CLAIMED_USER: event.user ?? "",

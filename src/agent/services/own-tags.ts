@@ -17,6 +17,7 @@ import {
   withConfigured,
   withPlugin,
 } from "../../services/own/sources.ts";
+import type { ReleasePolicy } from "../../services/releases/own-releases.ts";
 import type { Catalog } from "../../services/view/catalog.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { OwnFiles } from "./own-files.ts";
@@ -27,6 +28,7 @@ interface OwnTagsDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
   /** Not called before `start`. */
   serf(): Serf;
+  releasePolicy(): ReleasePolicy;
   log(level: LogLevel, message: string): void;
 }
 
@@ -51,6 +53,7 @@ export class OwnTags {
       protocolVersion: config.protocolVersion,
       probe: (one, signal) => probeInstance(one, signal, () => deps.serf().localMember.address),
       requestUrl,
+      releasePolicy: deps.releasePolicy,
       save: (before, next, mustSave) => this.files.save(before, next, mustSave),
     });
   }
@@ -100,7 +103,8 @@ export class OwnTags {
     const removed = Object.keys(configured).filter((name) => !Object.hasOwn(tags, name));
     const wanted = readServices(services);
     const hasSameServices = isDeepStrictEqual(wanted, sources.configured);
-    if (changed.length + removed.length === 0 && hasSameServices) return;
+    // The list of instances also shows what the handlers allow.
+    if (changed.length + removed.length === 0 && hasSameServices) return this.instances.announceChanges();
     const edited = this.withEditedTags(Object.fromEntries(changed), removed);
     this.change({ tags: edited, sources: hasSameServices ? sources : withConfigured(sources, wanted) }, false);
     this.configured = tags;

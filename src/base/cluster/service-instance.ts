@@ -1,8 +1,25 @@
+import type { MemberRelease } from "./release.ts";
+
 /** The verdict of a service's own check. It is "starting" until the first result. */
 export type ServiceVerdict = "unchecked" | "starting" | "up" | "down";
 
-/** An instance's health: the verdict of its check, unless its member is in maintenance, is leaving or has failed. */
-export type ServiceHealth = ServiceVerdict | "maintenance" | "leaving" | "failed";
+/**
+ * An instance's health: the verdict of its check, unless its member is in maintenance, is leaving or has failed.
+ * "behind" means that the instance works, but is held out of pools because it has missed a release.
+ */
+export type ServiceHealth = ServiceVerdict | "behind" | "maintenance" | "leaving" | "failed";
+
+/** The release that an instance has missed. The instance's own version is in its tag `version`. */
+export interface Behind {
+  /** The version of the release. */
+  readonly release: string;
+  /** The handler that has deployed the release. */
+  readonly handler: string;
+  /** Whether the instance is kept out of pools. That needs another instance that serves the release. */
+  readonly isHeld: boolean;
+  /** Whether the member will update itself. "off": its handler lacks `catch_up`. "failed": the update has failed. */
+  readonly catchUp: "off" | "pending" | "failed";
+}
 
 /** One service on one member. */
 export interface ServiceInstance {
@@ -58,6 +75,8 @@ export interface ListedInstance extends ListedService {
   readonly urlResult?: UrlResult;
   /** Present if the instance's member has a newer list of its instances than this node knows. */
   readonly outdated?: true;
+  /** Present if the instance has missed its service's release. */
+  readonly behind?: Behind;
 }
 
 /** The declaration of an instance, as in the configuration file. */
@@ -97,6 +116,8 @@ export interface AnnouncedInstance {
   readonly urlResult?: UrlResult | undefined;
   /** Why an unavailable instance stays in pools. The listing node sets this field. Members do not announce it. */
   readonly kept?: "restarting" | "silent" | undefined;
+  /** The listing node sets this field too. */
+  readonly behind?: Behind | undefined;
 }
 
 /** What a node knows about a member's instances, in addition to what the member's tags show. */
@@ -107,4 +128,6 @@ export interface KnownInstances {
   readonly outdated?: string | undefined;
   /** @internal The member has failed during a drain, and its run still waits for it. The listing node sets this. */
   readonly isAwaited?: true | undefined;
+  /** @internal What the member announces about the release of one service, if the caller has asked for that. */
+  readonly release?: MemberRelease | undefined;
 }

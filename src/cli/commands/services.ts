@@ -23,6 +23,7 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
+import { describeBehind, listBehind } from "../../services/releases/behind-text.ts";
 import { serviceStatuses } from "../../services/status/service-status.ts";
 import { describeStatus, type ServiceStatus } from "../../services/status/status.ts";
 import { listSiteRemarks, type ReportedSite, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
@@ -84,9 +85,14 @@ export const servicesCommand = defineCommand({
       if (terminal.screen !== undefined && options.format === "text")
         printStateRemarks(shown.filter(isPlain), terminal);
       printDetailRemarks(shown, details, terminal);
-      printStatuses(statuses, options.detailed, terminal);
+      printStatuses(
+        statuses.filter(({ code }) => code !== "behind"),
+        options.detailed,
+        terminal,
+      );
       printOutdatedLists(members, terminal);
       printVersionRemarks(members, name, terminal);
+      printMembersBehind(named, terminal);
       await printFailedDeploys(client, shown, terminal);
       const problem = why
         ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.`
@@ -191,6 +197,11 @@ function createPlainInstanceTest(members: readonly ServiceProvider[]): InstanceT
 function printStateRemarks(instances: readonly ListedInstance[], terminal: Terminal): void {
   for (const one of instances.filter(({ why }) => why in stateRemarks))
     terminal.printError(escapeUnprintable(`${one.service} on ${one.node}: ${formatLastColumn(one)}`));
+}
+
+function printMembersBehind(instances: readonly ListedInstance[], terminal: Terminal): void {
+  for (const one of listBehind(instances))
+    terminal.printError(escapeUnprintable(`${one.service} on ${describeBehind(one)}`));
 }
 
 function printVersionRemarks(members: readonly ServiceProvider[], name: string | undefined, terminal: Terminal): void {

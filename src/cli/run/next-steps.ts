@@ -5,7 +5,6 @@
 
 import { untilAborted } from "../../api-helpers/abort.ts";
 import { toExactExpression } from "../../base/cluster/whole-expression.ts";
-import { noProblem } from "../../base/errors.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import type { Invocation, Terminal } from "../command.ts";
@@ -58,10 +57,10 @@ export async function adviseAfterDeploy(
   client: SerfClient,
 ) {
   const { args, given, options } = invocation;
-  const { problem, results, urls = [] } = report;
+  const { problems, results, urls = [] } = report;
   const notOk = results.filter(({ status }) => status !== "ok");
   const isPartial = options.nodes.length + options.tags.length > 0;
-  const mayBeBroken = problem !== noProblem || urls.some(({ state }) => state === "partly");
+  const mayBeBroken = problems.some(({ code }) => code !== "missed") || urls.some(({ state }) => state === "partly");
   if (notOk.length === 0) return mayBeBroken ? [await describeRollback(report, given, client)] : [];
   const repeat = { ...given, ...((isPartial || options.force) && selectByName(notOk)) };
   const { rpcAddress } = given;

@@ -12,6 +12,10 @@ export interface DeployStep {
   readonly from: string;
   readonly version: string;
   readonly nodes: string[];
+  /** The step is part of a rollback of the whole service, which becomes a release. */
+  readonly isWhole?: true;
+  /** The members have never run `version`. They get it as a member does that has missed a release. */
+  readonly isCatchUp?: true;
 }
 
 /** Returns the deploys of a service among `runs`. Restarts do not count, because they change no version. */

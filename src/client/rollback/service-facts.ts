@@ -1,5 +1,6 @@
 /** Collects the facts from which a restart or a rollback is planned. */
 
+import type { Release } from "../../base/cluster/release.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { RunRecord } from "../../rpc/runs.ts";
 import { listServices } from "../../services/instances.ts";
@@ -8,6 +9,7 @@ import { fetchMembersWithInstances } from "../instances.ts";
 import { fetchRunLists } from "../runs/past-runs.ts";
 import { findTargets, type Selection, selectMembers } from "../runs/select-targets.ts";
 import type { RunTargets } from "../runs/types.ts";
+import { findAgreedRelease } from "./release-plan.ts";
 import type { PastRun } from "./version-history.ts";
 
 export interface ServiceFacts {
@@ -16,6 +18,10 @@ export interface ServiceFacts {
   readonly selected: Pick<Selection, "nodes" | "notes" | "problem" | "unreached">;
   /** Whether the operator has selected members by name. */
   readonly isByName: boolean;
+  /** Whether the operator means all members: there is no selection, or it is `-node='.*'`. */
+  readonly isWhole?: boolean;
+  /** The service's release, if its members agree on it. */
+  readonly release?: Release | undefined;
   /** The runs that any member with the service remembers, the newest first. */
   readonly runs: readonly PastRun[];
   /**
@@ -32,12 +38,16 @@ export async function fetchServiceFacts(link: AgentLink, service: string, target
   // instances of such a member cannot be fetched, go on with the selected members alone.
   const owners = await selectMembers(link, { service }).catch(() => selected);
   const { answers, runs } = await fetchRunLists(link, [...new Set([...owners.nodes, ...selected.nodes])]);
+  const members = await fetchMembersWithInstances(link, service);
+  const { nodes = [], tags = {} } = targets;
   return {
     service,
+    isWhole: nodes.every((name) => name === ".*") && Object.keys(tags).length === 0,
+    release: findAgreedRelease(members, service),
     selected,
     isByName: targets.nodes !== undefined,
     runs,
     answers,
-    instances: listServices(await fetchMembersWithInstances(link), service),
+    instances: listServices(members, service),
   };
 }

@@ -111,7 +111,10 @@ export function withLostRole(one: MemberState, role: string): MemberState {
   return { ...one, memberships: new Map(one.memberships).set(rolePrefix + role, downMembership), hasLostGroup: true };
 }
 
-/** Returns why a deployed member is not healthy, if so. Maintenance that an operator has set counts as healthy. */
+/**
+ * Returns why a deployed member is not healthy, if so. Maintenance that an operator has set counts as healthy, and so
+ * does an instance that is only behind.
+ */
 export function whyNotHealthy({ member, isDown }: MemberState, rules: BatchRules): string | undefined {
   if (member.status !== "alive") return member.status === "forgotten" ? "not a member" : `marked as ${member.status}`;
   const instances = watchedInstancesOf(member, rules);
@@ -120,7 +123,9 @@ export function whyNotHealthy({ member, isDown }: MemberState, rules: BatchRules
   if (rules.isDeploy && listDistinctVersions(instances).includes(unknownVersion))
     return "its new instances are not known yet";
   if (maintenanceOf(member) !== undefined) return undefined;
-  const unavailable = instances.find((one) => !isAvailable(one) && one.health !== "maintenance");
+  const unavailable = instances.find(
+    (one) => !isAvailable(one) && one.health !== "maintenance" && one.health !== "behind",
+  );
   if (unavailable !== undefined) return `${unavailable.service} is ${unavailable.health}`;
   return isNodeHealthy(member) && !isDown ? undefined : "it has the tag check=down";
 }

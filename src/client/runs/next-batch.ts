@@ -18,7 +18,7 @@ import {
   type Pool,
   type PoolsView,
 } from "../../services/consumers/pool-view.ts";
-import { servicesOf } from "../../services/instances.ts";
+import { instancesOf, servicesOf } from "../../services/instances.ts";
 import { crashedId } from "../../services/own/deployed.ts";
 import { type BatchRules, isRoleGroup, type MemberState } from "./member-state.ts";
 import { acceptsRequests, isShutOut } from "./pool-rules.ts";
@@ -247,6 +247,7 @@ function whyDown({ member, memberships }: MemberState, group: string): string {
     ({ service, health }) => service === group && health === "maintenance",
   );
   if (isInMaintenance || maintenanceOf(member) !== undefined) return "maintenance";
+  if (instancesOf(member, group).some(({ health }) => health === "behind")) return "behind";
   if (member.outdated) return "its instances are not known";
   return isNodeHealthy(member) && member.tags["weight"] === "0" ? "weight 0" : "down";
 }

@@ -85,7 +85,7 @@ export function checkRunOptions(options: RunOptions): void {
 export function parseDeployArguments(
   service: string,
   version: string,
-  { handler = "deploy", force = false, purpose, isWhole = false, ...rest }: DeployOptions,
+  { handler = "deploy", force = false, purpose, isCatchUp, isWhole = false, ...rest }: DeployOptions,
 ) {
   expectText("service", service);
   expectText("version", version);
@@ -105,6 +105,7 @@ export function parseDeployArguments(
     Version: version,
     ...(purpose === "restart" && { Force: true, Restart: true }),
     ...(purpose === "rollback" && { Rollback: true }),
+    ...(isCatchUp && { CatchUp: true }),
   };
   return { handler, options, deploy, isWhole };
 }

@@ -3,6 +3,7 @@
 import { namedTargetsMax } from "../../rpc/bodies/run-facts.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
+import { noteBeforeDeploy, type PlannedDeploy } from "../../services/releases/next-release.ts";
 import type { FoundTargets } from "./select-targets.ts";
 import type { RunOptions } from "./types.ts";
 
@@ -16,9 +17,11 @@ export interface RunSpec {
   readonly drain: DrainPlan;
   readonly deploy?: RunRequest["Deploy"];
   readonly cutover?: RunRequest["Cutover"];
+  /** Set for a deploy that is no restart. */
+  readonly planned?: PlannedDeploy | undefined;
 }
 
-export function buildRunRequest({ cutover, deploy, isFiltered, name, options, targets }: RunSpec): RunRequest {
+export function buildRunRequest({ cutover, deploy, isFiltered, name, options, planned, targets }: RunSpec): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
   // The ID is not a secret, so Math.random is enough. Loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)
@@ -30,6 +33,7 @@ export function buildRunRequest({ cutover, deploy, isFiltered, name, options, ta
     DrainMs: Math.ceil(drainMs),
     HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
     Name: name,
+    ...(planned && { Release: JSON.stringify(noteBeforeDeploy(planned)) }),
     RestartTimeoutMs: waitRestart ? Math.ceil(silenceLimitMsOf(options)) : 0,
     Scope: { Filtered: isFiltered, ...(targets.nodes.length <= namedTargetsMax && { Nodes: [...targets.nodes] }) },
     Signs: options.sign !== undefined,

@@ -35,6 +35,8 @@ export interface Selection {
   readonly notes: readonly string[];
   /** The members that match and may have the service, but have left or cannot be asked. `notes` describes them. */
   readonly unreached?: readonly string[];
+  /** Those of `unreached` that are known to have the service, and have left. */
+  readonly departed?: readonly string[];
   /** There is exactly one target, and no other member is known to have the selected service. */
   readonly isAlone?: boolean;
   /** `isAlone` is true, and the one target already has the service. */
@@ -98,6 +100,7 @@ export async function selectMembers(
       ...describeUnreached(`and may have ${service}`, uncertain),
     ],
     unreached: [...departed, ...uncertain],
+    departed: sortNaturally([...departed]),
     isAlone,
     isOnlyOwner: isAlone && hasService(targets[0]!) === true,
   };

@@ -76,6 +76,8 @@ export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart
   readonly purpose?: "restart" | "rollback" | undefined;
   /** @internal Set if the deploy is meant for the whole service, although `nodes` names its members. */
   readonly isWhole?: boolean | undefined;
+  /** @internal Set if the targets get a version that the service has, or has had, without them. */
+  readonly isCatchUp?: boolean | undefined;
 }
 
 /**

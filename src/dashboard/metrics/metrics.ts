@@ -8,6 +8,7 @@ import { rpcErrors } from "../../rpc/commands.ts";
 import type { AgentMetric } from "../../rpc/views.ts";
 import type { Balancers } from "../../services/consumers/balancer-states.ts";
 import { getsRequests } from "../../services/consumers/pool-view.ts";
+import { listBehind } from "../../services/releases/behind-text.ts";
 import { siteStatus } from "../../services/view/site-remarks.ts";
 import { type Site, sitesOf } from "../../services/view/sites.ts";
 import { countVersions } from "../../services/view/versions.ts";
@@ -238,6 +239,14 @@ function serviceGauges(services: readonly Service[]): readonly MetricFamily[] {
       instances
         .filter(({ health }) => health === "down")
         .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),
+    ),
+    gauge(
+      "serf_service_behind",
+      "1 for each member that has missed the release of a service.",
+      listBehind(instances).map(({ behind, node, service, tags: { version = "" } }) => ({
+        labels: { service, member: node, version, release: behind!.release, catch_up: behind!.catchUp },
+        value: 1,
+      })),
     ),
   ];
 }

@@ -16,7 +16,7 @@ const instance = v.object({
   node: v.string(),
   address: v.string(),
   port: v.pipe(v.number(), v.description("0 if it takes only calls.")),
-  health: v.picklist(["up", "unchecked", "starting", "down", "maintenance", "leaving", "failed"]),
+  health: v.picklist(["up", "unchecked", "starting", "down", "behind", "maintenance", "leaving", "failed"]),
   available: v.pipe(v.boolean(), v.description("It belongs in pools and DNS.")),
   reason: v.pipe(v.string(), v.description("The reason of its maintenance.")),
   id: v.string(),

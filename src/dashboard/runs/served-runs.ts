@@ -1,7 +1,7 @@
 import { compileMemberFilter, type MemberCriteria } from "../../base/cluster/member-filter.ts";
 import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
-import { toExactExpression } from "../../base/cluster/whole-expression.ts";
 import type { DeployStep } from "../../client/rollback/rollback.ts";
+import { deployOptionsOf } from "../../client/rollback/step-options.ts";
 import { emptyResult } from "../../client/runs/report.ts";
 import type {
   DeployOptions,
@@ -77,8 +77,8 @@ export class ServedRuns {
 
   /** Performs the deploys of a rollback until one is not ok or was stopped. Resolves to the last that has started. */
   async rollBack([step, ...later]: readonly DeployStep[], onStart: (run: Run) => void): Promise<Run> {
-    const { handler, nodes, service, version } = step!;
-    const options = { handler, nodes: nodes.map(toExactExpression), purpose: "rollback" } as const;
+    const { service, version } = step!;
+    const options = deployOptionsOf(step!, "rollback");
     const run = await this.deploy(service, version, options, onStart);
     const wasStopped = this.retained.get(run.id)!.stopping.signal.aborted;
     // A failing URL alone does not stop the plan, because the members of a later step may be its cause.

@@ -28,6 +28,7 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   down: "unhealthy",
   starting: "suspected",
   maintenance: "maintenance",
+  behind: "suspected",
   leaving: "leaving",
   up: "alive",
   unchecked: "left",

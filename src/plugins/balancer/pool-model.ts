@@ -6,6 +6,7 @@ import { isNodeHealthy } from "../../base/cluster/services.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { isInOperatorMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
+import { hasHolds, isHeld, withoutHolds } from "../../services/releases/holds.ts";
 import { compileMemberChoice, serviceOption, tagKeysIn } from "../members/member-choice.ts";
 import { oncePerMachine } from "../members/once-per-machine.ts";
 import type { PluginMember } from "../plugin.ts";
@@ -85,8 +86,17 @@ export interface PoolServers {
   readonly problems: readonly string[];
 }
 
-/** Returns the servers of a pool, sorted by name: the selected members that are alive and whose checks do not fail. */
+/**
+ * Returns the servers of a pool, sorted by name: the selected members that are alive and whose checks do not fail.
+ * Instances that have missed a release are servers only if no other server would get requests.
+ */
 export function selectServers(members: readonly PluginMember[], pool: PoolOptions): PoolServers {
+  const selected = selectUnheldServers(members, pool);
+  const isServed = selected.servers.some(({ weight }) => weight > 0);
+  return isServed || !members.some(hasHolds) ? selected : selectUnheldServers(members.map(withoutHolds), pool);
+}
+
+function selectUnheldServers(members: readonly PluginMember[], pool: PoolOptions): PoolServers {
   const matchesTags = compileMemberChoice({ tag: pool.tag });
   const servers = new Map<string, PoolServer>();
   const problems: string[] = [];
@@ -237,7 +247,7 @@ function selectServersOfMember(
  * Whether a pool that selects members by tag must leave out a member's endpoint, because of the service instances that
  * are registered at the same endpoint.
  * - If a deploy drains any of these instances, the endpoint is left out: the deploy may restart the one process that
- *   serves them all.
+ *   serves them all. The same applies if one of them is held, because it has missed a release.
  * - Maintenance by an operator must cover all of these instances. Otherwise maintenance of one service would also take
  *   out the other services on its port.
  */
@@ -245,7 +255,7 @@ function isOutOfService(member: PluginMember, endpoint: Endpoint): boolean {
   const there = (member.instances ?? []).filter(({ address = member.address, port }) =>
     isSameEndpoint({ address, port }, endpoint),
   );
-  const isDrained = there.some(({ maintenance }) => isServiceDrain(maintenance));
+  const isDrained = there.some((one) => isServiceDrain(one.maintenance) || isHeld(one));
   return isDrained || (there.length > 0 && there.every(isInOperatorMaintenance));
 }
 

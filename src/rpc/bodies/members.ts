@@ -59,11 +59,19 @@ export const memberList = body(v.object({ Members: memberRecords }));
 
 /**
  * To poll for changes, a client sends the `Digests` of the last response as `Known`. The response then has a digest for
- * each matching member, but `Members` has only the members whose digest is not in `Known`.
+ * each matching member, but `Members` has only the members whose digest is not in `Known`. With `Instances`, `ReleaseOf`
+ * adds what each member announces about the release of that service.
  */
 export const membersFiltered = {
   request: body(
-    v.object({ Instances: v.exactOptional(v.boolean()), Known: digests, Name: text, Status: text, Tags: textMap }),
+    v.object({
+      Instances: v.exactOptional(v.boolean()),
+      Known: digests,
+      Name: text,
+      ReleaseOf: v.exactOptional(text),
+      Status: text,
+      Tags: textMap,
+    }),
   ),
   response: body(v.object({ Digests: digests, Members: memberRecords })),
 };

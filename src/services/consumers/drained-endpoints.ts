@@ -8,6 +8,7 @@ import { hasPort } from "../instances.ts";
  */
 export function listDrainedEndpoints(drained: readonly ListedInstance[], others: readonly ListedInstance[]): string[] {
   const keyOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;
-  const staying = new Set(others.filter(({ health }) => health !== "maintenance" && health !== "failed").map(keyOf));
+  const isOut = ({ health }: ListedInstance) => health === "maintenance" || health === "failed" || health === "behind";
+  const staying = new Set(others.filter((one) => !isOut(one)).map(keyOf));
   return [...new Set(drained.filter((one) => hasPort(one) && !staying.has(keyOf(one))).map(formatEndpoint))];
 }

@@ -57,7 +57,7 @@ export function serveRoutes(serf: Serf, own: OwnConsumers): void {
     const consumers = ((await ask?.()) ?? []).map((consumer) =>
       dropMisleadingRoutes(serf, own.catalog(), question, consumer),
     );
-    const answer: RouteAnswer = { isBehind, readers: consumers };
+    const answer: RouteAnswer = { isBehind, readers: consumers, ...(consumers.length > 0 && { holds: true }) };
     return utf8Encode(JSON.stringify(answer));
   });
 }

@@ -135,6 +135,8 @@ export interface RouteAnswer {
   readonly isBehind: boolean;
   /** The member's consumers. Released agents send the field under this name. */
   readonly readers: readonly Consumer[];
+  /** The member holds instances out of its pools if they have missed a release. 1.1.0 does not. */
+  readonly holds?: true;
 }
 
 /**
@@ -180,10 +182,11 @@ export function readQuestion(json: unknown): RouteQuestion | undefined {
 
 /** Returns undefined if the message is invalid. Drops the fields of later versions. */
 export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
-  const { isBehind, readers } = Object(parseJson(bytes));
+  const { holds, isBehind, readers } = Object(parseJson(bytes));
   if (typeof isBehind !== "boolean" || !isListOf(readers, consumersMax, isConsumer)) return undefined;
   return {
     isBehind,
+    ...(holds === true && { holds }),
     readers: readers.map(({ name, state, problem, code, routes, pools, files, isStopped, isBalancer, standbyAt }) => ({
       name,
       state,

@@ -18,6 +18,7 @@ import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/t
 import { type AnnouncedBalancer, formatBalancerTag } from "../consumers/balancer-tag.ts";
 import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
+import type { MemberReleases } from "../releases/release.ts";
 
 /** These tags are added during maintenance, for tools that read tags but do not know the maintenance tag. */
 const outOfServiceTags: Tags = { [healthTag]: "down", weight: "0" };
@@ -33,6 +34,7 @@ export interface Announcement {
   readonly tags: Tags;
   /** Undefined if the tags alone describe all instances. */
   readonly list: readonly AnnouncedInstance[] | undefined;
+  readonly releases: MemberReleases;
   /**
    * The encoded list. It is set even if `list` is undefined, because a member that has seen an earlier hash in the tags
    * may still ask for the list.
@@ -41,17 +43,22 @@ export interface Announcement {
 }
 
 /** Returns the tags and the list that announce the instances. `set` has the tags that were set on the node. */
-export function buildAnnouncement(set: Tags, declared: readonly AnnouncedInstance[], address: string): Announcement {
+export function buildAnnouncement(
+  set: Tags,
+  declared: readonly AnnouncedInstance[],
+  address: string,
+  releases: MemberReleases = new Map(),
+): Announcement {
   const all = [...new Map([...instancesInTags(set), ...declared].map((one) => [instanceKey(one), one])).values()];
-  const bytes = encodeList(all);
+  const bytes = encodeList({ instances: all, releases });
   const { [restartTag]: _, ...lasting } = set;
-  if (!needsList(lasting, declared)) return { tags: withServiceTags(set, declared), list: undefined, bytes };
+  if (!needsList(lasting, declared)) return { tags: withServiceTags(set, declared), list: undefined, releases, bytes };
   const shown: AnnouncedInstance[] = [];
   for (const one of chooseInstancesForTags(all, address)) {
     if (measureLongestTags({ ...set, ...reservedListTags }, [...shown, one]) > encodedTagsBytesMax) break;
     shown.push(one);
   }
-  return { tags: withServiceTags({ ...set, [listTag]: hashList(bytes) }, shown), list: all, bytes };
+  return { tags: withServiceTags({ ...set, [listTag]: hashList(bytes) }, shown), list: all, releases, bytes };
 }
 
 /** Adds the tag of the node's balancers, unless it would take the space of other tags that the agent may need. */

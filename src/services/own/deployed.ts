@@ -1,5 +1,6 @@
 /** The record of each service's last deploy on a node, and how the instances show versions and drains. Pure. */
 
+import type { Release } from "../../base/cluster/release.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import type { FormerPool } from "../../platform/former-pool.ts";
@@ -27,6 +28,12 @@ export interface DeployRecord {
   readonly port: number;
   /** The service was in the configuration at the deploy. Removing it from the configuration then retires it. */
   readonly isConfigured: boolean;
+  /** The service's release at the last successful deploy here. */
+  readonly release?: Release | undefined;
+  /** That deploy has chosen a version for this member, as for a canary. The member is then never behind. */
+  readonly isPinned?: boolean | undefined;
+  /** The ID of a release whose script has started here, and has not succeeded. */
+  readonly triedRelease?: string | undefined;
   /** Set while a start-first deploy has begun and has not succeeded. */
   readonly beside?: StartFirstAttempt | undefined;
   /** The balancers that used the service at its last cutover. */

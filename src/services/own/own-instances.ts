@@ -17,6 +17,7 @@ import type { AnnouncedBalancer } from "../consumers/balancer-tag.ts";
 import { addRestartLimit, markNodeDrained } from "../drain-marks.ts";
 import { describeInstance, instanceKey, isAvailable, isOutOfRotation, type ServiceProvider } from "../instances.ts";
 import { serveList } from "../list-channel.ts";
+import { announceReleases, type ReleasePolicy } from "../releases/own-releases.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, buildAnnouncement, checkTagsFit, needsList, withBalancerTag } from "./announced-tags.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
@@ -52,6 +53,8 @@ export interface OwnInstancesDeps
     Pick<WatchDeps, "probe">,
     Pick<OwnUrlsDeps, "requestUrl"> {
   readonly protocolVersion: number;
+  /** Only agents have this method, because only they take deploys. */
+  releasePolicy?(): ReleasePolicy;
   /**
    * Saves a change to disk, so that it survives a restart. With `mustSave`, a failure throws. Only agents have this
    * method.
@@ -172,7 +175,7 @@ export class OwnInstances {
 
   /** Returns the tags that the node must start with. */
   buildInitialTags(address: string): Tags {
-    this.announcement = buildAnnouncement(this.tags, this.instances, address);
+    this.announcement = this.buildAnnouncement(address);
     return this.announcement.tags;
   }
 
@@ -180,7 +183,7 @@ export class OwnInstances {
   start(serf: Serf, catalog: Catalog): void {
     this.serf = serf;
     this.isRunning = true;
-    catalog.ownList = () => this.list;
+    catalog.setOwnList(() => this.list && { instances: this.list, releases: this.announcement!.releases });
     serveList(serf, () => this.announcement!.bytes);
     this.checks.set(this.declared);
     this.urls.set(this.declared);
@@ -266,6 +269,14 @@ export class OwnInstances {
     );
   }
 
+  private buildAnnouncement(address: string): Announcement {
+    const { instances } = this;
+    const policy = this.deps.releasePolicy?.();
+    const isDeploying = (service: string) => [...this.replacingRuns.values()].includes(service);
+    const releases = policy && announceReleases(instances, this.current.sources.deployed, policy, isDeploying);
+    return buildAnnouncement(this.tags, instances, address, releases);
+  }
+
   /** The tags that were set, with the marks of a restart and of a drain. */
   private get tags(): Tags {
     const tags = this.isRestarting ? { ...this.current.tags, [restartTag]: "" } : this.current.tags;
@@ -313,7 +324,7 @@ export class OwnInstances {
   private publish(serf: Serf, done?: (error?: Error) => void): void {
     const before = this.announcement!;
     if (this.declared.some(({ url }) => url)) this.updateUrlRotation({ ...serf.localMember, tags: this.tags });
-    const next = buildAnnouncement(this.tags, this.instances, serf.localMember.address);
+    const next = this.buildAnnouncement(serf.localMember.address);
     const tags = withBalancerTag(next.tags, [...this.balancers.values()], this.deps.protocolVersion);
     this.announcement = { ...next, tags };
     if (done === undefined && sameTags(before.tags, this.announcement.tags)) return;

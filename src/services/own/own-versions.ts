@@ -8,6 +8,8 @@
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import type { FormerPool } from "../../platform/former-pool.ts";
 import { isAvailable } from "../instances.ts";
+import { type ReleaseFields, releaseAfterSuccess, releaseAtStart } from "../releases/own-releases.ts";
+import { readReleaseNote } from "../releases/release.ts";
 import {
   type DeployRecord,
   type Frontend,
@@ -18,13 +20,23 @@ import {
 import type { OwnInstances } from "./own-instances.ts";
 import { mergeDeclarations, withDeployed } from "./sources.ts";
 
+interface VersionedDeploy {
+  readonly service: string;
+  readonly version: string;
+  /** The last version that is known to have run before the deploy. */
+  readonly former: string;
+  readonly restart?: boolean | undefined;
+  /** The caller's `ReleaseNote` as JSON. */
+  readonly releaseNote?: string | undefined;
+}
+
 interface VersionedRun {
   /** The name of the handler. */
   readonly name: string;
   /** Empty if the run is not signed. */
   readonly signer: string;
-  /** Set if the run is a deploy. `former` is the last version that is known to have run before the deploy. */
-  readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
+  /** Set if the run is a deploy. */
+  readonly deploy?: VersionedDeploy | undefined;
   /** The node did not have the service before this deploy. */
   readonly isFirst?: boolean | undefined;
   readonly cutover?: Pick<DeployRecord, "fronts"> | undefined;
@@ -108,6 +120,7 @@ export class OwnVersions {
           handler,
           isInDoubt: true,
           ...(beside && { beside }),
+          ...(deploy && releaseAtStart(deploy.version, readReleaseNote(deploy.releaseNote))),
           ...former,
         });
       } catch (error) {
@@ -130,8 +143,22 @@ export class OwnVersions {
         handler,
         isInDoubt: false,
         ...(fronts && { fronts }),
+        ...this.releaseAfter(deploy, deploy.releaseNote),
       });
     return "";
+  }
+
+  /**
+   * Saves the caller's last note of a deploy that is ok on this member. That note can have the deploy's own release, and
+   * also reaches the members that had the version already. Throws as `saveVersion` does.
+   */
+  saveRelease(run: VersionedRun, note: string): void {
+    const { restart, service, version } = run.deploy!;
+    if (restart || this.isProtectedFrom(run) || !this.showsVersion(service, version)) return;
+    const last = this.lastDeploy(service);
+    const fields = this.releaseAfter(run.deploy!, note);
+    const isSaved = fields.release?.id === last?.release?.id && fields.isPinned === Boolean(last?.isPinned);
+    if (!isSaved) this.saveDeployRecord({ service, version, handler: run.name, isInDoubt: false, ...fields });
   }
 
   /** Returns the IDs of the instances that earlier attempts of this start-first deploy have left behind. */
@@ -175,11 +202,15 @@ export class OwnVersions {
     this.instances.change({ sources: { ...sources, deployed } }, { mustSave: true });
   }
 
-  private describeStartFirstAttempt({ service, version }: NonNullable<VersionedRun["deploy"]>): StartFirstAttempt {
+  private describeStartFirstAttempt({ service, version }: VersionedDeploy): StartFirstAttempt {
     const before = this.lastDeploy(service)?.beside;
     const known = this.instances.realInstancesOf(service).filter(({ tags }) => tags?.[versionTag] !== unknownVersion);
     const oldIds = before?.version === version ? before.oldIds : this.idsOf(service);
     return { version, oldIds, keptIds: known.map(({ id }) => id) };
+  }
+
+  private releaseAfter({ restart, service, version }: VersionedDeploy, note: string | undefined): ReleaseFields {
+    return restart ? {} : releaseAfterSuccess(version, readReleaseNote(note), this.lastDeploy(service));
   }
 
   private idsOf(service: string): string[] {
@@ -204,11 +235,14 @@ export class OwnVersions {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<DeployRecord, "service">) => service === last.service;
-    const { formerPools, formerUrls, fronts } = this.lastDeploy(last.service) ?? {};
+    const { formerPools, formerUrls, fronts, isPinned, release, triedRelease } = this.lastDeploy(last.service) ?? {};
     const deployed = {
       ...(fronts && { fronts }),
       ...(formerPools && { formerPools }),
       ...(formerUrls && { formerUrls }),
+      ...(release && { release }),
+      ...(isPinned && { isPinned }),
+      ...(triedRelease && { triedRelease }),
       ...last,
       overrides: listDistinctVersions(mergeDeclarations(sources).filter(isOwn)),
       port: instances.instancesOf(last.service)[0]?.port ?? 0,

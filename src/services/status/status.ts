@@ -14,6 +14,7 @@ export const causeCodes = [
   "maintenance",
   "drained",
   "instances-fail",
+  "behind",
   "pool-fails",
   "url-fails",
   "certificate-expiring",

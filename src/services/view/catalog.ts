@@ -7,8 +7,11 @@ import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { isDrain, readRestartLimitMs } from "../drain-marks.ts";
+import type { InstanceList } from "../instance-list.ts";
 import { describeInstance, instanceKey, isAvailable, listAnnouncedInstances, servicesOf } from "../instances.ts";
 import { fetchList } from "../list-channel.ts";
+import type { MemberReleases } from "../releases/release.ts";
+import { ReleaseIndex } from "../releases/release-index.ts";
 import { AgentRestarts } from "./agent-restarts.ts";
 import { ForeignAddresses, type OwnNetworks } from "./foreign-addresses.ts";
 import { InstanceListCache } from "./instance-list-cache.ts";
@@ -20,13 +23,13 @@ const completeMsMax = 3_000;
 export type CatalogMember = SerfMember & KnownInstances;
 
 export class Catalog {
-  /** Returns this node's own list, if it has one. */
-  ownList: () => readonly AnnouncedInstance[] | undefined = () => undefined;
   /**
    * Returns whether a pool of this node still has this endpoint, although the endpoint's member is marked as failed.
    */
   isKept: (endpoint: string) => boolean = () => false;
   readonly addresses: ForeignAddresses;
+  readonly releases = new ReleaseIndex();
+  private ownList: () => InstanceList | undefined = () => undefined;
   private readonly serf: Serf;
   private readonly host: Pick<Host, "timers" | "logger">;
   private readonly lists: InstanceListCache;
@@ -72,14 +75,31 @@ export class Catalog {
     for (const { name } of serf.members()) this.receiveChange(name);
   }
 
+  /** `ownList` returns this node's own list, if it has one. */
+  setOwnList(ownList: () => InstanceList | undefined): void {
+    this.ownList = ownList;
+    this.updateMember(this.serf.options.nodeName);
+  }
+
   /** Keeps all members' lists of instances current until the returned function is called. Call that function once. */
   keepListsCurrent(): () => void {
     if (this.followerCount++ === 0)
-      for (const member of this.serf.members()) this.poolViews.set(member.name, this.inPools(member));
+      for (const member of this.serf.members())
+        if (!this.poolViews.has(member.name)) this.poolViews.set(member.name, member);
     this.lists.fetchDue();
     return () => {
       this.followerCount -= 1;
     };
+  }
+
+  /** Fetches a few of the lists that are due. Unlike following all lists, that costs the same in a cluster of any size. */
+  sampleLists(count: number): void {
+    this.lists.fetchSome(count);
+  }
+
+  /** Returns what a member announces about the releases of its services. */
+  releasesOf(name: string): MemberReleases | undefined {
+    return name === this.serf.options.nodeName ? this.ownList()?.releases : this.lists.releasesOf(name);
   }
 
   /** Whether no list is due or on its way. */
@@ -117,12 +137,16 @@ export class Catalog {
 
   /** Returns a member as pools see it. While the member's agent restarts, that is its state from before the restart. */
   inPools(member: SerfMember): CatalogMember {
-    return this.poolViews.get(member.name) ?? member;
+    return this.releases.mark(this.poolViews.get(member.name) ?? member);
   }
 
-  /** Returns a member for listings, with its true state. `kept` marks unavailable instances that pools still use. */
-  describe(member: SerfMember): CatalogMember {
-    const listed = this.markIfAwaited(this.withList(member));
+  /**
+   * Returns a member for listings, with its true state. `kept` marks unavailable instances that pools still use. With
+   * `releaseOf`, it also has the member's release of that service.
+   */
+  describe(member: SerfMember, releaseOf?: string): CatalogMember {
+    const release = releaseOf && this.releasesOf(member.name)?.get(releaseOf);
+    const listed = this.releases.mark(this.markIfAwaited(this.withList(release ? { ...member, release } : member)));
     if (!this.restarts.has(member.name) && member.status !== "failed") return listed;
     const inPools = new Set(servicesOf(this.inPools(member)).filter(isAvailable).map(instanceKey));
     const mark = (one: AnnouncedInstance): AnnouncedInstance => {
@@ -206,7 +230,9 @@ export class Catalog {
     }
     if (shown === undefined || (shown === member && this.followerCount === 0)) this.poolViews.delete(name);
     else this.poolViews.set(name, shown);
-    this.notify(name);
+    const releases = this.releasesOf(name);
+    const indexed = member && releases && { listed: this.withList(member), inPools: shown!, releases };
+    for (const changed of [name, ...this.releases.update(name, indexed)]) this.notify(changed);
   }
 
   /**
@@ -232,9 +258,9 @@ export class Catalog {
     return goneForMs < readRestartLimitMs(member.tags) ? { ...member, isAwaited: true } : member;
   }
 
-  private withList(member: SerfMember): CatalogMember {
+  private withList(member: CatalogMember): CatalogMember {
     const own = member.name === this.serf.options.nodeName && this.ownList();
-    const known = own ? { instances: own } : this.lists.instancesOf(member.name);
+    const known = own ? { instances: own.instances } : this.lists.instancesOf(member.name);
     return known === undefined ? member : { ...member, ...known };
   }
 

@@ -8,6 +8,7 @@ import type { Checked } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { FetchedList } from "../list-channel.ts";
+import type { MemberReleases } from "../releases/release.ts";
 
 const fetchesMax = 32;
 const retryMsMin = 200;
@@ -46,6 +47,10 @@ export class InstanceListCache {
     return entry && { instances: entry.list?.instances, outdated: isCurrent(entry) ? undefined : entry.problem };
   }
 
+  releasesOf(name: string): MemberReleases | undefined {
+    return this.entries.get(name)?.list?.releases;
+  }
+
   /** The members whose lists are due or on their way. */
   get awaited(): SerfMember[] {
     return [...this.due, ...this.fetching].map(({ member }) => member);
@@ -76,15 +81,27 @@ export class InstanceListCache {
     for (const entry of this.due) {
       if (this.fetching.size >= fetchesMax || !this.deps.isWanted()) return;
       if (entry.problem !== "" && this.fetching.size >= fetchesMax / 2) continue;
-      this.due.delete(entry);
-      this.fetching.add(entry);
-      const { member } = entry;
-      this.deps.fetch(member, (result) => this.receiveList(entry, member, result));
+      this.startFetch(entry);
+    }
+  }
+
+  /** Starts at most `count` due fetches, even if nothing follows the lists. Those that have waited longest come first. */
+  fetchSome(count: number): void {
+    for (const entry of this.due) {
+      if (this.fetching.size >= count) return;
+      this.startFetch(entry);
     }
   }
 
   stop(): void {
     for (const name of this.entries.keys()) this.updateMember(name, undefined);
+  }
+
+  private startFetch(entry: CachedList): void {
+    const { member } = entry;
+    this.due.delete(entry);
+    this.fetching.add(entry);
+    this.deps.fetch(member, (result) => this.receiveList(entry, member, result));
   }
 
   private isStale(entry: CachedList): boolean {

@@ -4,6 +4,7 @@ import { ipToBytes } from "../../../base/address.ts";
 import type { AnnouncedInstance } from "../../../base/cluster/service-instance.ts";
 import { serviceNamesIn } from "../../../base/cluster/services.ts";
 import { describeInstance, isAvailable, listAnnouncedInstances } from "../../../services/instances.ts";
+import { hasHolds, withoutHolds } from "../../../services/releases/holds.ts";
 import type { PluginMember } from "../../plugin.ts";
 import type { Labels } from "./names.ts";
 import { encodeAddress, encodeSrv, type RecordData } from "./response.ts";
@@ -76,6 +77,12 @@ export class ZoneMember {
         createSrvRecord(this.targetOf(one), describeInstance(this.source, one, weight)),
       ),
     );
+  }
+
+  /** Returns the SRV records for a name that has no others. They include the instances that have missed a release. */
+  heldRecordsOf(service: string | undefined): readonly ZoneRecord[] {
+    if (!hasHolds(this.source)) return [];
+    return new ZoneMember(withoutHolds(this.source), this.node.labels, this.options).srvRecordsOf(service);
   }
 
   private targetOf({ address = this.source.address }: AnnouncedInstance): RecordTarget {

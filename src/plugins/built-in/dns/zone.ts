@@ -258,9 +258,11 @@ export class Zone {
     const service = entry.kind === "service" && !exists(asked) ? entry.labels[0]! : asked;
     // A client can ask for any service name. All unknown names share one cache entry, so that the cache stays small.
     const isNamed = exists(service);
-    return entry.cacheRecords(isNamed ? `SRV ${service}` : "SRV", () =>
-      distinct(entry.members.flatMap((member) => member.srvRecordsOf(isNamed ? service : undefined))),
-    );
+    const named = isNamed ? service : undefined;
+    return entry.cacheRecords(isNamed ? `SRV ${service}` : "SRV", () => {
+      const records = entry.members.flatMap((member) => member.srvRecordsOf(named));
+      return distinct(records.length > 0 ? records : entry.members.flatMap((member) => member.heldRecordsOf(named)));
+    });
   }
 }
 

@@ -5,6 +5,7 @@
 
 import { groupBy } from "../../../base/group-by.ts";
 import { instancesOf, isAvailable, type ServiceProvider } from "../../../services/instances.ts";
+import { withoutHolds } from "../../../services/releases/holds.ts";
 import { compileMemberChoice } from "../../members/member-choice.ts";
 import { plainWord } from "../../text/plain-text.ts";
 import { failOpenOfList, originOf, toTemplateInstance } from "./variables.ts";
@@ -46,6 +47,7 @@ export const helpers: Readonly<Record<string, Helper>> = {
     failOpenOfList.get(members)?.use(wanted);
     const live = instancesIn(members, wanted).filter(fits);
     const silent = instancesIn(failOpen, wanted).filter(fits);
+    if (live.length + silent.length === 0) return instancesIn(members, wanted, withoutHolds).filter(fits);
     return silent.length === 0
       ? live
       : [...live, ...silent].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
@@ -109,12 +111,16 @@ export const helpers: Readonly<Record<string, Helper>> = {
  * Returns the available instances of a service in a template's list. An entry that is such an instance is kept. Any
  * other entry is replaced by its member's instances of the service.
  */
-function instancesIn(entries: readonly ServiceProvider[], service: string): ServiceProvider[] {
+function instancesIn(
+  entries: readonly ServiceProvider[],
+  service: string,
+  viewOf = (member: ServiceProvider) => member,
+): ServiceProvider[] {
   const origins = entries.map((entry) => originOf.get(entry) ?? { member: entry, instance: undefined });
   const done = new Set(origins.flatMap(({ member, instance }) => (instance?.service === service ? member.name : [])));
   return origins.flatMap(({ member, instance }) => {
     const found =
-      instance?.service === service ? [instance] : done.has(member.name) ? [] : instancesOf(member, service);
+      instance?.service === service ? [instance] : done.has(member.name) ? [] : instancesOf(viewOf(member), service);
     done.add(member.name);
     return found.filter(isAvailable).map((one) => toTemplateInstance(member, one));
   });

@@ -1,6 +1,6 @@
 /**
- * Decides which alerts are open: the outages of services, and certificates that expire soon. It does no I/O. All times
- * are milliseconds since 1970.
+ * Decides which alerts are open: outages of services, certificates that expire soon, and members that are behind.
+ * It does no I/O. All times are milliseconds since 1970.
  */
 
 import * as v from "valibot";
@@ -9,6 +9,7 @@ import { OutageTracker, type ReviewInputs } from "../../../services/status/outag
 import { isWithdrawn } from "../../../services/status/service-memory.ts";
 import { hasNoInstance } from "../../../services/status/status.ts";
 import { type Site, sitesOf } from "../../../services/view/sites.ts";
+import { BehindAlerts } from "./behind-alerts.ts";
 
 const trackerRules = {
   confirmMs: 20_000,
@@ -27,6 +28,13 @@ export const noticeSchema = v.variant("kind", [
   }),
   v.object({ kind: v.literal("service-up"), service: v.string(), downMs: v.number() }),
   v.object({ kind: v.literal("certificate-expiring"), service: v.string(), url: v.string(), untilMs: v.number() }),
+  v.object({
+    kind: v.literal("member-behind"),
+    service: v.string(),
+    release: v.string(),
+    behind: v.array(v.string()),
+    cause: v.string(),
+  }),
 ]);
 
 /**
@@ -84,6 +92,7 @@ export interface AlertState {
 
 export class Alerts {
   readonly tracker: OutageTracker;
+  private readonly behind = new BehindAlerts();
   private certificates: SavedAlerts["certificates"];
 
   constructor({ certificates, services }: SavedAlerts = { services: [], certificates: [] }) {
@@ -148,7 +157,8 @@ export class Alerts {
       return { subject: service, notice, isNew: begun.has(service), repeats: !isGone && !mayRecover };
     });
     const sites = services.flatMap(({ instances }) => sitesOf(instances, review.nowMs));
-    return { open: [...outages, ...this.reviewCertificates(sites, review.nowMs)], recovered };
+    const open = [...outages, ...this.reviewCertificates(sites, review.nowMs), ...this.behind.review(services, review)];
+    return { open, recovered };
   }
 
   private get servicesWithOutage(): string[] {

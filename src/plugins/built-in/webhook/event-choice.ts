@@ -3,7 +3,7 @@
 const memberKinds: readonly string[] = ["member-join", "member-leave", "member-failed", "member-update", "member-reap"];
 
 /** These events are posted only to URLs whose option `events` includes "outage". "*" does not select them. */
-const outageKinds: readonly string[] = ["service-down", "service-up", "certificate-expiring"];
+const outageKinds: readonly string[] = ["service-down", "service-up", "certificate-expiring", "member-behind"];
 
 /** The properties of an event that the option `events` can select by. */
 export interface EventSelector {

@@ -59,6 +59,8 @@ function contentOf(notice: Notice): object {
       return { service: notice.service, down_seconds: Math.round(notice.downMs / 1000) };
     case "certificate-expiring":
       return { service: notice.service, url: notice.url, expires: new Date(notice.untilMs).toISOString() };
+    case "member-behind":
+      return { service: notice.service, release: notice.release, behind: notice.behind, cause: notice.cause };
     default:
       return { members: notice.members };
   }
@@ -96,6 +98,8 @@ export function renderSentence(notice: Notice): string {
       const end = new Date(notice.untilMs).toISOString().slice(0, 16).replace("T", " at ");
       return oneLine(`${notice.service} needs a new certificate: that of ${notice.url} expires on ${end} UTC`);
     }
+    case "member-behind":
+      return oneLine(`${notice.service}: ${notice.cause}`);
     default:
       return notice.members
         .map(({ name, address }) => `${oneLine(name)} (${address}) ${verbs[notice.kind]}`)

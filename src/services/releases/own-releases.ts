@@ -1,0 +1,62 @@
+/** What an agent announces about its releases, and how a deploy changes that. Pure. */
+
+import type { MemberRelease } from "../../base/cluster/release.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { versionTag } from "../../base/cluster/services.ts";
+import type { DeployRecord } from "../own/deployed.ts";
+import { type MemberReleases, type ReleaseNote, withShorterHistory } from "./release.ts";
+
+/** The replaced releases of all services of a member share this space in its list of instances. */
+const historiesLengthMax = 128 * 1024;
+
+/** What the agent's configuration allows. */
+export interface ReleasePolicy {
+  /** Whether the member may be held and updated because of a release, which nobody has signed. */
+  readonly follows: boolean;
+  /** The handlers with `catch_up`. */
+  readonly catchUp: readonly string[];
+}
+
+/** `isDeploying` tells whether a deploy of the service runs on this member. */
+export function announceReleases(
+  instances: readonly AnnouncedInstance[],
+  records: readonly DeployRecord[],
+  { catchUp, follows }: ReleasePolicy,
+  isDeploying: (service: string) => boolean,
+): MemberReleases {
+  const recordOf = new Map(records.map((one) => [one.service, one]));
+  const releases = new Map<string, MemberRelease>();
+  for (const { service, tags } of instances) {
+    const record = recordOf.get(service);
+    if (tags?.[versionTag] === undefined || releases.has(service) || !(follows || record?.release)) continue;
+    releases.set(service, {
+      last: record?.release && withShorterHistory(record.release, historiesLengthMax / records.length),
+      deployed: record?.version,
+      stays: !follows || record?.isPinned || undefined,
+      catchUp: follows && catchUp.length > 0 ? [...catchUp] : undefined,
+      failed: isDeploying(service) ? undefined : record?.triedRelease,
+      oldIds: record?.beside && [...record.beside.oldIds],
+    });
+  }
+  return releases;
+}
+
+export type ReleaseFields = Pick<DeployRecord, "isPinned" | "release" | "triedRelease">;
+
+/** Returns the changes of a member's record when the script of a deploy starts. */
+export function releaseAtStart(version: string, note: ReleaseNote | undefined): ReleaseFields {
+  return note?.release?.version === version ? { triedRelease: note.release.id } : {};
+}
+
+/**
+ * Returns the changes of a member's record after a successful deploy. The commands of 1.1.0 send no note, so nobody
+ * knows whether their deploy was meant for the whole service.
+ */
+export function releaseAfterSuccess(
+  version: string,
+  note: ReleaseNote | undefined,
+  before: ReleaseFields = {},
+): ReleaseFields {
+  const release = note?.release ?? before.release;
+  return { release, isPinned: note?.isPinned ?? version !== release?.version, triedRelease: undefined };
+}

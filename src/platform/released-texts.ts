@@ -62,8 +62,8 @@ export function causeOfReleasedReason(status: string, reason: string): RunCause<
   return { code, ...(canceller && { by: callerOfReleasedName(canceller) }), ...(check && { check }) };
 }
 
-/** Returns the first failed health check that a reason, or a line of a deploy's output, describes. */
-export function failedCheckOfReleasedText(text: string): FailedCheck | undefined {
+/** Returns the first failed health check that a reason describes. */
+function failedCheckOfReleasedText(text: string): FailedCheck | undefined {
   const [, result, output] =
     / fails its check: (.+?)(?: \(output: (.*?)\))?(?:$|; \S+ fails its check: )/.exec(text) ?? [];
   return result === undefined ? undefined : { result, ...(output !== undefined && { output }) };

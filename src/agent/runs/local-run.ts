@@ -179,6 +179,8 @@ export class LocalRun {
   private async adoptScript({ isReady }: Extract<RunStart, { kind: "takeover" }>): Promise<RunOutcome> {
     this.isSaved = true;
     this.record.phase = "running";
+    // The instance may have recovered since. If it still fails, the script asks for it again.
+    if (!this.record.wasHandedOver) delete this.record.failedCheck;
     const ending = await this.script.adopt();
     await this.haltIfStopping();
     this.script.addLateOutput();

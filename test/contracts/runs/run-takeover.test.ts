@@ -52,6 +52,12 @@ test.concurrent.for<[string, string, string | undefined, Partial<StoredRun>]>([
 
 test.concurrent.for([
   ["was killed", {}, "lost", "the agent died while the script ran: exit status 1"],
+  [
+    "was killed as an instance started",
+    { failedCheck: { Result: "refused" } },
+    "lost",
+    "the agent died while the script ran: exit status 1",
+  ],
   ["has shut down", { wasHandedOver: true }, "script-failed", "exit status 1"],
 ] as const)(
   "a script that fails after its agent %s gets the right code",

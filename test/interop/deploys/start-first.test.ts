@@ -79,6 +79,15 @@ async function startSite({ expect, onTestFinished }: Context) {
 }
 
 describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", () => {
+  test("a member whose agent is killed while the script calls it is reported as lost", async (context) => {
+    const { client, crash, folder, write } = await startSite(context);
+    write("before", "serf monitor | while read -r line; do touch began; done; false");
+    const deployed = client.deploy("shop", "2", { nodes: ["web-1"] });
+    await context.expect.poll(() => existsSync(`${folder}/began`)).toBe(true);
+    await crash();
+    context.expect((await deployed).results).toMatchObject([{ status: "failed", code: "lost" }]);
+  });
+
   test("the old instance is printed only after its last request, and no request fails", async (context) => {
     const { expect } = context;
     const { deploy, folder, front, shown, webs, write } = await startSite(context);

@@ -19,6 +19,16 @@ test.each([true, undefined])("a deploy whose filter is %s is finished only on it
   expect(offer({ isFiltered })).toEqual({ version: "1.1", lacking: ["web-1"], isFiltered: true });
 });
 
+test.each([
+  ["has succeeded", {}, "ok"],
+  ["was of a broken version", { failure: { code: "unhealthy" } }, "failed"],
+])("a member that is behind is offered the release, if the last deploy %s", (_, facts, state) => {
+  const behind = { release: "1.05", handler: "job" };
+  const instances = [on("web-1", "1.0", { behind }), on("web-2", "1.0", { behind, health: "failed" })];
+  const wanted = { version: "1.05", handler: "job", lacking: ["web-1"], isFiltered: true };
+  expect(offer(facts, { instances, state })).toEqual(wanted);
+});
+
 test("a deploy can be confirmed if its lost member has returned with the version", () => {
   expect(offer({ unfinished: { lost: ["web-1"] } }, { instances: [on("web-1", "1.1")] })?.lacking).toEqual([]);
 });

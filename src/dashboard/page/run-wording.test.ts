@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeDeploy, describeServing } from "./run-wording.ts";
+import { describeDeploy, describeMissing, describeServing } from "./run-wording.ts";
 
 const deploy = { service: "shop", version: "1.3" };
 const restart = { ...deploy, restart: true };
@@ -40,4 +40,10 @@ test.each([
     .split(" ")
     .map((text, at) => ({ node: `web-${at + 1}`, serving: text[0] !== "-", tags: { version: text.replace("-", "") } }));
   expect(describeServing({ deploy, state: "failed" }, instances as never)).toBe(wanted);
+});
+
+test("a successful deploy names the members that have missed it", () => {
+  const after = (release: string) =>
+    describeMissing({ deploy, state: "ok" }, [{ node: "web-1", behind: { release } }, { node: "web-2" }] as never);
+  expect([after("1.3"), after("1.4")]).toEqual(["The deploy of 1.3 has missed web-1, which is behind.", ""]);
 });

@@ -4,6 +4,7 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
+import { listBehind } from "../../services/releases/behind-text.ts";
 import { capitalize, formatCount, shortVersion } from "../shared/format.ts";
 import { hasVersionFailed, kindOf, type Run, type RunEntry, wasStopped } from "../shared/run.ts";
 import {
@@ -61,6 +62,16 @@ export function describeServing(
   }
   const [only = unknownVersion] = groups[0] ?? [];
   return only === unknownVersion || only === deploy.version ? "" : `${capitalize(name(only))} still serves.`;
+}
+
+/** Names the members that are behind because they have missed this deploy, although it has succeeded. */
+export function describeMissing(
+  { deploy, state }: Pick<Run, "deploy" | "state">,
+  instances: readonly ListedInstance[],
+): string {
+  const nodes = listBehind(instances).flatMap(({ behind, node }) => (behind!.release === deploy?.version ? node : []));
+  if (state !== "ok" || nodes.length === 0) return "";
+  return `The deploy of ${shortVersion(deploy!.version)} has missed ${listAbridged(nodes, namedMembersMax)}, which ${nodes.length === 1 ? "is" : "are"} behind.`;
 }
 
 export function describeActivity({ restart, version }: NonNullable<RunEntry["deploy"]>): string {

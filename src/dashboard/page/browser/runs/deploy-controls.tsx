@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import type { ListedInstance } from "../../../../base/cluster/service-instance.ts";
 import { toExactExpression } from "../../../../base/cluster/whole-expression.ts";
 import { withoutColours } from "../../../shared/control-characters.ts";
 import { shortVersion } from "../../../shared/format.ts";
 import type { RollbackPlan, RunEntry } from "../../../shared/run.ts";
 import { type FinishOffer, offerFinish } from "../../finish-offer.ts";
-import { describeDeploy, describeServing } from "../../run-wording.ts";
+import { describeDeploy, describeMissing, describeServing } from "../../run-wording.ts";
 import type { ShownService } from "../../shown-service.ts";
 import { isHashiCorp } from "../api.ts";
 import type { Connection } from "../connection.ts";
@@ -37,7 +38,8 @@ export function ServiceHeader({
   const running = findRunning(deploys);
   const mayDeploy = agent?.readOnly === false && !isHashiCorp(agent) && instances.length > 0;
   const steps = rollback?.steps ?? [];
-  const finish = last && offerFinish(last, instances, steps);
+  const finish = offerFinish(last, instances, steps);
+  const preset = choice === "finish" ? finish : undefined;
   const close = (): void => {
     setChoice(undefined);
     document.querySelector("main")?.focus({ preventScroll: true });
@@ -76,8 +78,8 @@ export function ServiceHeader({
             <RunForm
               key={choice}
               agent={agent}
-              deploy={{ service: name, handler: last?.name ?? "deploy" }}
-              preset={choice === "finish" && finish ? toPreset(finish) : undefined}
+              deploy={{ service: name, handler: preset?.handler ?? last?.name ?? "deploy" }}
+              preset={preset && toPreset(preset)}
               onStart={close}
             />
           ) : (
@@ -85,10 +87,8 @@ export function ServiceHeader({
           )}
         </section>
       )}
-      {running && <DeployState run={running} />}
-      {last && deploys[0] !== running && (
-        <DeployState run={deploys[0]!} note={describeServing(deploys[0]!, instances)} />
-      )}
+      {running && <DeployState run={running} instances={instances} />}
+      {last && deploys[0] !== running && <DeployState run={deploys[0]!} instances={instances} />}
     </>
   );
 }
@@ -106,22 +106,24 @@ export function findRunning(deploys: readonly RunEntry[]): RunEntry | undefined 
   return deploys.find(({ deploy, state }) => deploy !== undefined && state === "running");
 }
 
-/** Shows the progress or the trouble of the last deploy or plain run. Shows nothing after a successful deploy. */
-function DeployState({
-  note,
-  run,
-}: {
+interface DeployStateProps {
   readonly run: RunEntry;
-  readonly note?: string | undefined;
-}): JSX.Element | null {
+  readonly instances: readonly ListedInstance[];
+}
+
+/** Shows the progress or the trouble of the last deploy or plain run. Shows nothing if all is well. */
+function DeployState({ instances, run }: DeployStateProps): JSX.Element | null {
   const { deploy, id, progress, state } = run;
-  if (deploy && state === "ok") return null;
+  const text =
+    deploy && state === "ok"
+      ? describeMissing(run, instances)
+      : `${describeServing(run, instances)} ${describeDeploy(run)}`;
+  if (text === "") return null;
   return (
     <p role="status" class={`deploy-state text inline-links ${progress ? "sent" : "suspected"}`}>
       {progress && <progress max={progress.targets} value={progress.done} aria-label="Members done" />}
       <span>
-        {note} {withoutColours(describeDeploy(run))}{" "}
-        <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
+        {withoutColours(text)} <a href={linkTo(["runs", id])}>{progress ? "Show or stop it" : "Show its output"}</a>
       </span>
     </p>
   );

@@ -4,7 +4,7 @@ import { asSentence, fullTime, shortVersion } from "../../../shared/format.ts";
 import { type Member, type MemberState, memberStates } from "../../../shared/member.ts";
 import { kindOf, labelRun, type Run, type RunRow, runStates, titleOf, wasStopped } from "../../../shared/run.ts";
 import { describeOutcome, describeResult, nameCaller } from "../../../shared/run-texts.ts";
-import { describeServing } from "../../run-wording.ts";
+import { describeMissing, describeServing } from "../../run-wording.ts";
 import { type AgentInfo, stopRun } from "../api.ts";
 import { Action } from "../parts/action.tsx";
 import { useFetched, WhenFetched } from "../parts/fetched.tsx";
@@ -37,7 +37,8 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
   const { caller, failure } = facts;
   // A member that has died does not know the result that the run's caller has given it.
   const results = run.results.map((row) => (row.node === failure?.node ? { ...row, ...failure } : row));
-  const note = describeServing(run, deploy ? listServices(members, deploy.service) : []);
+  const instances = deploy ? listServices(members, deploy.service) : [];
+  const note = describeServing(run, instances) || describeMissing(run, instances);
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
@@ -69,7 +70,7 @@ function RunResults({ agent, members = [], run }: ClusterProps & { readonly run:
         </p>
       )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
-      {note !== "" && <p class="text">{note}</p>}
+      {note !== "" && <p class="warning text">{note}</p>}
       {state === "running" && !stoppable && (
         <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>
       )}

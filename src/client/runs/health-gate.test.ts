@@ -52,6 +52,20 @@ test("a deployed member counts as failed if its failing check has only removed i
   expect(lateFailures).toEqual(["a"]);
 });
 
+test.each([
+  ["failed", "lost"],
+  ["alive", "unhealthy"],
+])("a deployed member that is %s, and not healthy in time, gets the code %s", async (status, code) => {
+  const markFailed = vi.fn();
+  const fetchMembers = async () => [{ name: "a", address: "", status, tags: { "svc.web": "80:down" } }];
+  await setUp({}, ["a"], {
+    fetchMembers,
+    markFailed,
+    deployedNodes: () => (markFailed.mock.lastCall ? [] : ["a"]),
+  }).gate.finalCheck(() => false);
+  expect(markFailed).toHaveBeenCalledWith("a", expect.any(String), code);
+});
+
 test.each<[string, Tags | undefined]>([
   ["is forgotten", undefined],
   ["loses its role", {}],

@@ -373,7 +373,7 @@ export class HealthGate {
     const failure = failed ? `${failed.name} is down: ${failed.result}` : overdueReason;
     if (failure === undefined)
       return waitReason ? `${name} has been deployed, but: ${waitReason}` : this.checkReadiness(one, isOverdue);
-    this.cluster.markFailed(name, `down again after its script: ${failure}`);
+    this.cluster.markFailed(name, `down again after its script: ${failure}`, status === "alive" ? "unhealthy" : "lost");
     return undefined;
   }
 

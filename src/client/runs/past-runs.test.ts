@@ -29,6 +29,12 @@ const missing = "The run had 2 targets. Only 1 reported it.";
 test.each([
   ["ok", "all its targets are ok", [ok, silent, ok], ""],
   ["failed", "a target has failed", [ok, target("failed")], ""],
+  [
+    "failed",
+    "its caller has seen a target fail that does not answer",
+    [target("ok", { Ending: { NotOk: [{ Code: "lost", Node: "1", Status: "failed" }] } }), silent],
+    missing,
+  ],
   ["failed", "a target was skipped", [ok, target("skipped")], ""],
   ["failed", "a target has failed and another is unknown", [target("timeout"), target("unknown")], ""],
   ["failed", "its caller found a problem", [ok, target("ok", { Problem: "No pool." })], "No pool."],

@@ -22,7 +22,7 @@ export function summarizeProblems(
 }
 
 /** Returns the state of a finished run. Targets skipped after an unknown result do not make the state "failed". */
-export function finalStateOf(ok: boolean, results: readonly RunResult[], isComplete = true): RunState {
+export function finalStateOf(ok: boolean, results: readonly Pick<RunResult, "status">[], isComplete = true): RunState {
   if (ok) return "ok";
   const isOpen = !isComplete || results.some(({ status }) => status === "unknown");
   return isOpen && results.every(({ status }) => ["ok", "skipped", "unknown"].includes(status)) ? "unknown" : "failed";

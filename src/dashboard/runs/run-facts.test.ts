@@ -26,6 +26,10 @@ test.each([
   expect([describeOutcome(facts), describeFailure(facts)]).toEqual([outcome, failure]);
 });
 
+test("a run that is under way has no failure in a target that has not reported", () => {
+  expect(factsAfter(["unknown", "unreachable was-down"], { state: "running" }).failure).toBeUndefined();
+});
+
 test("each target counts once, even if its name is not known", () => {
   const targets = { count: 2, nodes: ["web-1"], unreported: [] };
   expect(factsAfter(["ok", "unknown", "unknown"], { targets }).counts).toEqual({ ok: 1, unknown: 1 });

@@ -33,16 +33,20 @@ export function factsOf({ caller, problems, rows, state, targets }: RunOutcome):
   return {
     counts: Object.fromEntries(counts),
     unfinished: Object.fromEntries(unfinished),
-    failure: state === "ok" ? undefined : chooseFailure(open),
+    failure: state === "ok" ? undefined : chooseFailure(state === "running" ? open.filter(hasFailed) : open),
     problems: problems as RunFacts["problems"],
     isFiltered: targets.isFiltered,
     caller,
   };
 }
 
+function hasFailed({ status }: RunRow): boolean {
+  return status === "failed" || status === "timeout";
+}
+
 /** A cause comes before its effects, such as skipped targets. A member that was down has not stopped the run. */
 const failureOrder: readonly ((row: RunRow) => boolean)[] = [
-  ({ code, status }) => (status === "failed" || status === "timeout") && code !== "lost",
+  (row) => hasFailed(row) && row.code !== "lost",
   ({ code }) => code === "lost",
   ({ code }) => code === "refused" || code === "no-handler" || code === "unreachable",
   ({ status }) => status === "unknown",

@@ -71,6 +71,6 @@ export function describeRunRow(event: RunEvent): Required<Omit<EventText, "lead"
   return {
     names: [shortVersion(titleOf(event))],
     text: `${kindOf(event)} ${what}${facts.caller ? `, by ${nameCaller(facts.caller)}` : ""}`,
-    payload: describeFailure(facts),
+    payload: state === "running" ? "" : describeFailure(facts),
   };
 }

@@ -74,6 +74,13 @@ export const adaptations: readonly Change[] = [
     /runs\.call\(\{\}, request, (bytes|payload|Buffer\.of\(\)),/g,
     "runs.call({ client: {}, request, payload: $1, isOwner: true },",
   ],
+  // The page reads two fields of a diagnosis that this test's made-up answer lacks.
+  [
+    ["1.1.0"],
+    "interop/dashboard/dashboard-page.test.ts",
+    "findings: [], summary }",
+    "findings: [], summary, examinedCount: examined, memberCount: 4 }",
+  ],
   // `ask` has replaced a node's `query`.
   ...[
     "contracts/library/embed.test.ts",
@@ -124,9 +131,8 @@ export const differences: readonly Difference[] = [
     reason: "wording",
     what: "A cause names each reason once, a join's error has its advice, and the history has no advice for an outage.",
     failures: [
-      ["test/contracts/services/services-text.test.ts", "check fails on a, check fails on b"],
-      ["test/contracts/services/sites.test.ts > the history has an outage", "to deeply equal"],
       ["test/interop/agent/agent-command.test.ts > a join to an RPC port", "to match object"],
+      ["test/interop/dashboard/dashboard-page.test.ts > the dashboard page > the overview blames a", "Check DNS"],
     ],
   },
   {

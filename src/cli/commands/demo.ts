@@ -8,6 +8,7 @@ export const demoCommand = defineCommand({
   description: [
     "Start a small real cluster on loopback: three web servers, a load balancer, the dashboard, and a visitor that sends requests.",
     "On a terminal, press k to kill a member, r to revive it, e to send an event, d to deploy, b to deploy a broken version and q to quit. Each key prints the equivalent command, which you can also run in a second terminal.",
+    "If you revive a member after a deploy, it gets no requests until it has updated itself. Each member answers the query hello.",
     "The demo needs no root, and leaves no process and no file. If a port is taken, the demo uses the next free port. The demo ignores SERF_* variables, and never contacts another agent. Its load balancer is not for production.",
   ],
   example: "demo",

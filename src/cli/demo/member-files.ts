@@ -52,7 +52,7 @@ export function writeMemberFiles(folder: string, ports: Ports): void {
       event_handlers: [
         greeter,
         { events: "user:sale", script: `cat > ${shellQuote(options.banner)}` },
-        { events: "run:deploy", script: `sh ${shellQuote(script)}`, start_first: ["shop"] },
+        { events: "run:deploy", script: `sh ${shellQuote(script)}`, start_first: ["shop"], catch_up: true },
       ],
     });
     savePlugin(name, "shop", { folder: pluginPath("shop"), options: { ...options, version: firstVersion } });

@@ -68,5 +68,6 @@ function describeMemberState(member: WebMember, last: ShopAnswer | undefined, is
   if (status !== "alive") return noticedAfterMs === undefined ? "" : `noticed after ${formatSeconds(noticedAfterMs)}`;
   if (endedAtMs !== undefined) return paint("yellow", isLast ? "killed, no witness left" : "killed, not noticed yet");
   if (instances.length > 1) return paint("yellow", "a new version starts");
+  if (instances.some(({ health }) => health === "behind")) return paint("yellow", "behind, gets no requests");
   return last?.banner ? `shows "${escapeUnprintable(last.banner)}"` : "";
 }

@@ -90,6 +90,21 @@ describe.skipIf(!canOpenShellSession())("serf demo", { timeout: 240_000 }, () =>
     await shell.printed(/exit 0/);
   });
 
+  test("a member that has missed a deploy catches up, and no visitor gets its old version", async () => {
+    const { press, shell } = await startOnTerminal();
+    await press("k");
+    await shell.printed(/web-1 +failed/);
+    await press("d");
+    await shell.printed(/2 ok: web-2, web-3/);
+    await shell.run("while sleep 0.05; do curl -sS 127.0.0.1:8080; done >answers 2>&1 &");
+    await press("r");
+    await shell.printed(/behind, gets no requests.*(\s+web-\d +alive +1\.1 +▇[^\n]*){3}/s);
+    await expect.poll(() => shell.run("cat answers")).toContain("web-1");
+    expect((await shell.run("sort -u answers")).trim().split(/\r?\n/)).toEqual(
+      ["web-1", "web-2", "web-3"].map((name) => `shop 1.1 on ${name}`),
+    );
+  });
+
   test("a deploy works on a member that was killed while it removed its old version", async () => {
     const { press, shell } = await startOnTerminal();
     await press("k");

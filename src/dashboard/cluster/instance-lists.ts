@@ -1,4 +1,5 @@
-import { instancesInTags, listTag } from "../../base/cluster/services.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { instancesInTags, listTag, versionTag } from "../../base/cluster/services.ts";
 import { fingerprintMember, type InstanceList, type ListChanges, withList } from "../shared/instance-list.ts";
 import type { Member } from "../shared/member.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
@@ -7,6 +8,8 @@ import type { ConnectionPool } from "./connection-pool.ts";
 const patternLengthMax = 900;
 const callMsMax = 15_000;
 const pauseMsMax = 30_000;
+/** The lists that may be behind a release are read again after this time for each of them. */
+const behindPauseMsPerList = 10;
 
 interface CachedList {
   readonly list: InstanceList;
@@ -66,6 +69,7 @@ export class InstanceLists {
   private async readDueLists(pool: Pick<ConnectionPool, "use">): Promise<void> {
     const wanted = new Map(this.members().flatMap((one) => (needsList(one) ? [[one.name, one]] : [])));
     for (const name of this.entries.keys()) if (!wanted.has(name) && this.entries.delete(name)) this.revision += 1;
+    const knownRevision = this.revision;
     const due = [...wanted.values()].filter((member) => this.isDue(member));
     for (const status of new Set(due.map((one) => one.status))) {
       // A pattern cannot express every name, so unusual characters become ".+". Extra members may then match.
@@ -74,6 +78,24 @@ export class InstanceLists {
       const found = await pool.use(AbortSignal.timeout(callMsMax), (client) => client.members(filter));
       for (const member of found.filter(needsList)) this.storeList(member);
     }
+    this.expireListsThatMayBeBehind(knownRevision);
+  }
+
+  /**
+   * Whether an instance is behind a release depends on the other members, and its own member announces no change. So a
+   * list is read again while it has such an instance, and after a member with another version has changed.
+   */
+  private expireListsThatMayBeBehind(knownRevision: number): void {
+    const entries = [...this.entries.values()];
+    const changed = entries.flatMap(({ list, revision }) => (revision > knownRevision && list.instances) || []);
+    const versions = new Map<string, Set<string | undefined>>();
+    for (const { service, tags } of changed)
+      versions.set(service, (versions.get(service) ?? new Set()).add(tags?.[versionTag]));
+    const mayBeBehind = ({ behind, service, tags }: AnnouncedInstance) =>
+      behind || [...(versions.get(service) ?? [])].some((version) => version !== tags?.[versionTag]);
+    const affected = entries.filter(({ list }) => list.instances?.some(mayBeBehind));
+    const dueMs = performance.now() + Math.min(pauseMsMax, affected.length * behindPauseMsPerList);
+    for (const entry of affected) this.entries.set(entry.list.name, { ...entry, dueMs: Math.min(entry.dueMs, dueMs) });
   }
 
   private isDue(member: Member): boolean {

@@ -52,3 +52,18 @@ test("the history records a recovery from the time in which the dashboard did no
   ] as const;
   expect(changes.diffInstances("web", now).flatMap(([, { instances }]) => instances?.up ?? [])).toEqual(["shop/a"]);
 });
+
+test("the history records once that a member is behind, that its update has failed, and that it is mended", () => {
+  const changes = new InstanceChanges();
+  const texts = ["", "pending", "pending", "failed", "failed", ""].flatMap((catchUp) => {
+    const behind = catchUp ? { release: "1.2", handler: "deploy", isHeld: true, catchUp } : undefined;
+    const shop = { service: "shop", id: "shop", port: 80, verdict: "up", tags: { version: "1.1" }, behind };
+    return changes.diffInstances("web-1", [shop]).flatMap(([, one]) => one.changes.map(({ text }) => text));
+  });
+  expect(texts).toEqual([
+    "was added",
+    expect.stringMatching(/^is behind: .* 1\.1, .* 1\.2\. .*: serf deploy \S*web-1\S* shop 1\.2$/),
+    expect.stringContaining("Its update has failed"),
+    "is no longer behind",
+  ]);
+});

@@ -6,6 +6,7 @@ import { abridge } from "../../base/text/abridge.ts";
 import { isInOperatorMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey, isAvailable, parseInstanceKey } from "../../services/instances.ts";
 import { isPlaceholder } from "../../services/own/deployed.ts";
+import { adviseOnBehind, catchUpCommand, phraseBehind } from "../../services/releases/behind-text.ts";
 import type { MemberEvent } from "../shared/cluster-event.ts";
 import {
   addedPhrase,
@@ -30,7 +31,7 @@ interface KnownMember {
   readonly down: readonly InstanceName[];
 }
 
-/** The most maintenance reasons that one event names. Each of a member's thousand instances can have its own. */
+/** The most reasons of one kind that an event names. Each of a member's thousand instances can have its own. */
 const reasonsMax = 5;
 /**
  * The most instances of one member that are remembered as down. A member can have only about half as many instances at
@@ -87,12 +88,12 @@ export class InstanceChanges {
     const isProven = (one: AnnouncedInstance) => !isNew(one);
     const ofNew = listHealthChanges(failed.filter(isNew), recovered.filter(isNew));
     const ofProven = listHealthChanges(failed.filter(isProven), recovered.filter(isProven));
-    const maintenance = compareMaintenance(before, now);
+    const standing = [...compareMaintenance(before, now), ...compareBehind(member, old, now)];
     const changes: (Change | false | undefined)[] = [
       comings.length > 0 && ["instances", { changes: comings }],
       ofNew && ["instances", { instances: ofNew }],
       ofProven && ["health", { instances: ofProven }],
-      maintenance.length > 0 && ["members", { changes: maintenance }],
+      standing.length > 0 && ["members", { changes: standing }],
     ];
     return changes.filter((change) => typeof change === "object");
   }
@@ -137,6 +138,22 @@ function compareMaintenance(before: ReadonlyMap<string, AnnouncedInstance>, now:
       changed.filter((one) => reasonOf(one) === reason),
     ),
   );
+}
+
+/** Reports each service that has fallen behind a release, has failed to catch up, or is no longer behind. */
+function compareBehind(node: string, old: Instances, now: Instances): StoredStatement[] {
+  const byService = (instances: Instances) =>
+    new Map(instances.flatMap((one) => (one.behind ? [[one.service, one]] : [])));
+  const [was, is] = [byService(old), byService(now)];
+  const news = [...is].flatMap(([service, { behind, tags = {}, verdict }]) => {
+    const { catchUp, release } = was.get(service)?.behind ?? {};
+    if (release === behind!.release && (catchUp === "failed" || behind!.catchUp !== "failed")) return [];
+    const one = { behind: behind!, health: verdict, node, service, tags };
+    const text = `${phraseBehind(one)}. ${adviseOnBehind(one)}: ${catchUpCommand(one)}`;
+    return stateAbout([service], { kind: "behind", text });
+  });
+  const mended = [...was.keys()].filter((service) => !is.has(service) && now.some((one) => one.service === service));
+  return [...news.slice(0, reasonsMax), ...stateAbout(abridge(mended), { kind: "up", text: "is no longer behind" })];
 }
 
 function writeStatement(phrase: Phrase, instances: Instances): StoredStatement[] {

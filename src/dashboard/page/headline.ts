@@ -1,6 +1,7 @@
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { abridge, listAbridged } from "../../base/text/abridge.ts";
 import { listServices, servicesOf } from "../../services/instances.ts";
+import { describeAllBehind, listBehind } from "../../services/releases/behind-text.ts";
 import {
   describeStatus,
   failingStage,
@@ -62,6 +63,7 @@ export function clusterHeadline(facts: ClusterFacts): ClusterHeadline {
   const remarks = siteRemarks(instances, Date.now()).filter(({ kind }) => kind !== "works");
   const urls = (kind: SiteRemark["kind"]) => remarks.filter((remark) => remark.kind === kind).length;
   const starting = instances.filter(({ health }) => health === "starting").length;
+  const behind = listBehind(instances);
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${formatCount(total, "member")}`;
   const findings: readonly (readonly [size: number, state: ClusterHeadline["state"], text: string])[] = [
@@ -80,6 +82,7 @@ export function clusterHeadline(facts: ClusterFacts): ClusterHeadline {
     [failed, "suspected", `${share(failed)} failed`],
     [unhealthy, "suspected", `Checks fail on ${share(unhealthy)}`],
     [impaired.length, "suspected", `${formatCount(impaired.length, "pool")} cannot use all instances`],
+    [behind.length, "suspected", `${membersWithVerb(behind)} behind`],
     [missing, "suspected", `${countWithVerb(missing, "member")} missing`],
     [suspected, "suspected", `${formatCount(suspected, "member")} may be unreachable`],
     [unknown.length, "suspected", `The state of ${formatCount(unknown.length, "load balancer")} is unknown`],
@@ -94,7 +97,8 @@ export function clusterHeadline(facts: ClusterFacts): ClusterHeadline {
   const reasons = abridge([...ofPools, ...unknown], reasonsMax);
   const ofSites = abridge(remarks.map(withAdvice), reasonsMax);
   const further = others.map(([, , text]) => text);
-  const more = [...further, ...reasons, ...ofSites, ...notes].join(" · ");
+  const ofBehind = behind.length > 0 ? [describeAllBehind(behind)] : [];
+  const more = [...further, ...reasons, ...ofSites, ...notes, ...ofBehind].join(" · ");
   if (worst === undefined) return describeHealth(total - leaving, maintenance, facts, more);
   const headline = { state: worst[1], text: worst[2], ...(service && { service }) };
   // The other findings are usually consequences of an outage, so the headline then describes only the outage.
@@ -168,6 +172,11 @@ function describeHealth(alive: number, maintenance: number, facts: ClusterFacts,
 
 function servicesWithVerb(services: readonly ServiceStatus[]): string {
   return services.length === 1 ? `The service ${services[0]!.service} is` : countWithVerb(services.length, "service");
+}
+
+function membersWithVerb(instances: readonly ListedInstance[]): string {
+  const { size } = new Set(instances.map(({ node }) => node));
+  return size === 1 ? `${instances[0]!.node} is` : countWithVerb(size, "member");
 }
 
 function allWithVerb(size: number, noun: string): string {

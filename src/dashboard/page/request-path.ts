@@ -182,6 +182,7 @@ function instanceMark(
   }
   if (health === "failed") return out("failed", "agent failed");
   if (health === "maintenance") return out("maintenance", reason === "" ? "maintenance" : `maintenance: ${reason}`);
+  if (health === "behind") return out("behind", "behind, gets no requests");
   if (health !== "down") return out(health === "starting" ? "suspected" : "leaving", why);
   if (isPlaceholder(instance)) return out("unhealthy", "none runs");
   const result = checks.find(({ state }) => state === "down")?.result;

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { madeUpMember } from "../../../test/support/fakes/dashboard-stand-in.ts";
 import { History } from "../history/history.ts";
 import { InstanceChanges } from "../history/instance-changes.ts";
+import { factsOf } from "../runs/run-facts.ts";
 import { type ClusterEvent, type LogEntry, toSentence } from "../shared/cluster-event.ts";
 import { describeForPage, splitChanges, withoutRepeatedSuspicions } from "./shown-events.ts";
 
@@ -52,6 +53,17 @@ test("the search of the history finds each row by the words that the page shows"
   const history = new History();
   for (const { event } of entries) history.add("instances", event);
   expect(toRows(entries).filter((text) => history.find({ text }).length === 0)).toEqual([]);
+});
+
+test("the search of the history finds a run by its script's output, and by a member that was down", () => {
+  const rows = [
+    { node: "web-1", status: "unreachable", code: "was-down", reason: "", output: "" },
+    { node: "web-2", status: "failed", code: "script-failed", reason: "", output: "no database\n" },
+  ];
+  const facts = factsOf({ rows, targets: { count: 2, nodes: ["web-1", "web-2"], unreported: [] }, problems: [] });
+  const history = new History();
+  history.add("runs", { timeMs: 1, kind: "run", id: "a", name: "backup", state: "failed", summary: "", facts });
+  expect(["database", "was down"].map((text) => history.find({ text }).length)).toEqual([1, 1]);
 });
 
 test("a member's suspicions are merged until something else happens to that member", () => {

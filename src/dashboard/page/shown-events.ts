@@ -49,6 +49,7 @@ export function chooseEventIcon(event: MemberEvent): MemberState {
   if (kind === "member-reap" || change === "removed" || first === undefined) return "left";
   if (kind === "member-suspicion") return first.suspicion ? "suspected" : "alive";
   if (instances?.down.length) return "unhealthy";
+  if (change === "behind") return "behind";
   if (kind === "member-join" || goodChanges.includes(change)) return "alive";
   return change === "maintenance-began" ? "maintenance" : stateOf(first);
 }

@@ -21,12 +21,22 @@ export interface Member extends AgentMember {
 
 /**
  * The states that the page shows, the worst first. A member with the status "alive" is shown as "unhealthy" if a check
- * fails, as "suspected" if other members cannot reach it, and as "maintenance" if it was taken out of service.
+ * fails, as "suspected" if other members cannot reach it, as "behind" if it has missed a release, and as "maintenance"
+ * if it was taken out of service.
  */
-export const memberStates = ["failed", "unhealthy", "suspected", "maintenance", "leaving", "alive", "left"] as const;
+export const memberStates = [
+  "failed",
+  "unhealthy",
+  "suspected",
+  "behind",
+  "maintenance",
+  "leaving",
+  "alive",
+  "left",
+] as const;
 
 /** The states that need an operator. */
-export const troubleStates: readonly MemberState[] = ["failed", "unhealthy", "suspected"];
+export const troubleStates: readonly MemberState[] = ["failed", "unhealthy", "suspected", "behind"];
 
 export type MemberState = (typeof memberStates)[number];
 
@@ -36,6 +46,7 @@ export function stateOf(member: Member): MemberState {
   if (status !== "alive") return status === "leaving" || status === "left" ? status : "failed";
   if (describeFailing(member) !== "") return "unhealthy";
   if (suspicion !== undefined) return "suspected";
+  if (member.instances?.some(({ behind }) => behind)) return "behind";
   return maintenanceOf(member) === undefined ? "alive" : "maintenance";
 }
 
@@ -69,7 +80,7 @@ function findFailingKeys(member: Member): readonly string[] {
 export type StateCounts = Readonly<Record<MemberState, number>>;
 
 export function countStates(members: Iterable<Member>): StateCounts {
-  const counts = { failed: 0, unhealthy: 0, maintenance: 0, suspected: 0, leaving: 0, alive: 0, left: 0 };
+  const counts = { failed: 0, unhealthy: 0, maintenance: 0, suspected: 0, behind: 0, leaving: 0, alive: 0, left: 0 };
   for (const member of members) counts[stateOf(member)] += 1;
   return counts;
 }
@@ -85,7 +96,7 @@ export interface TagGroup {
 /** The members by the values of a tag: groups with members in trouble first, then the largest. */
 export function groupByTag(members: readonly Member[], tag: string): readonly TagGroup[] {
   const groups = groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag] : undefined));
-  const troubled = ({ counts }: TagGroup): number => counts.failed + counts.unhealthy + counts.suspected;
+  const troubled = ({ counts }: TagGroup): number => troubleStates.reduce((sum, state) => sum + counts[state], 0);
   return [...groups]
     .map(([value, some]) => ({ value, size: some.length, counts: countStates(some) }))
     .sort((one, other) => troubled(other) - troubled(one) || other.size - one.size);

@@ -87,7 +87,9 @@ export const event = v.variant("kind", [
           }),
         ),
       ),
-      v.description("Only in the history: instances that were added or removed, or whose maintenance began or ended."),
+      v.description(
+        "Only in the history: instances that were added or removed, whose maintenance began or ended, or that are behind a release.",
+      ),
     ),
     site: v.pipe(
       v.exactOptional(

@@ -27,8 +27,8 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   failed: "failed",
   down: "unhealthy",
   starting: "suspected",
+  behind: "behind",
   maintenance: "maintenance",
-  behind: "suspected",
   leaving: "leaving",
   up: "alive",
   unchecked: "left",
@@ -40,10 +40,12 @@ interface StateLabel {
 }
 
 /** Returns the shape and the word for an instance. Green means that a health check passes. */
-export function labelInstance({ health, reason, why }: ListedInstance): StateLabel {
+export function labelInstance({ behind, health, reason, why }: ListedInstance): StateLabel {
   if (why === "silent") return { state: "suspected", label: "agent is silent" };
   if (why === "restarting") return { state: "leaving", label: "agent restarts" };
   if (health === "maintenance" && isDrain(reason)) return { state: "leaving", label: "drained" };
+  // An instance that is behind keeps its health as long as no other instance serves the release.
+  if (behind && isAvailable({ health })) return { state: "behind", label: "behind" };
   return { state: healthStates[health], label: health === "unchecked" ? "not checked" : health };
 }
 

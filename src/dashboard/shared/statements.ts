@@ -4,7 +4,15 @@ import type { ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { kindOfReleasedStatement } from "../../platform/released-texts.ts";
 
 /** The kinds of change that the page shows in a special way. */
-export const changeKinds = ["added", "removed", "up", "maintenance-began", "maintenance-ended", "other"] as const;
+export const changeKinds = [
+  "added",
+  "removed",
+  "up",
+  "maintenance-began",
+  "maintenance-ended",
+  "behind",
+  "other",
+] as const;
 export type ChangeKind = (typeof changeKinds)[number];
 
 /** A change, with its text for a subject in the singular. */

@@ -20,19 +20,28 @@ export function catchUpCommand({ behind, node, service }: Shown): string {
 }
 
 /** Returns a text such as "web-3 is behind: it has version 1.1, and the release is 1.2". */
-export function stateBehind({ behind, node, tags }: Shown): string {
+export function stateBehind(one: Shown): string {
+  return `${one.node} ${phraseBehind(one)}`;
+}
+
+/** Returns `stateBehind` without its subject. */
+export function phraseBehind({ behind, tags }: Shown): string {
   const own = tags[versionTag] === unknownVersion ? "an unknown version" : `version ${tags[versionTag]}`;
-  return `${node} is behind: it has ${own}, and the release is ${behind!.release}`;
+  return `is behind: it has ${own}, and the release is ${behind!.release}`;
 }
 
 /** Returns `stateBehind` with what happens next, and with the command. It has no full stop after the command. */
 export function describeBehind(one: Shown): string {
-  const next = {
+  return `${stateBehind(one)}. ${adviseOnBehind(one)}: ${catchUpCommand(one)}`;
+}
+
+/** Returns what happens next, in words that lead to `catchUpCommand`. */
+export function adviseOnBehind({ behind }: Shown): string {
+  return {
     off: "To update it, run",
     pending: "It has not updated itself yet. To update it now, run",
     failed: "Its update has failed. Mend the cause, and run",
-  }[one.behind!.catchUp];
-  return `${stateBehind(one)}. ${next}: ${catchUpCommand(one)}`;
+  }[behind!.catchUp];
 }
 
 /** Describes the first of the result of `listBehind`, which must not be empty, and counts all. */

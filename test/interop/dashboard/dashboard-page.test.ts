@@ -286,6 +286,24 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     await page.getByText("In no known pool").waitFor();
   });
 
+  test.each([true, false])("each page shows a member that is behind (held: %j), and none is green", async (isHeld) => {
+    const behind = { release: "1.2", handler: "deploy", isHeld, catchUp: "off" };
+    const updated = madeUpMember(1, { instances: [{ ...shop, tags: { version: "1.2" } }] });
+    const { page, server } = await open([...withShop({ tags: { version: "1.1" }, behind }), updated]);
+    await page.setViewportSize({ width: 390, height: 800 });
+    for (const [view, heading] of [
+      ["", "web-1 is behind"],
+      ["services/shop", "shop is up, but needs attention"],
+      ["members/web-1", "web-1 Behind"],
+    ]) {
+      await page.goto(`${server.url}#/${view}`);
+      await page.getByRole("heading", { name: heading, level: 1 }).waitFor();
+      expect(await textOf(page)).toMatch(/version 1\.1, and the release is 1\.2.*serf deploy \S*web-1\S* shop 1\.2/s);
+      expect(await page.locator("h1 .alive, :is(li, tr):has-text('1.1') .state.alive").count(), view).toBe(0);
+      expect(await page.evaluate("document.documentElement.scrollWidth"), view).toBe(390);
+    }
+  });
+
   test("only a URL with http or https becomes a link", async () => {
     const { page } = await open(withShop({ url: "javascript:alert(1)" }), "services/shop");
     const site = page.getByRole("list", { name: "Site" });

@@ -14,6 +14,7 @@ import { Timestamp } from "../parts/moment.tsx";
 import { Output } from "../parts/output-view.tsx";
 import { useRows } from "../parts/rows.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
+import { BehindNotes } from "../services/behind-notes.tsx";
 import { InstancesOfMember } from "../services/instances.tsx";
 
 const causes: Readonly<Record<MemberFailure["cause"], string>> = {
@@ -32,6 +33,7 @@ export function MemberHealth({ member }: { readonly member: Member }): JSX.Eleme
   return (
     <>
       {member.status === "failed" && <Failure member={member} />}
+      <BehindNotes instances={services} />
       {maintenance !== undefined && (
         <section>
           <h2>In maintenance</h2>

@@ -81,7 +81,7 @@ function describeMember(member: Member, deploys: readonly RunEntry[]): string {
     const [first, ...others] = member.suspicion?.accusers ?? [];
     return `Suspected by ${first?.name ?? "another member"}${others.length === 0 ? "" : ` and ${others.length} more`}`;
   }
-  const about = state === "alive" ? describeServices(member, deploys) : member.address;
+  const about = state === "alive" || state === "behind" ? describeServices(member, deploys) : member.address;
   const detail = state === "maintenance" ? maintenanceOf(member) : about;
   return [stateLabels[state], detail].filter(Boolean).join(" · ");
 }

@@ -6,6 +6,7 @@ export const stateLabels: Readonly<Record<MemberState, string>> = {
   unhealthy: "Unhealthy",
   maintenance: "Maintenance",
   suspected: "Suspected",
+  behind: "Behind",
   leaving: "Leaving",
   alive: "Alive",
   left: "Left",
@@ -17,6 +18,7 @@ const shapes: Readonly<Record<MemberState, JSX.Element>> = {
   unhealthy: <path d="M8 1l7 7-7 7-7-7z" fill="currentColor" />,
   maintenance: <path d="M5 3v10M11 3v10" stroke="currentColor" stroke-width="3" />,
   suspected: <path d="M8 2L15 14H1z" fill="none" stroke="currentColor" stroke-width="2.2" stroke-linejoin="round" />,
+  behind: <path d="M13 2v12L3 8z" fill="none" stroke="currentColor" stroke-width="2.2" stroke-linejoin="round" />,
   leaving: (
     <path d="M2 8h10M8 3.5L12.5 8 8 12.5" fill="none" stroke="currentColor" stroke-width="2.2" stroke-linecap="round" />
   ),

@@ -21,6 +21,7 @@ import { findRunning, ServiceHeader } from "../runs/deploy-controls.tsx";
 import { type ListedRuns, RunRows } from "../runs/run-entries.tsx";
 import { useRollbackPlan } from "../runs/use-rollback-plan.ts";
 import { usePools } from "./balancers-page.tsx";
+import { BehindNotes } from "./behind-notes.tsx";
 import { InstanceTable } from "./instances.tsx";
 import { RequestPath } from "./request-path-view.tsx";
 import { RetireService } from "./retire-service.tsx";
@@ -116,6 +117,7 @@ function RequestPathAndInstances({ connection: { doubt, view }, deploys, service
           {text}
         </p>
       ))}
+      <BehindNotes instances={service.instances} />
       <section aria-labelledby="instances">
         <h2 id="instances">Instances</h2>
         {versions && versions.length > 1 && (

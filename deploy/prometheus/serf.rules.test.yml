@@ -58,7 +58,15 @@ tests:
       - { series: 'serf_check_warning{member="web-3",check="certificate"}', values: "1x10" }
       - { series: 'serf_agent_pools_kept', values: "2x10" }
       - { series: 'serf_agent_plugins_failing', values: "1x10" }
+      - { series: 'serf_service_behind{member="web-3",service="db",version="1",release="2"}', values: "1x10" }
     alert_rule_test:
+      - eval_time: 8m
+        alertname: SerfMemberBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-3, service: db, release: "2" }
+            exp_annotations:
+              summary: "web-3 has missed version 2 of db"
+              description: "`serf services` shows the command that updates it."
       - eval_time: 8m
         alertname: SerfPluginFailing
         exp_alerts:

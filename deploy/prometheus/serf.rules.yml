@@ -35,6 +35,14 @@ groups:
         annotations:
           summary: "{{ $labels.service }} is down on {{ $labels.member }}"
           description: "The member's page in the dashboard shows the output of the check."
+      - alert: SerfMemberBehind
+        expr: max without (version, catch_up) (serf_service_behind) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} has missed version {{ $labels.release }} of {{ $labels.service }}"
+          description: "`serf services` shows the command that updates it."
       - alert: SerfCheckWarning
         expr: serf_check_warning > 0
         for: 5m

@@ -352,4 +352,14 @@ export const differences: readonly Difference[] = [
       ["test/interop/deploys/run.test.ts > serf run > serf run reports that HashiCorp Serf", "which has no runs"],
     ],
   },
+  {
+    versions: ["1.1.0"],
+    reason: "an announced change",
+    what: "After a release, a rollback takes all members to one version. A CI key's line has no number of machines.",
+    failures: [
+      ["test/contracts/deploys/restart-rollback.test.ts > a repeat with -node finishes a rollback", "3 → 1"],
+      ["test/contracts/deploys/restart-rollback.test.ts > a rollback begins with the member that is down", "3 → 1"],
+      ["test/contracts/setup/site.test.ts > serf site allow-ci > it adds a restricted line", "The key can deploy web."],
+    ],
+  },
 ];

@@ -2,6 +2,7 @@
 
 import type { Agent } from "../../agent/agent.ts";
 import type { AgentConfig } from "../../agent/config/config.ts";
+import { releasePolicyOf } from "../../agent/runs/release-policy.ts";
 import { startsFirst } from "../../agent/scripts/event-handler.ts";
 import type { Release } from "../../base/cluster/release.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -46,7 +47,7 @@ export class CatchUp {
   reload(config: AgentConfig): void {
     this.config = config;
     clearInterval(this.timer);
-    if (this.agent.releasePolicy.catchUp.length > 0) this.timer = setInterval(() => void this.look(), lookMs).unref();
+    if (releasePolicyOf(config).catchUp.length > 0) this.timer = setInterval(() => void this.look(), lookMs).unref();
   }
 
   private async look(): Promise<void> {

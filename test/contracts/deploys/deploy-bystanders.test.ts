@@ -13,8 +13,11 @@ const doubt = expect.stringMatching(/^Not reached, and may have shop: web-2\. /)
 
 /** web-1 has the shop. It knows the list of web-2 only with `isRead`. */
 async function startWithAbsent(status: string, services: string[], { own = shop, isRead = false } = {}) {
-  const members = [{ services: [own], dataDir: "d1", profile: "local" as const }, { services }];
-  const { agents, client } = await start("true", members);
+  const { agents, client, launch } = await start("true", [{ services: [own], dataDir: "d1", profile: "local" }]);
+  // An agent in a program follows all lists. That of the command fetches them only on demand.
+  agents[0]!.catalog.followerCount = 0;
+  await launch(1, { services });
+  await expect.poll(() => agents[0]!.members()).toHaveLength(2);
   if (isRead) await client.services();
   await (status === "left" ? agents[1]!.leaveCluster() : agents[1]!.shutdown());
   await expect.poll(() => agents[0]!.serf.member("web-2")?.status).toBe(status);

@@ -42,7 +42,7 @@ test("a restart works after a failed restart, but not after a failed deploy", as
 
 test("a repeat with -node finishes a rollback to two versions, and then changes nothing", async () => {
   const { deploy, order, path, rollback } = await startShop();
-  for (const args of [["1"], ["2", "-node=web-1"], ["3"]]) await deploy("shop", ...args);
+  for (const args of [["1"], ["2", "-node=web-1"], ["3", "-tag=role=web"]]) await deploy("shop", ...args);
   expect(await rollback("-dry-run")).toMatchObject({ code: 0, stdout: "web-1: 3 → 2\nweb-2: 3 → 1\n" });
   writeFileSync(path("broken"), "");
   expect(await rollback()).toMatchObject({ code: 1, stdout: expect.stringContaining("Not started: web-2.") });
@@ -57,7 +57,7 @@ test("a repeat with -node finishes a rollback to two versions, and then changes 
 
 test("a rollback begins with the member that is down", async () => {
   const { deploy, path, rollback, shown } = await startShop();
-  for (const args of [["1"], ["2", "-node=web-1"], ["3"]]) await deploy("shop", ...args);
+  for (const args of [["1"], ["2", "-node=web-1"], ["3", "-tag=role=web"]]) await deploy("shop", ...args);
   writeFileSync(path("down-shop-web-2"), "");
   await expect.poll(() => shown()).toBe("up 3, down 3");
   expect((await rollback("-dry-run")).stdout).toBe("web-2: 3 → 1\nweb-1: 3 → 2\n");

@@ -42,3 +42,24 @@ test.skipIf(!hasOpenSsh)("only a signed deploy changes a version that a signed d
   expect(await restart(eventHandlers)).toEqual(["blog 7", "shop 1.3"]);
   expect(await restart(["run:status=true"])).toEqual(["blog 7", "shop 0.3"]);
 });
+
+test.skipIf(!hasOpenSsh)("a member that has left fails a signed deploy, because nothing holds it later", async () => {
+  const folder = await sandbox.folder();
+  const [sign, signers] = [`${folder}/key`, `${folder}/signers`];
+  execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", sign]);
+  writeFileSync(signers, `ann ${readFileSync(`${sign}.pub`, "utf8")}`);
+  const handler = JSON.stringify({ events: "run:deploy", script: "true", signers });
+  const members = ["a", "b"].map((dataDir) => ({ dataDir, eventHandlers: [handler], services: ["shop:80"] }));
+  const { agents, client, restart } = await start("", members);
+  const deploy = (version: string) => client.deploy("shop", version, { sign, waitHealthy: false, drainMs: 0 });
+  expect((await deploy("1")).ok).toBe(true);
+  await agents[1]!.leave();
+  await restart(1, async () => {
+    expect(await deploy("2")).toMatchObject({ ok: false, problem: expect.stringMatching(/missed web-2.*is signed/) });
+  });
+  const shown = async () => (await client.services("shop")).map(({ behind, tags }) => [tags["version"], behind]);
+  await expect.poll(shown).toEqual([
+    ["2", undefined],
+    ["1", undefined],
+  ]);
+});

@@ -397,3 +397,14 @@ test("a zone whose tags are replaced answers like a new zone", () => {
   }
   expect(zone.replaceTags(gone, gone, 0)).toBe(false);
 });
+
+test("an instance that is behind is an answer only for a name that has no other", () => {
+  const api = { service: "api", id: "api", port: 80, verdict: "up" };
+  const zone = zoneOf(
+    { ...member("a", "10.0.0.1", { region: "eu" }), instances: [api] },
+    { ...member("b", "10.0.0.2", { region: "us" }), instances: [{ ...api, behind: { isHeld: true } }] },
+  );
+  expect(ask("api.service.serf", "A", { zone }).records).toEqual(["10.0.0.1"]);
+  expect(ask("_api._tcp.region.tag.serf", "SRV", { zone }).records).toEqual(["1 80 a.node.serf"]);
+  expect(ask("_api._tcp.us.region.tag.serf", "SRV", { zone }).records).toEqual(["1 80 b.node.serf"]);
+});

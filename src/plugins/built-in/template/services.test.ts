@@ -16,3 +16,17 @@ test.each([
   const variables = templateVariables({ list: () => members, self: () => members[0] } as never, []);
   expect(compileTemplate(template).render(variables)).toBe(expected);
 });
+
+test.each([
+  ['service="api"', "a;"],
+  ['service="api" tag="region=us"', "b;"],
+])("an instance that is behind is listed only if %s has no other", (choice, expected) => {
+  const api = { service: "api", id: "api", port: 80, verdict: "up" };
+  const [a, b] = members.map((member, at) => ({ ...member, tags: { region: at ? "us" : "eu" } }));
+  const list = [
+    { ...a, instances: [api] },
+    { ...b, instances: [{ ...api, behind: { isHeld: true } }] },
+  ];
+  const variables = templateVariables({ list: () => list, self: () => list[0] } as never, []);
+  expect(compileTemplate(`{{#each (where alive ${choice})}}{{name}};{{/each}}`).render(variables)).toBe(expected);
+});

@@ -84,11 +84,11 @@ describe("outages", () => {
     ["it has no instance", [empty]],
     ["no instance works (weight 0 on web-1)", [web({ weight: 0 })]],
     [
-      "no instance works (agent failed on web-1, maintenance on web-2)",
+      "no instance works (agent failed on web-1; maintenance on web-2)",
       [{ ...web(), status: "failed" }, member("web-2", shop({ maintenance: "" }))],
     ],
     [
-      "no instance works (starting on a_b, starting on c, starting on d and 1 more)",
+      "no instance works (starting on a_b, c, d and 1 more)",
       ["a\nb", "c", "d", "e"].map((name) => member(name, shop({ verdict: "starting" }))),
     ],
   ])("an outage and its end are posted once: %s", (cause, members) => {
@@ -440,5 +440,31 @@ describe("certificates", () => {
     observer.skip(80 * day);
     expect(observer.watch(60, web({ url, urlResult: until(90), maintenance: "" }))).toEqual([]);
     expect(observer.watch(60, sees(until(79)))).toEqual([]);
+  });
+});
+
+describe("a member that is behind", () => {
+  const behind = (catchUp: string) =>
+    member(
+      "web-2",
+      shop({ tags: { version: "1" }, behind: { release: "2", handler: "deploy", isHeld: true, catchUp } }),
+    );
+  const posted = [
+    expect.stringMatching(
+      /^shop: web-2 is behind: it has version 1, and the release is 2\. .*: serf deploy -node=web-2 shop 2$/,
+    ),
+  ];
+
+  test.each(["off", "failed"])("is posted once, also across a restart, if its catch-up is %s", (catchUp) => {
+    const observer = havingSeen(web());
+    expect(observer.watch(30, web(), behind(catchUp))).toEqual(posted);
+    observer.restart();
+    expect(observer.watch(600, web(), behind(catchUp))).toEqual([]);
+  });
+
+  test("gets five minutes to update itself", () => {
+    const observer = havingSeen(web());
+    expect(observer.watch(300, web(), behind("pending"))).toEqual([]);
+    expect(observer.watch(10, web(), behind("pending"))).toEqual(posted);
   });
 });

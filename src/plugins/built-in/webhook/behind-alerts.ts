@@ -3,7 +3,6 @@
 import { describeAllBehind, listBehind } from "../../../services/releases/behind-text.ts";
 import type { ObservedService } from "../../../services/status/observed-service.ts";
 import type { ReviewInputs } from "../../../services/status/outage-tracker.ts";
-import type { Alert } from "./alerts.ts";
 
 /** How long a member may be behind without an alert. One that will update itself gets time to boot and to pull. */
 const graceMs = { off: 20_000, failed: 20_000, pending: 300_000 };
@@ -13,7 +12,7 @@ export class BehindAlerts {
   private sinceMs = new Map<string, number>();
 
   /** Returns one alert for each service and release, however many members have missed it. */
-  review(services: readonly ObservedService[], { isOnHold, nowMs }: ReviewInputs): Alert[] {
+  review(services: readonly ObservedService[], { isOnHold, nowMs }: ReviewInputs) {
     const before = this.sinceMs;
     this.sinceMs = new Map();
     return services.flatMap(({ instances, name: service }) => {
@@ -23,7 +22,7 @@ export class BehindAlerts {
       const subject = `${service} behind ${release}`;
       const sinceMs = Math.min(before.get(subject) ?? nowMs, nowMs);
       this.sinceMs.set(subject, sinceMs);
-      if (isOnHold || nowMs - sinceMs < graceMs[catchUp]) return { subject };
+      if (isOnHold || nowMs - sinceMs < graceMs[catchUp]) return { subject, notice: undefined };
       const behind = all.map(({ node }) => node);
       const notice = { kind: "member-behind", service, release, behind, cause: describeAllBehind(all) } as const;
       return { subject, notice, repeats: true };

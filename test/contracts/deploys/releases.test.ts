@@ -1,0 +1,104 @@
+/** A member that has missed a deploy, with real agents. `test/interop/deploys/catch-up.test.ts` lets it catch up. */
+
+import { rmSync, writeFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import { createAgent } from "../../../src/agent/index.ts";
+import { createSerf } from "../../../src/index.ts";
+import { startSites } from "./deploy-cluster.ts";
+
+const script = 'echo "catch-up=$SERF_RUN_CATCH_UP"; [ ! -e "broken-$SERF_SELF_NAME" ]';
+
+/** web-3 has had version 2, was away during `meanwhile`, and is back. */
+async function startAndMiss(meanwhile: (sites) => Promise<unknown> = (sites) => sites.deploy("shop", "3")) {
+  const sites = await startSites(script, 3);
+  for (const version of ["1", "2"]) await sites.deploy("shop", version);
+  await sites.agents[2]!.leave();
+  let missed: unknown;
+  await sites.restart(2, async () => {
+    missed = await meanwhile(sites);
+  });
+  const rollback = (...flags: string[]) => sites.command("rollback", "shop", "-drain=50ms", ...flags);
+  return { ...sites, missed, rollback };
+}
+
+test("commands and programs see that the member is behind, and the command that they name updates it", async () => {
+  const { agents, command, missed, shown } = await startAndMiss();
+  expect(missed).toMatchObject({ code: 0, stdout: expect.stringContaining('is shown as "behind"') });
+  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  const sentence =
+    "shop on web-3 is behind: it has version 2, and the release is 3. To update it, run: serf deploy -handler=job -node=web-3 shop 3";
+  expect((await command("services", "shop")).stderr).toContain(sentence);
+  const { findings, statuses } = JSON.parse((await command("doctor", "-format=json")).stdout);
+  expect(findings.filter(({ severity }) => severity === "problem")).toMatchObject([
+    { id: "member-behind", members: ["web-3"] },
+  ]);
+  expect(statuses).toMatchObject([{ status: "up" }, { service: "shop", status: "degraded", code: "behind" }]);
+
+  const node = await createSerf({ bind: "127.0.0.1:0", join: [`127.0.0.1:${agents[0]!.bound.port}`] });
+  onTestFinished(() => node.shutdown());
+  const used = () =>
+    node
+      .service("shop")
+      .instances()
+      .map((one) => one.node);
+  await node.joined;
+  expect(used()).toEqual(["web-1", "web-2"]);
+  expect((await command("deploy", "-handler=job", "-node=web-3", "-drain=50ms", "shop", "3")).code).toBe(0);
+  await expect.poll(used).toEqual(["web-1", "web-2", "web-3"]);
+});
+
+test("the member stays held through a restart and a failed update, and serves when the others are down", async () => {
+  const { client, command, deploy, path, shown } = await startAndMiss();
+  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  expect([(await command("restart", "shop", "-drain=50ms")).code, await shown()]).toEqual([0, "up 3, up 3, behind 2"]);
+  writeFileSync(path("broken-web-3"), "");
+  expect((await deploy("-node=web-3", "shop", "3")).code).toBe(1);
+  await expect.poll(shown).toBe("up 3, up 3, behind ?");
+  expect((await client.services("shop"))[2]!.behind).toMatchObject({ release: "3", catchUp: "failed" });
+  for (const name of ["web-1", "web-2"]) writeFileSync(path(`down-shop-${name}`), "");
+  await expect.poll(shown).toBe("down 3, down 3, up ?");
+});
+
+test("the next deploy begins with the member that is behind, even if only one other member serves", async () => {
+  const { deploy, order, path, shown } = await startAndMiss();
+  writeFileSync(path("down-shop-web-2"), "");
+  await expect.poll(shown).toBe("up 3, down 3, behind 2");
+  expect((await deploy("-node=web-[13]", "shop", "4")).code).toBe(0);
+  expect(order().slice(-2)).toEqual(["web-3 shop 4", "web-1 shop 4"]);
+});
+
+test("a rollback is a release, and a broken member that is behind does not hold it up", async () => {
+  const { deploy, path, rollback, shown } = await startAndMiss(async (sites) => {
+    for (const version of ["3", "4"]) await sites.deploy("shop", version);
+  });
+  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  writeFileSync(path("broken-web-3"), "");
+  await deploy("-node=web-3", "shop", "4");
+  expect((await rollback()).code).toBe(0);
+  await expect.poll(shown).toBe("up 3, up 3, behind ?");
+  rmSync(path("broken-web-3"));
+  await deploy("-node=web-3", "shop", "3");
+  expect(await rollback()).toMatchObject({ code: 1, stdout: expect.stringContaining("Nothing was rolled back") });
+});
+
+test("a rollback takes a member that has caught up to the version before the release, which it never ran", async () => {
+  const { deploy, rollback, shown } = await startAndMiss(async (sites) => {
+    for (const version of ["3", "4"]) await sites.deploy("shop", version);
+  });
+  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  await deploy("-node=web-3", "shop", "4");
+  const { deploys, ok } = JSON.parse((await rollback("-format=json")).stdout);
+  const outputs = deploys.map(({ results }) => results.map(({ node, output }) => `${node} ${output.trim()}`));
+  expect([ok, outputs]).toEqual([true, [["web-1 catch-up=", "web-2 catch-up="], ["web-3 catch-up=1"]]]);
+  expect(await shown()).toBe("up 3, up 3, up 3");
+});
+
+test("a member that has missed a rollback is behind", async () => {
+  const { shown } = await startAndMiss((sites) => sites.command("rollback", "shop", "-drain=50ms", "-node=.*"));
+  await expect.poll(shown).toBe("up 1, up 1, behind 2");
+});
+
+test("an agent in a program refuses catch_up, because it would never catch up", async () => {
+  const eventHandlers = [JSON.stringify({ events: "run:deploy", script: "true", catch_up: true })];
+  await expect(createAgent({ eventHandlers })).rejects.toMatchObject({ code: "INVALID_OPTION" });
+});

@@ -312,13 +312,13 @@ test("the only machine moves to its private address with its database, and as it
   expect(await query("select item from orders")).toBe("a book");
 });
 
-test("eight lines add a second machine with its site, and the job deploys to both", async () => {
+test("seven lines add a second machine with its site, and the job deploys to both", async () => {
   const spread = stepsOf(/^Run a site on both/);
-  expect(countCommands([...stepsOf(/^Join the machine/), ...spread])).toBe(8);
+  expect(countCommands([...stepsOf(/^Join the machine/), ...spread])).toBe(7);
   await losingNoRequest(async () => {
     await follow([...stepsOf(/^Join the machine/).slice(1), ...stepsOf(/^With two machines/), ...spread]);
     await follow(spread.slice(0, 2), (script) => script.replace(/\bweb\b(?!-)/g, "site-blog"));
-    expect(await job("1.1")).toContain("2 of 2 machines have web 1.1");
+    expect(await job("1.1")).toContain("2 ok: web-1, web-2");
     await renew();
   });
   // answers.test.ts follows the steps of these two sections.
@@ -374,13 +374,16 @@ test("with a second machine, a stopped agent's instances leave its pool", async 
   await untilBothServe();
 });
 
-test("a reboot of the second machine loses no request, and the job fails until it is back", async () => {
+test("a reboot of the second machine loses no request, and it catches up with the deploy that it has missed", async () => {
   await losingNoRequest(async () => {
     await reader.machines.shutDown("web-2");
-    await expect(job("1.2")).rejects.toThrow("Only 1 of 2 machines have web 1.2");
+    expect(await job("1.2")).toContain("Not reached, because they have left: web-2");
     await reader.machines.boot("web-2");
     await untilBothServe();
-    expect(await job("1.2")).toContain("2 of 2 machines have web 1.2");
+    expect((await run("web-1", "serf services -available web")).match(/version=\S+/g)).toEqual([
+      "version=1.2",
+      "version=1.2",
+    ]);
   });
 });
 
@@ -426,7 +429,7 @@ test("a backup of both machines' sites is restored at another private address", 
   );
   await follow(stepsOf(/^Run a site on both/).slice(0, 1));
   await untilBothServe();
-  expect(await job("1.3")).toContain("2 of 2 machines have web 1.3");
+  expect(await job("1.3")).toContain("2 ok: web-1, web-2");
   expect(await run("web-2", "docker logs web-migrate-1")).toContain(`@${address}/`);
   await until("web-1", "serf doctor");
 });

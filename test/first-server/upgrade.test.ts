@@ -62,7 +62,7 @@ test("with the database in its own file, a second machine gets the site and keep
     await follow(stepsOf(/^# Add a database/).slice(1));
     await follow([...stepsOf(/^Join the machine/).slice(1), ...stepsOf(/^With two machines/)]);
     await follow(stepsOf(/^Run a site on both/));
-    expect(await job("1.2")).toContain("2 of 2 machines have web 1.2");
+    expect(await job("1.2")).toContain("2 ok: web-1, web-2");
   });
   expect(await run("web-2", "docker logs web-migrate-1; ! docker ps --all | grep web-db")).toContain(
     `@${firstAddress}/`,

@@ -49,7 +49,7 @@ const subcommands = {
     usage: "allow-ci NAME FILE|-",
     description: [
       "Let the SSH key in FILE deploy the site NAME. The key can do nothing else.",
-      'After "serf site allow-ci", the CI job runs "ssh root@shop.example 1.1" to deploy version 1.1. The job fails if it deploys to fewer machines than the site had when you ran allow-ci. So repeat allow-ci after you add or remove a machine.',
+      'After "serf site allow-ci", the CI job runs "ssh root@shop.example 1.1" to deploy version 1.1.',
     ],
     example: "site allow-ci web ci.pub",
     options: {},

@@ -4,7 +4,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { base64Decode } from "../../base/bytes.ts";
 import type { Checked } from "../../base/options/options.ts";
-import { plural } from "../../base/text/plural.ts";
 import { makePrivateDirectory, replaceFile } from "../../host/files/replace-file.ts";
 import { isAvailable } from "../../services/instances.ts";
 import { readUnitConfig } from "./agent-unit.ts";
@@ -43,7 +42,7 @@ export async function allowCi(setup: RootSetup, service: string, keyPath: string
   makePrivateDirectory(dirname(path));
   await replaceFile(path, { content: Buffer.from(text, "latin1"), mode: 0o600 });
   progress.printResult(
-    `The key can deploy ${service}, and its job expects ${plural(machineCount, "machine")}.`,
+    `The key can deploy ${service}.`,
     "In the job, run: ssh -i PRIVATE_KEY_FILE root@SERVER VERSION",
   );
 }
@@ -70,20 +69,24 @@ function readFields(key: Uint8Array = new Uint8Array()): string[] | undefined {
   return fields.length > 1 ? fields : undefined;
 }
 
-/** Returns the text of `authorized_keys` with the key's line. If that line exists, only its number of machines changes. */
+/**
+ * Returns the text of `authorized_keys` with the key's line. If that line exists, only its number of machines changes.
+ * A line needs that number only if it has flags, which can make the deploy a signed or a filtered one.
+ */
 function withCiKey(text: string, { type, base64 }: PublicKey, service: string, machineCount: number): string {
-  const command = `command="${packageFolder}/deploy-from-ci ${service} `;
+  const command = `command="${packageFolder}/deploy-from-ci ${service}`;
   const lines = text.split("\n");
   const at = lines.findIndex((line) => !line.trimStart().startsWith("#") && line.split(/\s+/).includes(base64));
   if (at < 0) {
     const lineFeed = text === "" || text.endsWith("\n") ? "" : "\n";
-    return `${text}${lineFeed}restrict,${command}${machineCount}" ${type} ${base64}\n`;
+    return `${text}${lineFeed}restrict,${command}" ${type} ${base64}\n`;
   }
   const [before, after] = lines[at]!.split(command);
-  if (after === undefined)
+  if (after === undefined || !/^[ "]/.test(after))
     throw new SetupError(
       `line ${at + 1} of /root/.ssh/authorized_keys has this key for another purpose, and sshd would use only that line.`,
       `Create a key only for ${service}: ssh-keygen -t ed25519 -N '' -f ci-${service}`,
     );
-  return lines.with(at, before + command + after.replace(/^\d*/, String(machineCount))).join("\n");
+  const updated = after.replace(/^ \d+(?=")/, "").replace(/^ \d+(?= )/, ` ${machineCount}`);
+  return lines.with(at, before + command + updated).join("\n");
 }

@@ -11,13 +11,18 @@ const serf = `#!/bin/sh
 `;
 
 test.skipIf(process.platform === "win32").each([
+  ["", 0, "All machines that serve web have version 1.2."],
+  ["-health-timeout 3m", 0, "All machines that serve web have version 1.2."],
+  ["-sign key", 1, "A signed deploy needs the number of machines"],
+  ["2 -sign key", 0, "2 of 2 machines have web 1.2."],
   ["1", 0, "2 machines have web 1.2, but this key expects only 1."],
   ["2", 0, "2 of 2 machines have web 1.2."],
   ["3", 1, "Only 2 of 3 machines have web 1.2."],
-])("a key that expects %s machines exits with %i, and prints %j", async (machines, code, wanted) => {
+])("a key with the arguments %j exits with %i, and prints %j", async (text, code, wanted) => {
   const folder = await sandbox.folder();
   writeFileSync(`${folder}/serf`, serf, { mode: 0o755 });
   const env = { PATH: `${folder}:${process.env["PATH"]}`, SSH_ORIGINAL_COMMAND: "1.2" };
-  const { status, stderr, stdout } = spawnSync("sh", ["deploy/ci/deploy-from-ci", "web", machines], { env });
+  const args = text.split(" ").filter(Boolean);
+  const { status, stderr, stdout } = spawnSync("sh", ["deploy/ci/deploy-from-ci", "web", ...args], { env });
   expect([status, `${stdout}${stderr}`]).toEqual([code, expect.stringContaining(wanted)]);
 });

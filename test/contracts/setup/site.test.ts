@@ -265,9 +265,9 @@ describe.skipIf(process.platform === "win32")("serf site allow-ci", () => {
     server.standardInput = `\ufeff${key} ci" ,command="sh\r\n`;
     expect(await server.allowCi("Web", "-")).toEqual({
       code: 0,
-      output: expect.stringContaining("expects 1 machine."),
+      output: expect.stringContaining("can deploy web."),
     });
-    expect(server.read(file)).toBe(`# ${key}\n${own}\n${lineOf(key, "web 1")}\n`);
+    expect(server.read(file)).toBe(`# ${key}\n${own}\n${lineOf(key, "web")}\n`);
     expect(statSync(server.path(file)).mode & 0o777).toBe(0o600);
   });
 
@@ -278,6 +278,11 @@ describe.skipIf(process.platform === "win32")("serf site allow-ci", () => {
     server.write(file, edited(12));
     await server.allowCi("web", "-");
     expect(server.read(file)).toBe(edited(1));
+    server.write(file, lineOf(server.standardInput, "web 2"));
+    await server.allowCi("web", "-");
+    expect(server.read(file)).toBe(lineOf(server.standardInput, "web"));
+    server.write(file, lineOf(server.standardInput, "web-shop"));
+    await expectRefusal(server, () => server.allowCi("web", "-"), "has this key for another purpose");
   });
 
   test("it refuses the key of another site or of a login, and a site that no machine serves", async () => {

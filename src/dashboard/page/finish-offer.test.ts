@@ -29,6 +29,13 @@ test.each([
   expect(offer(facts, { instances, state })).toEqual(wanted);
 });
 
+test("a deploy with a filter is also finished on a member that began to match the filter during it", () => {
+  expect(offer({ isFiltered: true, problems: [{ code: "missed", nodes: ["web-3"] }] })?.lacking).toEqual([
+    "web-1",
+    "web-3",
+  ]);
+});
+
 test("a deploy can be confirmed if its lost member has returned with the version", () => {
   expect(offer({ unfinished: { lost: ["web-1"] } }, { instances: [on("web-1", "1.1")] })?.lacking).toEqual([]);
 });

@@ -4,7 +4,7 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
 import { listBehind } from "../../services/releases/behind-text.ts";
 import { servesOnly } from "../../services/view/versions.ts";
-import { hasVersionFailed, type RollbackStep, type RunEntry } from "../shared/run.ts";
+import { hasVersionFailed, missedBy, type RollbackStep, type RunEntry } from "../shared/run.ts";
 
 export interface FinishOffer {
   readonly version: string;
@@ -55,7 +55,7 @@ function offerRepeat(
   if (done.length === 0 || !servesOnly({ ...deploy, nodes: done }, live)) return undefined;
   // A deploy of 1.1.0 has not stored whether it had a filter. It may have been meant only for staging.
   const isFiltered = facts.isFiltered ?? true;
-  const unfinished = new Set(Object.values(facts.unfinished).flat());
+  const unfinished = new Set([...Object.values(facts.unfinished).flat(), ...missedBy(facts)]);
   const others = live.flatMap(({ node, tags }) => (tags[versionTag] === version ? [] : node));
   const lacking = [...new Set(others)].filter((node) => !isFiltered || unfinished.has(node));
   const isUnconfirmed = !isFiltered && done.some((node) => unfinished.has(node));

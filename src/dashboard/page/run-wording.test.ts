@@ -18,6 +18,7 @@ test.each([
     "Version 1.3 failed its health check on web-1: HTTP 500, no database. Fix it, and deploy again.",
   ],
   [failing("lost"), {}, "The deploy of 1.3 has failed: web-1 stopped answering during the run."],
+  [{ problems: [{ code: "missed", nodes: ["web-3"] }] }, {}, "The deploy of 1.3 has missed web-3."],
   [failing("interrupted"), {}, "The deploy of 1.3 was stopped."],
   [failing("refused", { reason: "busy" }), {}, "The deploy of 1.3 was refused: web-1: busy."],
   [{}, { state: "unknown", reason: "no result from b" }, "The deploy of 1.3 is not confirmed: no result from b."],

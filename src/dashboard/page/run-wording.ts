@@ -6,7 +6,7 @@ import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { listBehind } from "../../services/releases/behind-text.ts";
 import { capitalize, formatCount, shortVersion } from "../shared/format.ts";
-import { hasVersionFailed, kindOf, type Run, type RunEntry, wasStopped } from "../shared/run.ts";
+import { hasVersionFailed, kindOf, missedBy, type Run, type RunEntry, wasStopped } from "../shared/run.ts";
 import {
   describeDown,
   describeFailedCheck,
@@ -40,6 +40,8 @@ function describeEnd(run: RunEntry, version: string): string {
   if (fault !== undefined && (failure === undefined || failure.code === "was-down"))
     return `Version ${version} is installed, but ${fault}`;
   if (failure?.code === "was-down") return `${subject} has missed a member: ${describeDown(unfinished["was-down"]!)}`;
+  if (failure === undefined && missedBy(facts).length > 0)
+    return `${subject} has missed ${listAbridged(missedBy(facts), namedMembersMax)}`;
   if (state !== "failed") return `${subject} is not confirmed: ${describeFailure(facts) || (reason ?? summary)}`;
   const verb = failure?.status === "refused" ? "was refused" : "has failed";
   return `${subject} ${verb}: ${describeFailure(facts) || describeOutcome(facts)}`;

@@ -37,6 +37,11 @@ export function wasStopped({ failure }: RunFacts): boolean {
   return failure?.code === "interrupted" || failure?.code === "cancelled";
 }
 
+/** Returns the members that the run has missed. They include those that joined during the run, and have no result. */
+export function missedBy({ problems }: Pick<RunFacts, "problems">): string[] {
+  return problems.flatMap((problem) => (problem.code === "missed" ? problem.nodes : []));
+}
+
 /** Whether the deployed version itself has failed, so that a repeat of the deploy would not help. */
 export function hasVersionFailed({ failure, problems }: RunFacts): boolean {
   const codes = ["script-failed", "unhealthy", "failed", "timeout"];

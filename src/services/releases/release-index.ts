@@ -59,6 +59,19 @@ export class ReleaseIndex {
     return { ...member, instances };
   }
 
+  /**
+   * For the pools' view of a member whose list has never arrived. Its tags show its instances, but not their versions,
+   * so it may have missed a release.
+   */
+  holdUnlisted<Member extends ServiceProvider>(member: Member): Member {
+    const instances = listAnnouncedInstances(member).map((one) => {
+      const { release, serving = [] } = this.currentOf(one.service) ?? {};
+      if (release === undefined || serving.length === 0) return one;
+      return { ...one, behind: { release: release.version, handler: release.handler, isHeld: true, catchUp: "off" } };
+    });
+    return instances.some(({ behind }) => behind) ? { ...member, instances } : member;
+  }
+
   /** Call it at each change of a member. Returns the other members for which `mark` now has another result. */
   update(name: string, member: IndexedMember | undefined): Set<string> {
     const before = this.entries.get(name) ?? noEntries;

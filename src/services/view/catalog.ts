@@ -137,7 +137,8 @@ export class Catalog {
 
   /** Returns a member as pools see it. While the member's agent restarts, that is its state from before the restart. */
   inPools(member: SerfMember): CatalogMember {
-    return this.releases.mark(this.poolViews.get(member.name) ?? member);
+    const view: CatalogMember = this.poolViews.get(member.name) ?? member;
+    return view.outdated && !view.instances ? this.releases.holdUnlisted(view) : this.releases.mark(view);
   }
 
   /**

@@ -93,6 +93,21 @@ test("a rollback takes a member that has caught up to the version before the rel
   expect(await shown()).toBe("up 3, up 3, up 3");
 });
 
+test("a member whose list cannot be fetched stays out of pools, because it may be behind", async () => {
+  const { agents, shown } = await startAndMiss();
+  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  agents[2]!.ownTags.instances.announcement.bytes = Buffer.from("damaged");
+  const node = await createSerf({ bind: "127.0.0.1:0", join: [`127.0.0.1:${agents[0]!.bound.port}`] });
+  onTestFinished(() => node.shutdown());
+  await node.joined;
+  expect(
+    node
+      .service("shop")
+      .instances()
+      .map((one) => one.node),
+  ).toEqual(["web-1", "web-2"]);
+});
+
 test("a member that has missed a rollback is behind", async () => {
   const { shown } = await startAndMiss((sites) => sites.command("rollback", "shop", "-drain=50ms", "-node=.*"));
   await expect.poll(shown).toBe("up 1, up 1, behind 2");

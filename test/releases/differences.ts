@@ -362,4 +362,25 @@ export const differences: readonly Difference[] = [
       ["test/contracts/setup/site.test.ts > serf site allow-ci > it adds a restricted line", "The key can deploy web."],
     ],
   },
+  {
+    versions: ["1.1.0"],
+    reason: "a corrected wrong result",
+    what: "The page calls a stopped deploy stopped. A confirmed rollback is finished even if its page is left.",
+    failures: [
+      ["test/interop/dashboard/dashboard-deploy.test.ts > a service's page follows a deploy", "getByText('failed')"],
+      ["test/interop/dashboard/dashboard-deploy.test.ts > a rollback starts no further deploy", "up 2, up 3"],
+    ],
+  },
+  {
+    versions: ["1.1.0"],
+    reason: "an addition",
+    what: "The page reads the facts of a run, which the made-up answers of these tests lack.",
+    failures: [
+      ["test/interop/dashboard/dashboard-page.test.ts > the dashboard page > a failed restart shows", "'counts'"],
+      [
+        "test/interop/dashboard/dashboard-page.test.ts > the dashboard page > a service's page calls a new",
+        "'failure'",
+      ],
+    ],
+  },
 ];

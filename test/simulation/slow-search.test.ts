@@ -50,8 +50,13 @@ test("a restarted node asks no other member while an answer arrives", () => {
   throttle(node, 500, 1_000);
   cluster.network.run(3_000);
   expect(node.serf.joining.hasJoined).toBe(false);
-  cluster.network.run(6_000);
-  expect([node.serf.joining.hasJoined, countPushPulls(node)]).toEqual([true, 1]);
+  // After the join, the node asks further members for the events that it has missed.
+  let askedBeforeJoin = 0;
+  for (let steps = 0; steps < 600 && !node.serf.joining.hasJoined; steps++) {
+    askedBeforeJoin = countPushPulls(node);
+    cluster.network.run(10);
+  }
+  expect([node.serf.joining.hasJoined, askedBeforeJoin]).toEqual([true, 1]);
 });
 
 test("a member that trickles its answer does not pause the search", () => {

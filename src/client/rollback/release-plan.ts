@@ -7,7 +7,7 @@ import type { Release } from "../../base/cluster/release.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
 import { instancesOf, type ServiceProvider } from "../../services/instances.ts";
-import { findRelease } from "../../services/releases/next-release.ts";
+import { findRelease, previousVersionOf } from "../../services/releases/next-release.ts";
 import { listReplaced } from "../../services/releases/release.ts";
 import type { DeployStep } from "./rollback.ts";
 import { changesOf, type PastRun } from "./version-history.ts";
@@ -73,8 +73,4 @@ export function markIfWhole(steps: readonly DeployStep[], instances: readonly Li
   const isOneVersion =
     steps.every((step) => step.version === version) && others.every(({ tags }) => tags[versionTag] === version);
   return isOneVersion ? steps.map((step) => ({ ...step, isWhole: true })) : steps;
-}
-
-function previousVersionOf(release: Release): string | undefined {
-  return listReplaced(release).find(({ version }) => version !== release.version)?.version;
 }

@@ -47,13 +47,19 @@ export function createRelease(
   const newest = findNewestReleases(members.flatMap(({ release }) => release ?? []));
   const past = [...newest, ...newest.flatMap(listReplaced)];
   const isNew = (one: string) => isVersion(one) && one !== version;
-  // A rollback returns to the first other version in the list. If the members agreed on a version, that is the one.
+  // `previousVersionOf` reads the head of the list. That is the last release, unless no member had its version any more.
   const followers = members.filter((member) => !instancesOf(member, service).some(({ behind }) => behind));
-  const [agreed, ...disagreed] = new Set(followers.map(({ name }) => former.get(name) ?? "").filter(isNew));
-  const first = agreed && disagreed.length === 0 && agreed !== newest[0]?.version ? [agreed] : [];
+  const had = followers.map(({ name }) => former.get(name) ?? "").filter(isNew);
+  const first = had.some((one) => one === newest[0]?.version) ? [] : had;
   const unlisted = [...former.values()].filter((one) => isNew(one) && !past.some((old) => old.version === one));
   const withoutId = (versions: readonly string[]) => versions.map((one) => ({ id: "", version: one }));
   return { ...run, version, replaces: formatReplaced([...withoutId(first), ...past, ...withoutId(unlisted)]) };
+}
+
+/** Returns the version to which a rollback of the release returns. Undefined if the members had different versions. */
+export function previousVersionOf(release: Release): string | undefined {
+  const [first, second] = listReplaced(release).filter(({ version }) => version !== release.version);
+  return first?.id === "" && second?.id === "" ? undefined : first?.version;
 }
 
 /** Returns the service's current release. */

@@ -3,6 +3,7 @@ import { Fleet } from "../../../test/support/fakes/fleet.ts";
 import { listBytesMax } from "../instance-list.ts";
 import { findDueRelease } from "./catch-up-turn.ts";
 import { findBehind, findCurrentRelease } from "./current-release.ts";
+import { previousVersionOf } from "./next-release.ts";
 import { announceReleases } from "./own-releases.ts";
 import { formatReplaced, listReplaced, readMemberRelease } from "./release.ts";
 
@@ -287,6 +288,20 @@ test("a member may catch up with a withdrawn version while all that know better 
   expect(outcomeOf(fleet, "b")).toEqual(["b=3", "b=3 c=3"]);
   fleet.boot("a");
   expect(outcomeOf(fleet)).toEqual(["a=2", "a=2 b=2 c=2"]);
+});
+
+test.each([
+  ["the last release", ["2"], "2"],
+  ["the last release, and not a canary", ["2", "3 a"], "2"],
+  ["the release before a repeat", ["2", "9"], "2"],
+  ["the version of the images", [], "1"],
+  ["a version that all have got with a filter", ["2", "3 abc"], "3"],
+  ["unknown after a canary, if there was no release", ["3 a"], undefined],
+  ["unknown if staging and production have long left the last release", ["2", "6 a", "5 bc"], undefined],
+])("the version before a release is %s", (_, deploys, expected) => {
+  const fleet = new Fleet("abc");
+  for (const [version, nodes] of deploys.map((text) => text.split(" "))) fleet.deploy(version, { nodes });
+  expect(previousVersionOf(fleet.deploy("9"))).toBe(expected);
 });
 
 test("a pool that has only members that are behind uses them", () => {

@@ -28,7 +28,7 @@ const records = names.map((service) => ({
   ...{ service, version: "1.50", isInDoubt: false, overrides: [], handler: "deploy", port: 0, isConfigured: false },
   release: {
     ...{ id: "b".repeat(12), version: "1.50", handler: "deploy", timeoutMs: 0, healthTimeoutMs: 60_000 },
-    ...{ isRollback: false, replaces: formatReplaced(past) },
+    ...{ isRollback: false, previous: "1.49", missed: [], replaces: formatReplaced(past) },
   },
 }));
 

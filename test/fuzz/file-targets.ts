@@ -69,6 +69,8 @@ const release = {
   timeoutMs: 0,
   healthTimeoutMs: 1,
   isRollback: false,
+  previous: "1",
+  missed: ["web-2"],
   replaces: "b=1 =0",
 };
 

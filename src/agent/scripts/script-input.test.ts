@@ -39,7 +39,13 @@ test("a script gets the name and the tags of its node, as names that a shell acc
   });
 });
 
-const ofRun = { SERF_RUN_RESTART: "", SERF_RUN_NAME: "deploy", SERF_RUN_ID: "7", SERF_RUN_FROM: "b" };
+const ofRun = {
+  SERF_RUN_CATCH_UP: "",
+  SERF_RUN_RESTART: "",
+  SERF_RUN_NAME: "deploy",
+  SERF_RUN_ID: "7",
+  SERF_RUN_FROM: "b",
+};
 
 test.each([
   [named("user"), { SERF_USER_EVENT: "load", SERF_USER_LTIME: "3" }],

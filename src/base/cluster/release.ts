@@ -13,6 +13,10 @@ export interface Release {
   readonly timeoutMs: number;
   readonly healthTimeoutMs: number;
   readonly isRollback: boolean;
+  /** The version to which a rollback of this release returns, or "" if the members had no common one. */
+  readonly previous: string;
+  /** Members that had failed or left, and have not been seen since. Without a deploy of their own, they look new. */
+  readonly missed: readonly string[];
   /** See `listReplaced`. It is one string, because each list of instances has it, and few readers look into it. */
   readonly replaces: string;
 }
@@ -29,6 +33,8 @@ export interface MemberRelease {
   readonly catchUp?: readonly string[] | undefined;
   /** The ID of the release whose deploy has failed on the member. */
   readonly failed?: string | undefined;
+  /** A deploy of the service is under way on the member. */
+  readonly isDeploying?: true | undefined;
   /** During a start-first deploy: the old instances. The new ones must be able to take over from them. */
   readonly oldIds?: readonly string[] | undefined;
 }

@@ -7,7 +7,7 @@ import type { Release } from "../../base/cluster/release.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
 import { instancesOf, type ServiceProvider } from "../../services/instances.ts";
-import { findRelease, previousVersionOf } from "../../services/releases/next-release.ts";
+import { findRelease } from "../../services/releases/next-release.ts";
 import { listReplaced } from "../../services/releases/release.ts";
 import type { DeployStep } from "./rollback.ts";
 import { changesOf, type PastRun } from "./version-history.ts";
@@ -16,15 +16,25 @@ import { changesOf, type PastRun } from "./version-history.ts";
  * Returns the current release if all live members that are not behind have its version, and agree on the version before
  * it. A rollback trusts nothing less, because otherwise one member could choose the version that the operator signs.
  */
-export function findAgreedRelease(members: readonly ServiceProvider[], service: string): Release | undefined {
+export function findAgreedRelease(
+  members: readonly ServiceProvider[],
+  service: string,
+  deploys: readonly PastRun[],
+): Release | undefined {
   const release = findRelease(members);
   if (release === undefined) return undefined;
-  const agrees = (member: ServiceProvider): boolean => {
-    const instances = instancesOf(member, service).filter(({ behind, health }) => !behind && health !== "failed");
-    const { last, stays } = member.release ?? { stays: true };
-    const hasHistory = last ? previousVersionOf(last) === previousVersionOf(release) : !stays;
-    return instances.every(({ tags }) => tags[versionTag] === release.version && hasHistory);
+  const upgrades = deploys
+    .flatMap((run) => changesOf(run))
+    .filter((one) => one.version === release.version && one.previous);
+  const previousOn = ({ name, release: own }: ServiceProvider) => {
+    if (own?.last?.id === release.id) return own.last.previous;
+    // A member that takes unsigned deploys would follow any release. For the others, their own records count.
+    return own && !own.stays ? release.previous : upgrades.find(({ node }) => node === name)?.previous;
   };
+  const agrees = (member: ServiceProvider): boolean =>
+    instancesOf(member, service)
+      .filter(({ behind, health }) => !behind && health !== "failed")
+      .every(({ tags }) => tags[versionTag] === release.version && previousOn(member) === release.previous);
   return members.every(agrees) ? release : undefined;
 }
 
@@ -52,8 +62,8 @@ export function stepsBeforeRelease(
   nodes: readonly string[],
   deploys: readonly PastRun[],
 ): DeployStep[] | undefined {
-  const version = previousVersionOf(release);
-  if (version === undefined) return undefined;
+  const { previous: version } = release;
+  if (version === "") return undefined;
   const changes = deploys.flatMap((run) => changesOf(run));
   const experienced = new Set(
     changes.flatMap((one) => (one.previous === version || (one.isOk && one.version === version) ? one.node : [])),

@@ -10,6 +10,7 @@ import { fetchRunLists } from "../runs/past-runs.ts";
 import { findTargets, type Selection, selectMembers } from "../runs/select-targets.ts";
 import type { RunTargets } from "../runs/types.ts";
 import { findAgreedRelease } from "./release-plan.ts";
+import { deploysOf } from "./rollback.ts";
 import type { PastRun } from "./version-history.ts";
 
 export interface ServiceFacts {
@@ -43,7 +44,7 @@ export async function fetchServiceFacts(link: AgentLink, service: string, target
   return {
     service,
     isWhole: nodes.every((name) => name === ".*") && Object.keys(tags).length === 0,
-    release: findAgreedRelease(members, service),
+    release: findAgreedRelease(members, service, deploysOf(service, runs)),
     selected,
     isByName: targets.nodes !== undefined,
     runs,

@@ -4,10 +4,11 @@ import type { RunProblem } from "../../platform/run-codes.ts";
 import { missedProblem } from "../../platform/run-problem.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import { buildSurveyQuestion } from "../../services/consumers/balancer-states.ts";
-import { listServices } from "../../services/instances.ts";
+import { instancesOf, listServices, type ServiceProvider } from "../../services/instances.ts";
 import { createRelease, type PlannedDeploy } from "../../services/releases/next-release.ts";
 import type { AgentLink } from "../connection.ts";
 import { askForRoutes, fetchMembersWithInstances } from "../instances.ts";
+import type { FoundTargets } from "./select-targets.ts";
 import type { RunResult } from "./types.ts";
 
 interface EndedTarget {
@@ -16,19 +17,35 @@ interface EndedTarget {
   readonly deployInfo?: { readonly Version: string } | undefined;
 }
 
-/** Resolves to undefined for a restart, which changes no release. */
+/**
+ * Resolves to the deploy's plan and its final targets. A deploy for the whole service leaves out the members that are
+ * just catching up, because they would refuse it. They follow its release afterwards.
+ */
 export async function planDeploy(
   link: AgentLink,
-  { Restart, Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
-  targets: readonly string[],
+  { Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
+  found: FoundTargets,
   isFiltered: boolean,
-): Promise<PlannedDeploy | undefined> {
-  if (Restart) return undefined;
-  return { service, version, targets, isWhole: !isFiltered, members: await fetchMembersWithInstances(link, service) };
+): Promise<{ readonly planned: PlannedDeploy; readonly targets: FoundTargets }> {
+  const members = await fetchMembersWithInstances(link, service);
+  const isCatchingUp = (member: ServiceProvider) =>
+    member.release?.isDeploying &&
+    member.status === "alive" &&
+    instancesOf(member, service).some(({ behind }) => behind?.isHeld && behind.catchUp === "pending");
+  const catchingUp = isFiltered ? [] : members.filter(isCatchingUp).map(({ name }) => name);
+  const nodes = found.nodes.filter((node) => !catchingUp.includes(node));
+  const notes = catchingUp.map(
+    (name) => `${name} is left out, because it is catching up. It will follow this deploy afterwards.`,
+  );
+  return {
+    planned: { service, version, targets: nodes, isWhole: !isFiltered, members },
+    targets: { ...found, nodes, catchingUp, notes: [...found.notes, ...notes] },
+  };
 }
 
 /** Returns the note with the deploy's own release, if it has succeeded on each target that it could reach. */
 export function encodeReleaseNote(deploy: PlannedDeploy, request: RunRequest, targets: readonly EndedTarget[]) {
+  if (request.Deploy?.Restart) return undefined;
   if (!targets.every(({ result }) => result?.status === "ok" || result?.status === "unreachable")) return undefined;
   const run = {
     id: request.ID,

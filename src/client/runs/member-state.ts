@@ -33,6 +33,11 @@ export interface BatchRules {
   readonly drains?: boolean;
   /** In a deploy, `service` is the only group. Roles and other services do not count. */
   readonly isDeploy?: boolean;
+  /**
+   * Instances that are held count as available. They take over with their old code if no other serves, which is better
+   * than a rollback that cannot go on.
+   */
+  readonly countsHeld?: boolean;
   /** Whether a target keeps serving requests while its script runs, as in a start-first deploy. */
   keepsServing?(node: string): boolean;
   readonly whyUnserved?: WhyUnserved | undefined;
@@ -149,6 +154,10 @@ function isInDrain(member: ServiceProvider, beforeDrain: MemberState | undefined
   return isNodeDrain(reason) || (reason === "" && isNew);
 }
 
+function canServe({ available, health, weight }: ListedInstance, { countsHeld }: BatchRules): boolean {
+  return (available || (health === "behind" && countsHeld === true)) && weight > 0;
+}
+
 /**
  * Returns a member's groups: its services and its role, because balancers select by either. Targets that have neither
  * form one common group.
@@ -165,12 +174,12 @@ function membershipsOf(
   // list no instances, and would then be missing from the group.
   const memberships = new Map(isTarget && rules.service !== undefined ? [[rules.service, downMembership]] : []);
   for (const instance of watchedInstancesOf(member, rules)) {
-    const { service, available, health, outdated, reason, weight } = instance;
+    const { service, available, health, outdated, reason } = instance;
     const membership = memberships.get(service) ?? downMembership;
-    const serves = available && weight > 0;
+    const serves = canServe(instance, rules);
     const isHidden = health === "starting" || isServiceDrain(reason) || outdated === true;
     const mayServe = membership.mayServe || serves || (member.status === "alive" && isHidden);
-    const unserved = serves ? rules.whyUnserved?.(instance) : undefined;
+    const unserved = serves && available ? rules.whyUnserved?.(instance) : undefined;
     const counts = serves && !outdated && unserved === undefined;
     memberships.set(service, {
       available: membership.available + Number(counts),

@@ -180,6 +180,9 @@ function countBalancerPools(
 ): BalancerPool[] {
   const { isDeploy, minAvailable, targets } = rules;
   const byName = new Map(all.map((one) => [one.member.name, one]));
+  const isHeld = ({ member }: MemberState) =>
+    instancesOf(member, rules.service!).some(({ health }) => health === "behind");
+  const heldCount = rules.countsHeld ? all.filter(isHeld).length : 0;
   return view.pools
     .filter(({ kind }) => kind !== "program")
     .map((pool) => {
@@ -187,7 +190,8 @@ function countBalancerPools(
       // `unlisted` counts the pool's servers that the run has not asked the balancer about. The run asks about all
       // serving instances. So in a service's pool, the unlisted servers are not serving. A pool that selects members by
       // tag can have servers that are not instances, and those count as available.
-      const others = pool.service === "" ? pool.unlisted : 0;
+      const others =
+        (pool.service === "" ? pool.unlisted : 0) + Math.max(0, Math.min(heldCount, pool.members - shares.size));
       const available = [...shares.values()].reduce((sum, share) => sum + share, others);
       const defaultMinimum = pool.members <= 1 || (size >= targets.size && !isDeploy) ? 0 : 1;
       // `-min-available` is meant for the whole service. With `-min-available 5`, a pool of three members in one region
@@ -247,7 +251,7 @@ function whyDown({ member, memberships }: MemberState, group: string): string {
     ({ service, health }) => service === group && health === "maintenance",
   );
   if (isInMaintenance || maintenanceOf(member) !== undefined) return "maintenance";
-  if (instancesOf(member, group).some(({ health }) => health === "behind")) return "behind";
+  if (instancesOf(member, group).some(({ health }) => health === "behind")) return 'behind, see "serf services"';
   if (member.outdated) return "its instances are not known";
   return isNodeHealthy(member) && member.tags["weight"] === "0" ? "weight 0" : "down";
 }

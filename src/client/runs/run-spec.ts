@@ -17,7 +17,7 @@ export interface RunSpec {
   readonly drain: DrainPlan;
   readonly deploy?: RunRequest["Deploy"];
   readonly cutover?: RunRequest["Cutover"];
-  /** Set for a deploy that is no restart. */
+  /** Set for a deploy. */
   readonly planned?: PlannedDeploy | undefined;
 }
 

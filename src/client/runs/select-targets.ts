@@ -46,6 +46,8 @@ export interface Selection {
 export interface FoundTargets extends Selection {
   /** The name of the local agent. */
   readonly self: string | undefined;
+  /** The members that match, but that a deploy leaves out while they catch up. */
+  readonly catchingUp?: readonly string[];
 }
 
 /**

@@ -272,7 +272,8 @@ export class OwnInstances {
   private buildAnnouncement(address: string): Announcement {
     const { instances } = this;
     const policy = this.deps.releasePolicy?.();
-    const isDeploying = (service: string) => [...this.replacingRuns.values()].includes(service);
+    const deploying = new Set([...this.replacingRuns.values(), ...listDrainedServices(this.drains.scopes)]);
+    const isDeploying = (service: string) => deploying.has(service);
     const releases = policy && announceReleases(instances, this.current.sources.deployed, policy, isDeploying);
     return buildAnnouncement(this.tags, instances, address, releases);
   }

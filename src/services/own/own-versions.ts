@@ -120,7 +120,10 @@ export class OwnVersions {
           handler,
           isInDoubt: true,
           ...(beside && { beside }),
-          ...(deploy && releaseAtStart(deploy.version, readReleaseNote(deploy.releaseNote))),
+          ...(deploy &&
+            releaseAtStart(deploy.version, readReleaseNote(deploy.releaseNote), (one) =>
+              this.showsVersion(service, one),
+            )),
           ...former,
         });
       } catch (error) {

@@ -21,6 +21,8 @@ export interface CurrentRelease {
    * deploy is unfinished also the version of that deploy.
    */
   readonly serving: readonly string[];
+  /** All serving members of the release have since been given other versions, as by deploys with a filter. */
+  readonly isAbandoned: boolean;
 }
 
 /** Returns the releases that no other one replaces. There are several after deploys on both sides of a partition. */
@@ -36,31 +38,38 @@ export function findCurrentRelease(holders: readonly ReleaseHolder[]): CurrentRe
   const [release] = newest;
   if (release === undefined || newest.some(({ version }) => version !== release.version)) return undefined;
   const replaced = newest.flatMap(listReplaced);
-  const serving = holders.flatMap(({ own, serving }) => {
-    const hasRelease = !own.stays && newest.some(({ id }) => id === own.last?.id);
-    return hasRelease ? serving : serving.filter((version) => version === release.version);
-  });
+  const hasRelease = ({ last }: MemberRelease) => newest.some(({ id }) => id === last?.id);
+  const serving = holders.flatMap(({ own, serving }) =>
+    hasRelease(own) && !own.stays ? serving : serving.filter((version) => version === release.version),
+  );
   return {
     release,
     replacedIds: new Set(replaced.map(({ id }) => id)),
     replacedVersions: new Set(replaced.map(({ version }) => version)),
     serving: [...new Set(serving)].sort(),
+    isAbandoned: serving.length === 0 && holders.some((one) => hasRelease(one.own) && one.serving.length > 0),
   };
 }
 
-/** Returns undefined unless the instance has missed the current release. `own` is what its member announces. */
-export function findBehind(one: AnnouncedInstance, own: MemberRelease, current: CurrentRelease): Behind | undefined {
+/** Returns undefined unless the instance has missed the current release. `own` is what `member` announces. */
+export function findBehind(
+  one: AnnouncedInstance,
+  member: string,
+  own: MemberRelease,
+  current: CurrentRelease,
+): Behind | undefined {
   const { release, serving } = current;
   const shown = one.tags?.[versionTag];
-  if (own.stays || shown === undefined || shown === release.version) return undefined;
+  if (own.stays || current.isAbandoned || shown === undefined || shown === release.version) return undefined;
   if (own.oldIds !== undefined && !own.oldIds.includes(one.id)) return undefined;
   const { deployed = shown, last } = own;
-  const isChangedByHand = shown !== deployed && shown !== unknownVersion;
+  // A plain run of the deploy's handler leaves no known version.
+  const isChangedByHand = deployed === "" || (shown !== deployed && shown !== unknownVersion);
   const isReplaced = last ? current.replacedIds.has(last.id) : current.replacedVersions.has(deployed);
   if (isChangedByHand || !isReplaced) return undefined;
   const mayCatchUp = own.catchUp?.includes(release.handler) === true;
   // A new machine that cannot update itself gets requests. Otherwise a pool with an old image could never grow.
-  const mayBeHeld = own.deployed !== undefined || mayCatchUp;
+  const mayBeHeld = own.deployed !== undefined || release.missed.includes(member) || mayCatchUp;
   return {
     release: release.version,
     handler: release.handler,

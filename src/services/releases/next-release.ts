@@ -1,10 +1,11 @@
 /** What the caller of a deploy tells its targets about releases. Pure. */
 
 import type { Release } from "../../base/cluster/release.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { isVersion, versionTag } from "../../base/cluster/services.ts";
 import { instancesOf, type ServiceProvider } from "../instances.ts";
 import { findCurrentRelease, findNewestReleases } from "./current-release.ts";
-import { formatReplaced, listReplaced, type ReleaseNote } from "./release.ts";
+import { formatReplaced, listReplaced, missedMax, type ReleaseNote } from "./release.ts";
 
 export interface PlannedDeploy {
   readonly service: string;
@@ -33,33 +34,61 @@ export function noteBeforeDeploy(deploy: PlannedDeploy): ReleaseNote {
 
 /**
  * Returns the release of a deploy that has succeeded on each target that it could reach, or undefined if that deploy is
- * no release. `former` has the versions that the targets had. A rollback can take several deploys, and only the one
- * that leaves no other version behind is its release.
+ * no release. `former` has the versions that the targets had.
  */
 export function createRelease(
   deploy: PlannedDeploy,
-  run: Omit<Release, "replaces" | "version">,
+  run: Omit<Release, "missed" | "previous" | "replaces" | "version">,
   former: ReadonlyMap<string, string>,
 ): Release | undefined {
-  const { isWhole, members, service, version } = deploy;
-  const others = listOtherInstances(deploy).filter(({ behind, health }) => !behind && health !== "failed");
-  if (!isWhole || !others.every(hasVersion(version))) return undefined;
+  const { members, service, version } = deploy;
+  const current = findRelease(members);
+  if (!completesVersion(deploy, current)) return undefined;
   const newest = findNewestReleases(members.flatMap(({ release }) => release ?? []));
   const past = [...newest, ...newest.flatMap(listReplaced)];
-  const isNew = (one: string) => isVersion(one) && one !== version;
-  // `previousVersionOf` reads the head of the list. That is the last release, unless no member had its version any more.
-  const followers = members.filter((member) => !instancesOf(member, service).some(({ behind }) => behind));
-  const had = followers.map(({ name }) => former.get(name) ?? "").filter(isNew);
-  const first = had.some((one) => one === newest[0]?.version) ? [] : had;
-  const unlisted = [...former.values()].filter((one) => isNew(one) && !past.some((old) => old.version === one));
-  const withoutId = (versions: readonly string[]) => versions.map((one) => ({ id: "", version: one }));
-  return { ...run, version, replaces: formatReplaced([...withoutId(first), ...past, ...withoutId(unlisted)]) };
+  const unlisted = [...former.values()].filter(
+    (one) => isVersion(one) && one !== version && !past.some((old) => old.version === one),
+  );
+  const followers = members.filter((one) => one.status === "alive" && !instancesOf(one, service).some(isBehind));
+  const had = new Set(followers.flatMap(({ name }) => former.get(name) ?? []));
+  return {
+    ...run,
+    version,
+    previous: choosePrevious(version, had, current),
+    missed: listMissed(deploy, current),
+    replaces: formatReplaced([...past, ...unlisted.map((one) => ({ id: "", version: one }))]),
+  };
 }
 
-/** Returns the version to which a rollback of the release returns. Undefined if the members had different versions. */
-export function previousVersionOf(release: Release): string | undefined {
-  const [first, second] = listReplaced(release).filter(({ version }) => version !== release.version);
-  return first?.id === "" && second?.id === "" ? undefined : first?.version;
+/**
+ * Whether a successful deploy leaves the whole service on its version. A rollback can take several deploys, and only the
+ * last one does. A deploy with a filter counts only if it finishes one without, whose members were not pinned.
+ */
+function completesVersion(deploy: PlannedDeploy, current: Release | undefined): boolean {
+  const { isWhole, members, version } = deploy;
+  const others = listOtherInstances(deploy).filter((one) => !isBehind(one) && one.health !== "failed");
+  if (!others.every(hasVersion(version))) return false;
+  const followers = new Set(members.flatMap(({ name, release }) => (release?.deployed && !release.stays ? name : [])));
+  const isFinishing = others.length > 0 && others.every(({ node }) => followers.has(node));
+  return isWhole || (isFinishing && current?.version !== version);
+}
+
+/** `had` has the versions of the targets before the deploy. A canary's version must not spread in a rollback. */
+function choosePrevious(version: string, had: ReadonlySet<string>, current: Release | undefined): string {
+  if (current && had.has(current.version)) return current.version === version ? current.previous : current.version;
+  const [only = ""] = had;
+  return had.size === 1 && isVersion(only) && only !== version ? only : "";
+}
+
+function listMissed({ members, service }: PlannedDeploy, current: Release | undefined): string[] {
+  const alive = new Set(members.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+  const owners = members.filter((one) => instancesOf({ ...one, status: "alive" }, service).length > 0);
+  const names = new Set([...owners.map(({ name }) => name), ...(current?.missed ?? [])]);
+  return [...names].filter((name) => !alive.has(name)).slice(0, missedMax);
+}
+
+function isBehind({ behind }: ListedInstance): boolean {
+  return behind !== undefined;
 }
 
 /** Returns the service's current release. */

@@ -35,6 +35,7 @@ export function announceReleases(
       stays: !follows || record?.isPinned || undefined,
       catchUp: follows && catchUp.length > 0 ? [...catchUp] : undefined,
       failed: isDeploying(service) ? undefined : record?.triedRelease,
+      isDeploying: isDeploying(service) || undefined,
       oldIds: record?.beside && [...record.beside.oldIds],
     });
   }
@@ -43,9 +44,19 @@ export function announceReleases(
 
 export type ReleaseFields = Pick<DeployRecord, "isPinned" | "release" | "triedRelease">;
 
-/** Returns the changes of a member's record when the script of a deploy starts. */
-export function releaseAtStart(version: string, note: ReleaseNote | undefined): ReleaseFields {
-  return note?.release?.version === version ? { triedRelease: note.release.id } : {};
+/**
+ * Returns the changes of a member's record when the script of a deploy starts. A member that has the release's version
+ * takes that release now, even if it was no target of its deploy. Otherwise a failure of this script would make it
+ * look behind.
+ */
+export function releaseAtStart(
+  version: string,
+  { release }: Partial<ReleaseNote> = {},
+  showsVersion: (version: string) => boolean,
+): ReleaseFields {
+  if (release === undefined) return {};
+  if (showsVersion(release.version)) return { release };
+  return release.version === version ? { triedRelease: release.id } : {};
 }
 
 /**

@@ -113,7 +113,7 @@ export class ReleaseIndex {
     const current = this.currentOf(service);
     const found = new Map<string, Behind>();
     for (const one of entry?.instances ?? []) {
-      const behind = current && findBehind(one, entry!.own, current);
+      const behind = current && findBehind(one, name, entry!.own, current);
       if (behind) found.set(instanceKey(one), behind);
     }
     const services = this.behind.get(name) ?? new Map<string, ReadonlyMap<string, Behind>>();

@@ -5,6 +5,8 @@ import { isVersion } from "../../base/cluster/services.ts";
 
 /** A member that misses more releases than this is left alone. */
 const replacedMax = 50;
+/** The most absent members that a release names. */
+export const missedMax = 16;
 const idPattern = /^[\w-]{0,32}$/;
 const handlerLengthMax = 256;
 const replacesLengthMax = 8 * 1024;
@@ -23,9 +25,12 @@ export interface ReleaseNote {
 
 /** Returns undefined for an invalid value. Drops unknown fields. */
 export function readRelease(json: unknown): Release | undefined {
-  const { id, version, handler, timeoutMs, healthTimeoutMs, isRollback, replaces } = Object(json);
+  const { id, version, handler, timeoutMs, healthTimeoutMs, isRollback, previous, missed, replaces } = Object(json);
   const isValid =
-    [id, version, handler, replaces].every(isText) &&
+    [id, version, handler, previous, replaces].every(isText) &&
+    isTexts(missed) &&
+    missed.length <= missedMax &&
+    (previous === "" || isVersion(previous)) &&
     [timeoutMs, healthTimeoutMs].every((ms) => Number.isSafeInteger(ms) && ms >= 0) &&
     id !== "" &&
     idPattern.test(id) &&
@@ -33,19 +38,30 @@ export function readRelease(json: unknown): Release | undefined {
     handler.length <= handlerLengthMax &&
     replaces.length <= replacesLengthMax;
   if (!isValid) return undefined;
-  return { id, version, handler, timeoutMs, healthTimeoutMs, isRollback: isRollback === true, replaces };
+  return {
+    id,
+    version,
+    handler,
+    timeoutMs,
+    healthTimeoutMs,
+    isRollback: isRollback === true,
+    previous,
+    missed,
+    replaces,
+  };
 }
 
 /** Returns undefined for an invalid value. Its member then counts as one that knows no releases. */
 export function readMemberRelease(json: unknown): MemberRelease | undefined {
   if (typeof json !== "object" || json === null) return undefined;
-  const { last: given, deployed, stays, catchUp, failed, oldIds } = Object(json);
+  const { last: given, deployed, stays, catchUp, failed, isDeploying, oldIds } = Object(json);
   const last = readRelease(given);
   const isValid =
     (given === undefined || last !== undefined) &&
     [deployed, failed].every((text) => text === undefined || isText(text)) &&
-    [catchUp, oldIds].every((texts) => texts === undefined || (Array.isArray(texts) && texts.every(isText)));
-  return isValid ? { last, deployed, stays: stays ? true : undefined, catchUp, failed, oldIds } : undefined;
+    [catchUp, oldIds].every((texts) => texts === undefined || isTexts(texts));
+  const flags = { ...(stays && { stays: true }), ...(isDeploying && { isDeploying: true }) };
+  return isValid ? { last, deployed, catchUp, failed, oldIds, ...flags } : undefined;
 }
 
 /** Returns undefined if the text is missing, or is no JSON. */
@@ -56,6 +72,10 @@ export function readReleaseNote(text = ""): ReleaseNote | undefined {
   } catch {
     return undefined;
   }
+}
+
+function isTexts(value: unknown): value is readonly string[] {
+  return Array.isArray(value) && value.every(isText);
 }
 
 function isText(value: unknown): value is string {

@@ -3,7 +3,6 @@ import { Fleet } from "../../../test/support/fakes/fleet.ts";
 import { listBytesMax } from "../instance-list.ts";
 import { findDueRelease } from "./catch-up-turn.ts";
 import { findBehind, findCurrentRelease } from "./current-release.ts";
-import { previousVersionOf } from "./next-release.ts";
 import { announceReleases } from "./own-releases.ts";
 import { formatReplaced, listReplaced, readMemberRelease } from "./release.ts";
 
@@ -97,6 +96,18 @@ describe("a member is held, and then catches up", () => {
     expect(outcomeOf(fleet)).toEqual(heldThenUpdated("4"));
   });
 
+  test("if it has missed a deploy that was finished by name", () => {
+    const fleet = new Fleet("abc");
+    fleet.deploy("2");
+    fleet.stop("c");
+    fleet.change("b", { isBroken: true });
+    fleet.deploy("3");
+    fleet.change("b", { isBroken: false });
+    fleet.deploy("3", { nodes: "b" });
+    fleet.boot("c");
+    expect(outcomeOf(fleet)).toEqual(heldThenUpdated("3"));
+  });
+
   test("if it was a canary, and has since taken part in a release", () => {
     const fleet = new Fleet("abc");
     fleet.deploy("2", { nodes: "c" });
@@ -141,6 +152,16 @@ describe("a member stays held", () => {
     fleet.deploy("3");
     fleet.boot("c");
     expect([...outcomeOf(fleet), fleet.behind("c")!.catchUp]).toEqual([...unmoved("a=3 b=3"), "off"]);
+  });
+
+  test("without catch_up, if it was absent at its service's first deploy, and at the next", () => {
+    const fleet = new Fleet("abc");
+    fleet.change("c", { ...noCatchUp, isUp: false });
+    fleet.deploy("2");
+    fleet.boot("ab");
+    fleet.deploy("3");
+    fleet.boot("c");
+    expect(outcomeOf(fleet)).toEqual(unmoved("a=3 b=3"));
   });
 
   test.each(["c", "d"])("if its script fails, which it tries once for each release (%s)", (name) => {
@@ -192,6 +213,27 @@ describe("nothing moves", () => {
     fleet.change("a", { isBroken: true });
     expect(fleet.deploy("4")).toBe(false);
     expect(outcomeOf(fleet)).toEqual(unmoved("a=3 b=3 c=4"));
+  });
+
+  test("after a failed deploy on a member that was no target of a canary's rollback", () => {
+    const fleet = new Fleet("abc");
+    fleet.deploy("2");
+    fleet.deploy("3", { nodes: "c" });
+    expect(fleet.deploy("2", { nodes: "c", isRollback: true })).toMatchObject({ version: "2" });
+    fleet.change("a", { isBroken: true });
+    fleet.deploy("4");
+    expect([fleet.behind("a"), ...outcomeOf(fleet), fleet.get("a").caughtUp]).toEqual([
+      undefined,
+      ...unmoved("a=2 b=2 c=2"),
+      [],
+    ]);
+  });
+
+  test("and nobody is told to deploy a release that all others have left", () => {
+    const fleet = missing("c", noCatchUp);
+    fleet.deploy("4", { hasNote: false });
+    fleet.boot("c");
+    expect(fleet.behind("c")).toBeUndefined();
   });
 
   test("for a member with signed handlers, or without a handler or a data directory", () => {
@@ -294,14 +336,15 @@ test.each([
   ["the last release", ["2"], "2"],
   ["the last release, and not a canary", ["2", "3 a"], "2"],
   ["the release before a repeat", ["2", "9"], "2"],
+  ["the release before a repeat that brings one member back", ["2", "9", "1 a"], "2"],
   ["the version of the images", [], "1"],
   ["a version that all have got with a filter", ["2", "3 abc"], "3"],
-  ["unknown after a canary, if there was no release", ["3 a"], undefined],
-  ["unknown if staging and production have long left the last release", ["2", "6 a", "5 bc"], undefined],
+  ["unknown after a canary, if there was no release", ["3 a"], ""],
+  ["unknown if staging and production have long left the last release", ["2", "6 a", "5 bc"], ""],
 ])("the version before a release is %s", (_, deploys, expected) => {
   const fleet = new Fleet("abc");
   for (const [version, nodes] of deploys.map((text) => text.split(" "))) fleet.deploy(version, { nodes });
-  expect(previousVersionOf(fleet.deploy("9"))).toBe(expected);
+  expect(fleet.deploy("9").previous).toBe(expected);
 });
 
 test("a pool that has only members that are behind uses them", () => {
@@ -315,7 +358,7 @@ test("during a start-first deploy, only the old instances are behind", () => {
   const current = findCurrentRelease([{ own: fleet.get("a").list.releases.get("shop"), serving: ["3"] }])!;
   const own = { ...fleet.get("c").list.releases.get("shop"), oldIds: ["old"] };
   const isBehind = (id: string, version: string) =>
-    findBehind({ service: "shop", id, port: 80, verdict: "up", tags: { version } }, own, current) !== undefined;
+    findBehind({ service: "shop", id, port: 80, verdict: "up", tags: { version } }, "c", own, current) !== undefined;
   expect([isBehind("old", "2"), isBehind("new", "?")]).toEqual([true, false]);
 });
 
@@ -328,11 +371,24 @@ test("the releases of 1,000 services take only a part of a list, and keep their 
   expect(listReplaced(announced.get("s0")!.last!)).toEqual(replaced.slice(0, 2));
 });
 
-test.each([{ version: "2; reboot" }, { id: "" }, { timeoutMs: -1 }, { replaces: [] }, { handler: 7 }])(
-  "an announced release with %j counts as none",
-  (change) => {
-    const last = { id: "r", version: "2", handler: "deploy", timeoutMs: 0, healthTimeoutMs: 0, replaces: "" };
-    expect(readMemberRelease({ last })).toMatchObject({ last });
-    expect(readMemberRelease({ last: { ...last, ...change } })).toBeUndefined();
-  },
-);
+test.each([
+  { version: "2; reboot" },
+  { id: "" },
+  { timeoutMs: -1 },
+  { replaces: [] },
+  { handler: 7 },
+  { previous: "-x" },
+])("an announced release with %j counts as none", (change) => {
+  const last = {
+    id: "r",
+    version: "2",
+    handler: "deploy",
+    timeoutMs: 0,
+    healthTimeoutMs: 0,
+    previous: "",
+    missed: [],
+    replaces: "",
+  };
+  expect(readMemberRelease({ last })).toMatchObject({ last });
+  expect(readMemberRelease({ last: { ...last, ...change } })).toBeUndefined();
+});

@@ -23,7 +23,7 @@ async function startAndMiss(meanwhile: (sites) => Promise<unknown> = (sites) => 
 
 test("commands and programs see that the member is behind, and the command that they name updates it", async () => {
   const { agents, command, missed, shown } = await startAndMiss();
-  expect(missed).toMatchObject({ code: 0, stdout: expect.stringContaining('is shown as "behind"') });
+  expect(missed).toMatchObject({ code: 0, stdout: expect.stringContaining("shows whether they are behind") });
   await expect.poll(shown).toBe("up 3, up 3, behind 2");
   const sentence =
     "shop on web-3 is behind: it has version 2, and the release is 3. To update it, run: serf deploy -handler=job -node=web-3 shop 3";
@@ -106,6 +106,27 @@ test("a member whose list cannot be fetched stays out of pools, because it may b
       .instances()
       .map((one) => one.node),
   ).toEqual(["web-1", "web-2"]);
+});
+
+test("a rollback goes on if only a member that is behind can take over, and a restart does not", async () => {
+  const { command, path, rollback, shown } = await startAndMiss();
+  writeFileSync(path("down-shop-web-2"), "");
+  await expect.poll(shown).toBe("up 3, down 3, behind 2");
+  const restarted = await command("restart", "shop", "-node=web-1", "-drain=50ms", "-health-timeout=300ms");
+  expect(restarted).toMatchObject({ code: 1, stdout: expect.stringContaining("web-3: behind") });
+  expect((await rollback("-node=web-1", "-health-timeout=3s")).code).toBe(0);
+});
+
+test("a member without a data directory does not keep a rollback from the version before the release", async () => {
+  const { deploy, rollback, shown } = await startAndMiss(async (sites) => {
+    await sites.agents[1]!.leave();
+    await sites.launch(1, { dataDir: "" });
+    await expect.poll(sites.shown).toBe("up 2, up -");
+    for (const version of ["3", "4"]) await sites.deploy("shop", version);
+  });
+  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  await deploy("-node=web-3", "shop", "4");
+  expect([(await rollback()).code, await shown()]).toEqual([0, "up 3, up 3, up 3"]);
 });
 
 test("a member that has missed a rollback is behind", async () => {

@@ -14,7 +14,7 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 /** Names as they are exported: "type X" for what exists in TypeScript alone. */
 const promised: Readonly<Record<string, string>> = {
   ".": `
-    type Accuser, type Answer, type Answerer, type CallDefinition, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type DataIssue, type Endpoint, type ErrorCode, type EventDefinition, type EventOf, type Host, type InstanceStanding, InvalidDataError, type InvalidOptions, type JoinFailure, type JoinOptions,
+    type Accuser, type Answer, type Answerer, type Behind, type CallDefinition, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type DataIssue, type Endpoint, type ErrorCode, type EventDefinition, type EventOf, type Host, type InstanceStanding, InvalidDataError, type InvalidOptions, type JoinFailure, type JoinOptions,
     type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type ListenOptions, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
     type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEnded, type NodeEvent,
     type NodeHost, type NodeHostOptions, type NodeWithCalls, type NodeWithEvents, type NodeWithQueries, type Payload, type ProvideOptions, type ProvidedInstance, type QueryAnswer, type QueryDefinition, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
@@ -30,21 +30,21 @@ const promised: Readonly<Record<string, string>> = {
     type SuspectedMember, type UserDataDelegate, type VersionVector, memberlistProfiles,
   `,
   "./agent": `
-    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CallHandler, type CallOptions, type CreateAgentOptions, type CreateAgentSurroundings, type ErrorCode,
+    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type Behind, type CallHandler, type CallOptions, type CreateAgentOptions, type CreateAgentSurroundings, type ErrorCode,
     type EventFilter, type EventScript, type InstanceStanding, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type LogBuffer,
     type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MemberStream, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
     type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type RespondResult,
     SerfError, type SerfEvent, type SerfMember, type ServeOptions, type ServiceHealth, type ServiceOptions, type StreamHandler, type Subscription, type Tags, type UrlResult, type UserEvent, createAgent,
   `,
   "./client": `
-    type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type CheckedUrl, type ClientEvent, type ClientEventOf,
+    type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type Behind, type CheckView, type CheckedUrl, type ClientEvent, type ClientEventOf,
     type ConnectOptions, type ConnectionEnd, type Coordinate, type DeployOptions,
-    type DrainReader, type DrainReport, type ErrorCode, type EventsOptions, type InstanceChange, type InstanceStanding, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
+    type DrainReader, type DrainReport, type ErrorCode, type EventsOptions, type FailedCheck, type InstanceChange, type InstanceStanding, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
-    type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,
-    type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
-    type RunStatus, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type ServiceOptions, type StreamOptions, type Subscription, type UrlResult, connectSerf, distanceSeconds,
+    type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions, type ReportedTargets, type RunCaller, type RunCause,
+    type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProblem, type RunProgress, type RunReport, type RunResult, type RunResultCode, type RunState,
+    type RunStatus, type RunStopCode, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type ServiceOptions, type StreamOptions, type Subscription, type UnreportedTarget, type UrlResult, connectSerf, distanceSeconds,
   `,
   "./plugins": `
     type BalancerServer, type BenchMember, type Checked, type CheckedFile, type ErrorCode, type FileOutcome, type Option,

@@ -98,3 +98,15 @@ test("a new machine waits for the deploy that is under way, and installs only it
   await expect.poll(shown, { timeout: 60_000 }).toBe("a up 3, b up 3, c up 3");
   expect(scriptsOf("c")).toEqual(["c 3 1"]);
 }, 120_000);
+
+test("a slow catch-up holds up neither a deploy nor a rollback, and the member follows the last of them", async () => {
+  const { boot, deploy, on, path, scriptsOf, shown } = await startShop();
+  writeFileSync(path("slow-c"), "");
+  await boot("c");
+  await expect.poll(() => scriptsOf("c"), { timeout: 30_000 }).toEqual(["c 2 1"]);
+  await expect.poll(shown).toContain("c maintenance ?");
+  for (const version of ["3", "4"]) await deploy(version);
+  expect(await on("a", "rollback", "-drain=0", "shop")).toMatchObject({ code: 0 });
+  rmSync(path("slow-c"));
+  await expect.poll(shown, { timeout: 60_000 }).toBe("a up 3, b up 3, c up 3");
+}, 120_000);

@@ -53,8 +53,9 @@ export class Machine {
   runScript(version: string, note): boolean {
     const overrides = [this.declared ?? ""];
     const former = this.record?.version ?? this.declared ?? "";
+    const shown = this.list.instances[0].tags.version;
     const begun = { ...record, ...this.record, overrides, version: former, isInDoubt: true };
-    this.record = { ...begun, ...releaseAtStart(version, note) };
+    this.record = { ...begun, ...releaseAtStart(version, note, (one) => one === shown) };
     if (this.isBroken) return false;
     this.code = version;
     this.saveSuccess(version, note);
@@ -113,7 +114,13 @@ export class Fleet {
   deploy(version: string, { from = "a", nodes = "", isRollback = false, hasNote = true } = {}) {
     const members = this.viewOf(from);
     const targets = this.reachedBy(from).filter(({ name }) => nodes === "" || nodes.includes(name));
-    const planned = { service, version, isWhole: nodes === "", targets: targets.map(({ name }) => name), members };
+    const planned = {
+      service,
+      version,
+      isWhole: nodes === "" || isRollback,
+      targets: targets.map(({ name }) => name),
+      members,
+    };
     const note = hasNote ? noteBeforeDeploy(planned) : undefined;
     const former = new Map(targets.map((one) => [one.name, one.record?.version ?? one.declared ?? ""]));
     const has = (one: Machine) => one.list.instances[0].tags.version === version;

@@ -141,6 +141,14 @@ describe("the advice after a failed deploy", () => {
     expect([(await rollback()).code, await shown()]).toEqual([0, "up 1, up 1"]);
   });
 
+  test("pins no member while one is away, so that the rollback is a release", async () => {
+    const { agents, deploy, path } = await startSites('[ ! -e "broken-$SERF_SELF_NAME" ]', 3);
+    await deploy("shop", "1");
+    await agents[2]!.leave();
+    writeFileSync(path("broken-web-2"), "");
+    expect(offersIn((await deploy("shop", "2")).stdout)).toEqual({ "To go back": "serf rollback -node='.*' shop" });
+  });
+
   test("leaves the other members alone at first, if one has failed to catch up", async () => {
     const { client, command, deploy, path, rollback, shown } = await startShop();
     for (const args of [["1"], ["2", "-node=web-1"]]) await deploy("shop", ...args);

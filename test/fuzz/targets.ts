@@ -200,9 +200,18 @@ function decodeStream(input: Uint8Array): unknown {
 
 /** Checks the query of every route. A documented refusal is a result; any other is not. */
 function readHttpTarget(input: Uint8Array): unknown {
-  try {
+  return orRefusal(() => {
     const { query, segments } = readTarget(Buffer.from(input).toString("latin1"));
-    return { segments, queries: routes.map((route) => checkQuery(route, query)) };
+    return {
+      segments,
+      isAccepted: routes.map((route) => typeof orRefusal(() => checkQuery(route, query)) !== "string"),
+    };
+  });
+}
+
+function orRefusal(read: () => unknown): unknown {
+  try {
+    return read();
   } catch (error) {
     if (error instanceof Problem && error.status === 400) return error.message;
     throw error;

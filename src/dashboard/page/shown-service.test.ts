@@ -34,6 +34,7 @@ test("a service whose only pool is down is not called up, although its URL has w
 test.each([
   ["works", [pool("down"), pool("down")], "All pools of shop are down"],
   ["works", [pool("down"), pool("up")], "shop is up, but needs attention"],
+  ["works", [{ ...pool("down"), isUnused: true }], "shop is up, but needs attention"],
   ["works", [pool("down", "api")], "shop is up"],
   ["up", [pool("down")], "shop is down"],
   ["maintenance", [pool("down")], "shop is in maintenance"],

@@ -383,4 +383,10 @@ export const differences: readonly Difference[] = [
       ],
     ],
   },
+  {
+    versions: ["1.1.0"],
+    reason: "a corrected wrong result",
+    what: "The other targets remember that a deploy has failed on a member that is now retired.",
+    failures: [["test/contracts/commands/daily-operation.test.ts > after a machine is retired", "2 failed"]],
+  },
 ];

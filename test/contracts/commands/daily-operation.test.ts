@@ -101,7 +101,7 @@ test("after a machine is retired, a good deploy stays ok, and one that failed th
   await client.forceLeave("web-2", { prune: true });
   await agents[1]!.ended;
   const states = async () => (await client.listRuns()).runs.map(({ deploy, state }) => `${deploy?.version} ${state}`);
-  await expect.poll(states, soon).toEqual(["2 unknown", "1 ok"]);
+  await expect.poll(states, soon).toEqual(["2 failed", "1 ok"]);
 });
 
 test("a healthy start, join and deploy log no warning, but a later failure does", async () => {

@@ -154,7 +154,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
       throw error;
     }
     node.replays = (this.options.replay ?? true) || node.serf.options.replayOnRejoin;
-    const former = this.current.get(name);
+    const former = this.lives.findLast((one) => one.name === name && one.host.disk === host.disk);
     this.lives.push(node);
     this.calls.serve(node);
     if (this.checkers.some(({ memberChanged }) => memberChanged !== undefined)) this.watch(node);

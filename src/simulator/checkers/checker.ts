@@ -73,7 +73,7 @@ export interface CheckedWorld {
  */
 export interface Checker {
   readonly name: string;
-  /** Called when a node starts. `former` is the previous process with the same name. */
+  /** Called when a node starts. `former` is the previous process with the same name and disk. */
   nodeStarted?(node: SimulatedNode, former: SimulatedNode | undefined): void;
   /** Called when a node has stopped for any reason. */
   nodeEnded?(node: SimulatedNode): void;

@@ -7,7 +7,7 @@ import { buildSurveyQuestion } from "../../services/consumers/balancer-states.ts
 import { instancesOf, listServices, type ServiceProvider } from "../../services/instances.ts";
 import { createRelease, type PlannedDeploy } from "../../services/releases/next-release.ts";
 import type { AgentLink } from "../connection.ts";
-import { askForRoutes, fetchMembersWithInstances } from "../instances.ts";
+import { askForRoutes } from "../instances.ts";
 import type { FoundTargets } from "./select-targets.ts";
 import type { RunResult } from "./types.ts";
 
@@ -18,16 +18,15 @@ interface EndedTarget {
 }
 
 /**
- * Resolves to the deploy's plan and its final targets. A deploy for the whole service leaves out the members that are
+ * Returns the deploy's plan and its final targets. A deploy for the whole service leaves out the members that are
  * just catching up, because they would refuse it. They follow its release afterwards.
  */
-export async function planDeploy(
-  link: AgentLink,
+export function planDeploy(
   { Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
   found: FoundTargets,
   isFiltered: boolean,
-): Promise<{ readonly planned: PlannedDeploy; readonly targets: FoundTargets }> {
-  const members = await fetchMembersWithInstances(link, service);
+): { readonly planned: PlannedDeploy; readonly targets: FoundTargets } {
+  const { listed: members = [] } = found;
   const isCatchingUp = (member: ServiceProvider) =>
     member.release?.isDeploying &&
     member.status === "alive" &&

@@ -4,6 +4,7 @@ import { adviseWait, waitForMembersAdvice, whyNotJoined } from "../../base/clust
 import { isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { groupAlternatives } from "../../base/cluster/whole-expression.ts";
 import { SerfError } from "../../base/errors.ts";
+import type { AgentMember } from "../../rpc/agent-member.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import { fetchMembersWithInstances } from "../instances.ts";
@@ -37,6 +38,8 @@ export interface Selection {
   readonly unreached?: readonly string[];
   /** Those of `unreached` that are known to have the service, and have left. */
   readonly departed?: readonly string[];
+  /** All members with their instances, and for a deploy with their releases. Empty if no member has a list. */
+  readonly listed?: readonly AgentMember[];
   /** There is exactly one target, and no other member is known to have the selected service. */
   readonly isAlone?: boolean;
   /** `isAlone` is true, and the one target already has the service. */
@@ -74,7 +77,9 @@ export async function selectMembers(
   const everyone = await fetchMatchingMembers(link, "");
   const { absent, members } = await matchSelection(link, everyone, nodes, tags);
   const literalNames = new Set(nodes.flatMap(literalNamesIn));
-  const hasService = service === undefined ? () => true : await createServiceTest(link, everyone, service);
+  const hasLists = service !== undefined && everyone.some(({ Tags }) => Object.hasOwn(Tags, listTag));
+  const listed = hasLists ? await fetchMembersWithInstances(link, kind === "deploy" ? service : undefined) : [];
+  const hasService = service === undefined ? () => true : createServiceTest(listed, service);
   const isTarget = (member: MemberRecord): boolean => {
     const answer = hasService(member);
     if (literalNames.has(member.Name) && (kind === "deploy" || isUncertain(answer))) return true;
@@ -103,6 +108,7 @@ export async function selectMembers(
     ],
     unreached: [...departed, ...uncertain],
     departed: sortNaturally([...departed]),
+    listed,
     isAlone,
     isOnlyOwner: isAlone && hasService(targets[0]!) === true,
   };
@@ -150,9 +156,8 @@ function canBeTarget({ Status, Tags }: MemberRecord): boolean {
  * Returns a function that tests whether a member has the service. Only a live member can be asked for its list of
  * instances. If the list of a failed or left member is unknown, the function uses that member's tags.
  */
-async function createServiceTest(link: AgentLink, members: readonly MemberRecord[], service: string) {
-  const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
-  const listed = new Map((hasLists ? await fetchMembersWithInstances(link) : []).map((one) => [one.name, one]));
+function createServiceTest(members: readonly AgentMember[], service: string) {
+  const listed = new Map(members.map((one) => [one.name, one]));
   // Tags do not show an instance that has its own address or no port. If one member has the service as such an
   // instance, others probably have too. So the tags of a failed member then do not prove that it lacks the service.
   const isHiddenElsewhere = [...listed.values()].some(

@@ -16,7 +16,7 @@ test("a plugin that waits for another one to start is not a problem", async () =
 
 test("the doctor waits for a plugin's start, and reports its failure", async () => {
   expect(await examine(["starting"], ["failed", "no socket"])).toEqual([
-    { kind: "plugin-failed", detail: "web (failed): no socket" },
+    { kind: "plugin-failed", detail: "web (failed): no socket", plugin: { instance: "web", state: "failed" } },
   ]);
 });
 

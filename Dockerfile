@@ -4,7 +4,7 @@
 #   docker build -t serf-ts:2.0.0-standalone --target standalone .
 # Without BuildKit, that one also needs --build-arg BUILDPLATFORM=linux.
 
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 # This does nothing if the clone has an up-to-date dist. BuildKit gives folders the time of the copy, as if they changed.
@@ -19,9 +19,10 @@ RUN [ -z "$BUILDPLATFORM" ] || node scripts/build-bin.mjs
 FROM debian:bookworm-slim AS base
 # Event handlers leave processes behind, and neither Node nor Bun reaps them. tini does. With -s it also does so below
 # the init process of `docker run --init`.
+# Node needs libatomic1.
 # With `--user`, the agent must be able to see that /var/lib/serf has no saved keys. Those files have mode 0600.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends tini \
+ && apt-get install -y --no-install-recommends libatomic1 tini \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/* \
  && groupadd --gid 10001 serf \
  && useradd --uid 10001 --gid serf --home-dir /var/lib/serf --no-create-home serf \

@@ -60,7 +60,7 @@ async function writeModules(folder) {
     splitting: true,
     platform: "node",
     format: "esm",
-    target: "node20.19",
+    target: "node26",
     legalComments: "none", // dist/THIRD-PARTY-LICENSES.txt has them
     plugins: [bufferOfNode],
     logLevel: "warning",

@@ -222,7 +222,7 @@ async function bundle(entry, name, options = {}) {
     alias,
     platform: "node",
     format: "cjs",
-    target: "node20.19",
+    target: "node26",
     supported: { "dynamic-import": false }, // becomes require(), which avoids loading the ES module loader
     // At a crash, Node prints the failing line before the error. So lines must be short.
     ...(isDebug ? { sourcemap: "inline" } : { minifySyntax: true, minifyWhitespace: true, lineLimit: 500 }),

@@ -12,7 +12,7 @@ export async function writeCommonJs(folder, entries) {
     mkdirSync(dirname(target), { recursive: true });
     writeFileSync(target, text);
   };
-  const settings = { format: "cjs", target: "node20.19", supported: { "dynamic-import": false } };
+  const settings = { format: "cjs", target: "node26", supported: { "dynamic-import": false } };
   for (const path of readdirSync(folder, { recursive: true }).filter((name) => name.endsWith(".js"))) {
     const { code } = await transform(readFileSync(join(folder, path), "utf8"), settings);
     write(path, ".cjs", `"use strict";\n${code.replace(/\brequire\("(\.[^"]+)\.js"\)/g, 'require("$1.cjs")')}`);

@@ -17,11 +17,10 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const onlyCommand = process.argv.includes("--command");
 const onlyPackage = process.argv.includes("--package");
 const onlyTools = process.argv.includes("--tools");
-const oldestNode = [20, 19];
+const oldestNode = 26;
 
-const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-if (major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1])) {
-  console.error(`serf-ts needs Node ${oldestNode.join(".")} or newer; this is ${process.versions.node}.`);
+if (Number.parseInt(process.versions.node, 10) < oldestNode) {
+  console.error(`serf-ts needs Node.js ${oldestNode} or later, but this is ${process.versions.node}.`);
   process.exit(1);
 }
 

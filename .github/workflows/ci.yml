@@ -14,18 +14,17 @@ concurrency:
 
 jobs:
   checks:
-    name: ${{ matrix.step }}, Node ${{ matrix.node }}
+    name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
         step: [package, quick, slow, docker, upgrade]
     # The tests install Debian's programs, and create networks, mounts and containers. Their overlay mounts need a /tmp
     # that is not an overlay itself.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 150
     # ci.yml explains the container and the steps.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5

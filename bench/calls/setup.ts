@@ -106,7 +106,7 @@ async function measure(work: Work, width: number): Promise<Round> {
   const timesMs: number[] = [];
   let count = 0;
   const repeat = async () => {
-    for (let beganMs = startMs; beganMs - startMs < 700; ) {
+    for (let beganMs = startMs; beganMs - startMs < 700;) {
       const done = await work();
       const nowMs = performance.now();
       count += done;

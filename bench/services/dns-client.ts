@@ -18,7 +18,7 @@ export function questionFor(name: string, type: "A" | "SRV"): Buffer {
 export async function askByUdp(port: number, question: Buffer, times = 1): Promise<number> {
   const [socket, signal] = [createSocket("udp4"), AbortSignal.timeout(limitMs)];
   try {
-    for (let left = times; ; ) {
+    for (let left = times; ;) {
       socket.send(question, port, loopback);
       const [answer] = await once(socket, "message", { signal });
       if (--left === 0) return answer.readUInt16BE(6);

@@ -113,7 +113,7 @@ async function churn(sandbox: Sandbox, system: System, report: Report): Promise<
   };
   sandbox.onClose(() => Promise.all(running.map((one) => one.close())));
   while (running.length < 200) await add();
-  for (const endMs = performance.now() + churnMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + churnMs; performance.now() < endMs;) {
     const turn = sleep(250);
     const oldest = running.shift()!;
     await Promise.all([add(), owner.deregister(oldest), ask(pool.port).catch(() => undefined), turn]);

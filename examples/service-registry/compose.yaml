@@ -1,6 +1,6 @@
 # The five machines of this example in containers. README.md has the commands.
 x-machine: &machine
-  image: node:22-bookworm-slim
+  image: node:26-bookworm-slim
   volumes: ["../..:/serf-ts:ro"]
   working_dir: /serf-ts
   init: true

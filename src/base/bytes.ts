@@ -66,7 +66,7 @@ export function utf8Decode(bytes: Uint8Array): string {
 function decodeWithStrayBytes(bytes: Uint8Array): string {
   let text = "";
   let runStart = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = characterLength(bytes, at);
     if (length === 0) {
       if (runStart < at) text += lenientDecoder.decode(bytes.subarray(runStart, at));

@@ -102,15 +102,13 @@ export class RpcConnection implements AgentLink {
   private awaitedBody: { pendingRequest: PendingRequest; header: AnswerHeader } | undefined;
   private end: ConnectionEnd | undefined;
   private unreadable = false;
-  private resolveEnded: (end: ConnectionEnd) => void = () => undefined;
+  private readonly endSignal = Promise.withResolvers<ConnectionEnd>();
   private watcher: (end: ConnectionEnd) => void = () => undefined;
 
   /** `connection` must be open. This object then owns it. */
   constructor(connection: ByteStream) {
     this.connection = connection;
-    this.ended = new Promise((resolve) => {
-      this.resolveEnded = resolve;
-    });
+    this.ended = this.endSignal.promise;
     connection.on("data", (chunk) => this.receive(chunk));
     connection.on("error", () => {}); // "close" follows
     connection.on("close", () => this.finish({ reason: "agent-gone", error: connectionClosed() }));
@@ -268,7 +266,7 @@ export class RpcConnection implements AgentLink {
     this.watcher(end);
     for (const pendingRequest of this.pendingRequests.values()) pendingRequest.closed(end.error);
     this.pendingRequests.clear();
-    this.resolveEnded(end);
+    this.endSignal.resolve(end);
   }
 }
 

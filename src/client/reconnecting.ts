@@ -57,7 +57,7 @@ export class ReconnectingLink implements AgentLink {
   private readonly queryNumbers = new QueryNumbers();
   private connection: RpcConnection | undefined;
   private end: ConnectionEnd | undefined;
-  private resolveEnded: (end: ConnectionEnd) => void = () => undefined;
+  private readonly endSignal = Promise.withResolvers<ConnectionEnd>();
   /** Failed attempts in a row. */
   private failures = 0;
   private lastFailure: SerfError = connectionClosed();
@@ -67,9 +67,7 @@ export class ReconnectingLink implements AgentLink {
 
   constructor(first: RpcConnection, settings: ReconnectSettings) {
     this.settings = settings;
-    this.ended = new Promise((resolve) => {
-      this.resolveEnded = resolve;
-    });
+    this.ended = this.endSignal.promise;
     this.adoptConnection(first);
   }
 
@@ -252,7 +250,7 @@ export class ReconnectingLink implements AgentLink {
     this.connection = undefined;
     for (const stream of this.streams) stream.close(end.error);
     this.streams.clear();
-    this.resolveEnded(end);
+    this.endSignal.resolve(end);
   }
 }
 

@@ -1,4 +1,3 @@
-import { groupBy } from "../base/group-by.ts";
 import { listAbridged } from "../base/text/abridge.ts";
 
 export function sortNames(names: Iterable<string>): string[] {
@@ -12,6 +11,6 @@ export function listNames(names: Iterable<string>, shownMax = 5): string {
 
 /** Collects the names that have the same key. */
 export function groupNamesByKey(pairs: readonly (readonly [key: string, name: string])[]): [string, string[]][] {
-  const groups = groupBy(pairs, ([key]) => key);
+  const groups = Map.groupBy(pairs, ([key]) => key);
   return [...groups].map(([key, group]) => [key, group.map(([, name]) => name)]);
 }

@@ -35,10 +35,8 @@ export class QueryResults implements AsyncIterable<ReceivedAnswer> {
     findFailure?: () => Error | undefined,
   ) {
     signal?.throwIfAborted();
-    let resolveEnded: (reason: QueryEnd) => void = () => undefined;
-    this.ended = new Promise((resolve) => {
-      resolveEnded = resolve;
-    });
+    const { promise, resolve: resolveEnded } = Promise.withResolvers<QueryEnd>();
+    this.ended = promise;
     this.sent = send({
       acked: (from) => this.answers.offer({ kind: "ack", from }),
       responded: (from, payload) => this.answers.offer({ kind: "response", from, payload: toBuffer(payload) }),

@@ -45,13 +45,7 @@ export type RunResultCode =
  * - `agent-lost`: the caller has lost the connection to its own agent.
  */
 export type RunStopCode =
-  | "interrupted"
-  | "cancelled"
-  | "too-many-failures"
-  | "below-minimum"
-  | "blocked"
-  | "overtaken"
-  | "agent-lost";
+  "interrupted" | "cancelled" | "too-many-failures" | "below-minimum" | "blocked" | "overtaken" | "agent-lost";
 
 export const stopCodes: readonly RunStopCode[] = [
   "interrupted",

@@ -20,7 +20,7 @@ const peerAdvice = "With npm 9.0 to 9.2, serf-ts must be an optional peer of a p
 const conflictAdvice = "If the package needs a newer version of another plugin, upgrade that one first";
 /**
  * If npm cannot write a file, as on a full disk, it only prints this warning, and exits with 0. The error -122 is
- * EDQUOT, for which Node 20 has no name.
+ * EDQUOT, for which Node has no name.
  */
 const unwrittenFile = /TAR_ENTRY_ERROR ((ENOSPC|EDQUOT|EFBIG|EIO|Unknown system error -122).*)/;
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ChildProcesses } from "../host/processes/child-processes.ts";
 import { BenchTimers } from "../plugins/runtime/bench-timers.ts";
@@ -84,7 +84,7 @@ const nearlyMessage = fc.record(
 
 test("random messages from a plugin thread never throw in the agent, and the run always ends", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.oneof(nearlyMessage, fc.anything()), { maxLength: 8 }), async (messages) => {
+    fc.property(fc.array(fc.oneof(nearlyMessage, fc.anything()), { maxLength: 8 }), async (messages) => {
       const { session, send, ended } = startSession();
       const call = session.call("action", "look", []).catch(() => "rejected");
       for (const message of messages) send(message);

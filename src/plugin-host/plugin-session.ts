@@ -73,15 +73,13 @@ export class PluginSession {
   private isStopping = false;
   private hasEnded = false;
   private reason: string | undefined;
-  private resolveEnded: () => void = () => undefined;
+  private readonly endSignal = Promise.withResolvers<void>();
 
   constructor(setup: ThreadSetup, deps: SessionDeps, listener: SessionListener) {
     this.deps = deps;
     this.listener = listener;
     const { timers, spawn } = deps;
-    this.ended = new Promise((resolve) => {
-      this.resolveEnded = resolve;
-    });
+    this.ended = this.endSignal.promise;
     this.budget = new RequestBudget(timers);
     this.feed = new UpdateFeed(
       {
@@ -316,7 +314,7 @@ export class PluginSession {
   }
 
   /**
-   * Terminates the thread. Node 24 and 26 cannot interrupt some V8 loops, for instance one that fills arrays beyond the
+   * Terminates the thread. Node cannot interrupt some V8 loops, for instance one that fills arrays beyond the
    * heap limit. Nothing else reports a thread that does not end, so a timer logs it.
    */
   private terminate(): void {
@@ -340,7 +338,7 @@ export class PluginSession {
     this.hasEnded = true;
     for (const taken of this.linesTaken.values()) for (const proceed of taken.splice(0)) proceed();
     await this.deps.childProcesses.endAll();
-    this.resolveEnded();
+    this.endSignal.resolve();
     this.listener.ended(reason);
   }
 

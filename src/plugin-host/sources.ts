@@ -7,12 +7,17 @@ import { readJsonFile } from "../host/files/json-file.ts";
 import type { PluginSource } from "../plugins/thread/messages.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
 
-/**
- * The module names to try in a folder whose package.json names no module. The `.ts` names are tried only if this
- * version of Node runs TypeScript.
- */
-const usualEntries = ["index.js", "index.mjs", "index.cjs", "plugin.js", "plugin.mjs", "plugin.cjs"];
-const typescriptEntries = ["index.ts", "plugin.ts"];
+/** The module names to try in a folder whose package.json names no module. */
+const usualEntries = [
+  "index.js",
+  "index.mjs",
+  "index.cjs",
+  "plugin.js",
+  "plugin.mjs",
+  "plugin.cjs",
+  "index.ts",
+  "plugin.ts",
+];
 const importConditions = ["import", "node", "default"];
 const requireConditions = ["module-sync", "require", "node", "default"];
 
@@ -36,19 +41,12 @@ export function findEntry(path: string): string {
   if (!stat.isDirectory()) return path;
   const named = entryOfPackage(path);
   if (named !== undefined) return named;
-  const entries = runsTypeScript() ? [...usualEntries, ...typescriptEntries] : usualEntries;
-  const found = entries.find((entry) => existsSync(join(path, entry)));
+  const found = usualEntries.find((entry) => existsSync(join(path, entry)));
   if (found !== undefined) return join(path, found);
-  const onlyTypeScript = typescriptEntries.some((entry) => existsSync(join(path, entry)));
-  const hint = onlyTypeScript ? `. Compile the plugin: Node ${process.versions.node} does not run TypeScript` : "";
   throw new SerfError(
     "PLUGIN_INVALID",
-    `Cannot find a plugin in ${path}: it needs ${entries[0]}, or a package.json with "exports" or "main"${hint}`,
+    `Cannot find a plugin in ${path}: it needs ${usualEntries[0]}, or a package.json with "exports" or "main"`,
   );
-}
-
-function runsTypeScript(): boolean {
-  return Boolean((process.features as { typescript?: unknown }).typescript);
 }
 
 function entryOfPackage(folder: string): string | undefined {

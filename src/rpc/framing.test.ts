@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isRejected } from "../base/rejected.ts";
 import { commands } from "./commands.ts";
@@ -47,8 +47,8 @@ const frame = fc.dictionary(
 ) as fc.Arbitrary<Record<string, FrameValue>>;
 
 describe("RPC framing", () => {
-  test("the RPC frame reader decodes any frames, however they are split into chunks", () => {
-    fc.assert(
+  test("the RPC frame reader decodes any frames, however they are split into chunks", async () => {
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 5 }),
         fc.array(fc.integer({ min: 1, max: 700 }), { maxLength: 8 }),
@@ -60,8 +60,8 @@ describe("RPC framing", () => {
     );
   });
 
-  test("the RPC frame reader never throws on arbitrary bytes, and its memory stays bounded", () => {
-    fc.assert(
+  test("the RPC frame reader never throws on arbitrary bytes, and its memory stays bounded", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 400 }), { maxLength: 40 }), (chunks) => {
         const reader = new FrameReader(1_024);
         for (const chunk of chunks) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hexDecode, hexEncode, utf8Encode } from "../base/bytes.ts";
 import { isRejected } from "../base/rejected.ts";
@@ -144,8 +144,8 @@ describe("relay messages", () => {
 });
 
 describe("decoding arbitrary bytes", () => {
-  test("the Serf message and push/pull decoders never throw on arbitrary bytes", () => {
-    fc.assert(
+  test("the Serf message and push/pull decoders never throw on arbitrary bytes", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 }), fc.uint8Array({ maxLength: 128 }), (type, body) => {
         const bytes = Uint8Array.of(type, ...body);
         decodeSerfMessage(bytes);
@@ -162,7 +162,7 @@ describe("decoding arbitrary bytes", () => {
   });
 });
 
-test("a push/pull survives encoding and decoding", () => {
+test("a push/pull survives encoding and decoding", async () => {
   const time = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const name = fc.string({ unit: "grapheme" });
   const item = fc.record({ name, payload: fc.uint8Array(), ageMs: fc.option(time, { nil: undefined }) });
@@ -177,7 +177,7 @@ test("a push/pull survives encoding and decoding", () => {
     eventSums: fc.uint8Array(),
     lateReturn: fc.option(fc.record({ eventTime: time, names: fc.array(name) }), { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(pushPull, (value) => {
       const decoded = decodePushPull(encodePushPull(value));
       expect(isRejected(decoded)).toBe(false);

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Schedule } from "./schedule.ts";
 
 describe("schedule", () => {
-  test("the schedule fires events in time order, and simultaneous events in insertion order", () => {
-    fc.assert(
+  test("the schedule fires events in time order, and simultaneous events in insertion order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 300 }), (delays) => {
         const schedule = new Schedule();
         const fired: number[] = [];
@@ -16,8 +16,8 @@ describe("schedule", () => {
     );
   });
 
-  test("the schedule never fires cancelled events", () => {
-    fc.assert(
+  test("the schedule never fires cancelled events", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(50), fc.boolean()), { minLength: 200, maxLength: 400 }), (planned) => {
         const schedule = new Schedule();
         const fired: number[] = [];

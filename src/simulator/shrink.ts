@@ -18,7 +18,7 @@ export function shrinkScenario(scenario: Scenario, stillFails: StillFails): Scen
     best = candidate;
     return true;
   };
-  for (let before = ""; before !== JSON.stringify(best) && runsLeft > 0; ) {
+  for (let before = ""; before !== JSON.stringify(best) && runsLeft > 0;) {
     before = JSON.stringify(best);
     dropSteps(() => best, attempt);
     for (const simpler of simplerSettings(best)) attempt({ ...best, ...simpler });

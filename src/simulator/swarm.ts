@@ -84,7 +84,7 @@ class Swarm implements Choices {
       { kind: "wait", ms: this.between(0, 20_000) },
     ];
     let pending: Step[] = [];
-    for (let passedMs = 0; passedMs < durationMs; ) {
+    for (let passedMs = 0; passedMs < durationMs;) {
       const episode = switchedOn.length === 0 ? this.drawOperations() : this.pick(switchedOn)(this);
       steps.push(...episode.begin, ...this.drawOperations().begin);
       const ms = this.between(100, 30_000);

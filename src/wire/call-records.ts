@@ -42,7 +42,7 @@ export function writeRecordHead(batch: Uint8Array, at: number, kind: RecordKind,
 
 export function decodeRecords(batch: Uint8Array): CallRecord[] | Rejected {
   const records: CallRecord[] = [];
-  for (let at = 0; at < batch.length; ) {
+  for (let at = 0; at < batch.length;) {
     if (at + recordHeadBytes > batch.length) return rejected("truncated", "a batch ends within the head of a record");
     const kind = recordKinds[batch[at]!];
     if (kind === undefined) return rejected("unknown-kind", `a record of type ${batch[at]} in a batch of calls`);

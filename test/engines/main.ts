@@ -42,7 +42,7 @@ const folder = mkdtempSync(join(tmpdir(), "e-"));
 process.on("SIGINT", () => undefined);
 try {
   await podman.build("docker.io/library/debian:offline", join(here, "offline-debian"));
-  const images = ["debian:offline", "node:22-bookworm-slim", "registry"];
+  const images = ["debian:offline", "node:26-bookworm-slim", "registry"];
   await podman.run("store", "save", "--multi-image-archive", "--output", join(folder, "images.tar"), ...images);
   const vitest = [process.execPath, join(here, "../../node_modules/vitest/vitest.mjs"), "run"];
   const words = [folder, ...vitest, "--config", join(here, "vitest.config.ts"), ...process.argv.slice(2)];

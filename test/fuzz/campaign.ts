@@ -53,14 +53,14 @@ export async function runCampaign(
 ): Promise<CampaignLog> {
   const log = readCampaign(file);
   if (!log.versions.includes(version)) log.versions.push(version);
-  for (const [name, target] of Object.entries(log.targets)) dropMended(name, target);
+  for (const [name, target] of Object.entries(log.targets)) await dropMended(name, target);
   const known = new Map<string, Reached>();
   while (!isStopped() && totalInputs(log) < inputs) {
     log.rounds += 1;
     for (const name of Object.keys(targets)) {
       if (isStopped()) break;
       const startedMs = performance.now();
-      takeTurn(log, name, known);
+      await takeTurn(log, name, known);
       log.seconds += (performance.now() - startedMs) / 1000;
       const problem = writeFileWhole(file, JSON.stringify(log), 0o644);
       if (problem !== undefined) throw new Error(problem);
@@ -74,7 +74,7 @@ export async function runCampaign(
   return log;
 }
 
-function takeTurn(log: CampaignLog, name: string, known: Map<string, Reached>): void {
+async function takeTurn(log: CampaignLog, name: string, known: Map<string, Reached>): Promise<void> {
   const reached = known.get(name) ?? new Map();
   known.set(name, reached);
   log.targets[name] ??= emptyLog();
@@ -82,16 +82,16 @@ function takeTurn(log: CampaignLog, name: string, known: Map<string, Reached>): 
   const coverage = new Coverage(isFuzzed, reached);
   const corpus = [...readCorpus(name), ...target.furthest.map((hex) => hexDecode(hex)!)];
   const inputs = slowTargets[name] ?? inputsPerRound;
-  add(target, fuzz(targets[name]!, { seed: log.rounds, inputs, corpus, coverage }));
+  add(target, await fuzz(targets[name]!, { seed: log.rounds, inputs, corpus, coverage }));
   target.reached = Math.max(target.reached, coverage.reachedCharacters);
 }
 
 /** What was found before is tried again: it may be mended, or have been slow because of the machine's other work. */
-function dropMended(name: string, target: TargetLog): void {
+async function dropMended(name: string, target: TargetLog): Promise<void> {
   const again = target.findings.map(({ input }) => hexDecode(input)!);
-  const report = fuzz({ ...targets[name]!, seeds: again }, { seed: 1, inputs: again.length });
+  const report = await fuzz({ ...targets[name]!, seeds: again }, { seed: 1, inputs: again.length });
   target.findings = report.findings.map(({ kind, what, input }) => ({ kind, what, input: hexEncode(input) }));
-  const slowest = fuzz({ ...targets[name]!, seeds: [hexDecode(target.slowest)!] }, { seed: 1, inputs: 1 });
+  const slowest = await fuzz({ ...targets[name]!, seeds: [hexDecode(target.slowest)!] }, { seed: 1, inputs: 1 });
   target.slowestMs = slowest.slowestMs;
 }
 

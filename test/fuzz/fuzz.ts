@@ -13,7 +13,7 @@ export interface FuzzTarget {
   /** Well-formed inputs, to begin with. */
   readonly seeds: readonly Uint8Array[];
   /** More of them, drawn anew for each batch. */
-  readonly draw?: ((seed: number) => readonly Uint8Array[]) | undefined;
+  readonly draw?: ((seed: number) => Promise<readonly Uint8Array[]>) | undefined;
   /** Inputs are cut to this length. */
   readonly inputBytesMax: number;
   /** Decodes the input. What it returns is taken for decoded, or for refused if `isRefusal`; it must not throw. */
@@ -59,10 +59,13 @@ const corpusMax = 4096;
 /** Coverage is looked at after so many inputs; the one that brought news is then searched for. */
 const batchInputs = 256;
 
-export function fuzz(target: FuzzTarget, { seed, inputs, corpus = [], coverage }: FuzzOptions): FuzzReport {
+export async function fuzz(
+  target: FuzzTarget,
+  { seed, inputs, corpus = [], coverage }: FuzzOptions,
+): Promise<FuzzReport> {
   const run = new FuzzRun(target, new SeededRandom(seed), corpus, coverage);
   while (run.inputs < inputs && run.findings.length < findingsMax)
-    run.batch(Math.min(batchInputs, inputs - run.inputs));
+    await run.batch(Math.min(batchInputs, inputs - run.inputs));
   return run.report();
 }
 
@@ -88,9 +91,9 @@ class FuzzRun {
     coverage?.look();
   }
 
-  batch(size: number): void {
+  async batch(size: number): Promise<void> {
     const { corpus, random, target } = this;
-    const drawn = target.draw?.(random.below(2 ** 31)) ?? [];
+    const drawn = (await target.draw?.(random.below(2 ** 31))) ?? [];
     const inputs = Array.from({ length: size }, () => {
       if (this.inputs < this.given) return corpus[this.inputs++]!;
       this.inputs += 1;

@@ -45,9 +45,9 @@ if (unknown !== undefined || !/^\d+$/.test(values.inputs) || !/^\d+$/.test(value
 }
 if (values.log !== undefined) finishCampaign(readCampaign(values.log));
 else if (values.campaign !== undefined) await startCampaign(values.campaign);
-else runOnce();
+else await runOnce();
 
-function runOnce(): void {
+async function runOnce(): Promise<void> {
   console.log(`seed ${values.seed}, ${values.inputs} inputs for each target\n`);
   console.log(["target", "inputs", "decoded", "refused", "learned", "slowest ms", "peak MB", "s"].join("\t"));
   for (const name of names) {
@@ -55,7 +55,7 @@ function runOnce(): void {
     const startedMs = performance.now();
     const coverage = values.blind ? {} : { coverage: new Coverage(isFuzzed) };
     const options = { seed: Number(values.seed), inputs: Number(values.inputs), corpus: kept, ...coverage };
-    const report = fuzz(targets[name]!, options);
+    const report = await fuzz(targets[name]!, options);
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
     const peakMb = Math.round(process.resourceUsage().maxRSS / 1024);
     const { inputs, decoded, refused, corpus, furthest, slowestMs, findings } = report;

@@ -28,7 +28,7 @@ export function nodeTarget(seeds: readonly Uint8Array[], draw: FuzzTarget["draw"
   const fuzzed = new FuzzedNode(deliver);
   return {
     seeds: seeds.map(wrapped),
-    draw: draw === undefined ? undefined : (seed) => draw(seed).map(wrapped),
+    draw: draw === undefined ? undefined : async (seed) => (await draw(seed)).map(wrapped),
     inputBytesMax: 9_000,
     decode: (input) => fuzzed.receive(unwrap(input)),
     isRefusal: (outcome) => (outcome as Outcome).refused,

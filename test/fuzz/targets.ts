@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { encode } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeMessage as decodeMdns,
   encodeQuestion,
@@ -179,14 +179,14 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
   "node-stream": nodeTarget(golden, exchanges, asStream),
 };
 
-function draws(arbitrary: fc.Arbitrary<Uint8Array>): (seed: number) => readonly Uint8Array[] {
+function draws(arbitrary: fc.Arbitrary<Uint8Array>): (seed: number) => Promise<readonly Uint8Array[]> {
   return (seed) => fc.sample(arbitrary, { seed, numRuns: drawnPerBatch });
 }
 
 /** In pieces whose lengths follow from the bytes; the message and the refusal must be those of the whole. */
 function decodeStream(input: Uint8Array): unknown {
   const decoder = new StreamDecoder(plain);
-  for (let start = 0; start < input.length; ) {
+  for (let start = 0; start < input.length;) {
     const end = start + 1 + input[start]!;
     decoder.push(input.slice(start, end));
     start = end;

@@ -1,5 +1,5 @@
-// `npm test -- deb`: tests the Debian package in a fresh Debian with Debian's Node and serf, including its
-// systemd service, and checks it with lintian. The first run downloads about 250 MiB into `out/trixie` by mmdebstrap.
+// `npm test -- deb`: tests the Debian package in a fresh Debian with Debian's serf and this machine's Node, including
+// its systemd service, and checks it with lintian. The first run downloads about 250 MiB into `out/trixie` by mmdebstrap.
 // `npm test` covers everything that does not need a fresh Debian.
 
 import { execFileSync, spawnSync } from "node:child_process";
@@ -7,8 +7,8 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../scripts/release.mjs";
 
-const suite = "trixie"; // the oldest whose Node is new enough
-const packages = "nodejs,adduser,serf,init-system-helpers,systemd,procps,bash-completion";
+const suite = "trixie";
+const packages = "libatomic1,libstdc++6,adduser,serf,init-system-helpers,systemd,procps,bash-completion";
 const out = join(root, "out");
 const lower = join(out, suite);
 
@@ -23,11 +23,14 @@ const built = execFileSync(process.execPath, [join(root, "scripts/package-deb.mj
 }).trim();
 run("lintian", ["--fail-on=error,warning", built]);
 
-if (!existsSync(join(lower, "usr/bin/node"))) {
+if (!existsSync(join(lower, "usr/bin/serf"))) {
   rmSync(lower, { recursive: true, force: true });
   mkdirSync(out, { recursive: true });
   run("mmdebstrap", ["--mode=root", "--variant=apt", `--include=${packages}`, suite, lower]);
 }
+const nodePackage = join(out, "nodejs.deb");
+run(join(root, "test/support/system/package-node"), [nodePackage]);
+run("dpkg", [`--root=${lower}`, "--install", nodePackage]);
 run(process.execPath, [join(root, "node_modules/vitest/vitest.mjs"), "run", "test/interop/packaging/debian-"], {
   SERF_TS_SPARE_SYSTEM: lower,
 });

@@ -1,5 +1,5 @@
 // Installs the package in the ways that users may choose: from git and from an unbuilt folder, by npm, pnpm and yarn.
-// Also tests each supported version of Node. Takes minutes. `npm test -- package --all` calls it.
+// Also tests the oldest supported version of Node. Takes minutes. `npm test -- package --all` calls it.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
-const nodeVersions = ["20.19.0", "22.12.0", "24"];
+const oldestNode = "26.0.0";
 const use = `const { createSerf } = require("serf-ts"), { createAgent } = require("serf-ts/agent");
   import("serf-ts/client").then(({ connectSerf }) => {
     if (![createSerf, createAgent, connectSerf].every((value) => typeof value === "function")) process.exit(1);
@@ -40,20 +40,15 @@ export function checkInstalls(tarball) {
     const unbuilt = clone("unbuilt");
     inNewProject("npm, from a folder", ["npm", "install", unbuilt]);
     if (existsSync(join(unbuilt, "node_modules"))) throw new Error("npm left development dependencies in the folder");
-    inNewProject("npm 10, from git", ["npx", "--yes", "npm@10", "install", fromGit]);
-    // Yarn 1 ignores the lock file. "resolutions" in package.json excludes development dependencies that it refuses on
-    // Node 20.
     inNewProject("yarn 1, from git", ["npx", "--yes", "yarn@1", "add", fromGit]);
-    inNewProject("pnpm, a tarball", ["npx", "--yes", "pnpm@10", "add", tarball]);
+    inNewProject("pnpm, a tarball", ["npx", "--yes", "pnpm@latest", "add", tarball]);
     inNewProject("yarn 1, a tarball", ["npx", "--yes", "yarn@1", "add", tarball]);
     const yarn = ["npx", "--yes", "@yarnpkg/cli-dist@4"];
     const withModules = [...yarn, "config", "set", "nodeLinker", "node-modules"];
     inNewProject("yarn 4, a tarball", withModules, [...yarn, "add", `serf-ts@file:${tarball}`]);
     const project = inNewProject("npm, a tarball", ["npm", "install", tarball]);
-    for (const version of nodeVersions) {
-      execFileSync("npx", ["--yes", "-p", `node@${version}`, "node", "-e", use], { cwd: project, stdio: "inherit" });
-      console.log(`Node ${version}: import and require work`);
-    }
+    execFileSync("npx", ["--yes", "-p", `node@${oldestNode}`, "node", "-e", use], { cwd: project, stdio: "inherit" });
+    console.log(`Node ${oldestNode}: import and require work`);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

@@ -122,7 +122,7 @@ try {
     "--module",
     "nodenext",
     "--target",
-    "es2023",
+    "es2025",
   ];
   const tsc = [join(root, "node_modules/typescript/bin/tsc"), ...options, "--types", "node", "--typeRoots", typeRoots];
   execFileSync(process.execPath, [...tsc, "sample.ts"], { ...shell, cwd: folder, stdio: "inherit" });

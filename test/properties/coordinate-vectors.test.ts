@@ -1,7 +1,7 @@
 /** The network coordinates that a real agent sent in its acks: test/fixtures/wire/README.md says how they were taken. */
 
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hexDecode, hexEncode } from "../../src/base/bytes.ts";
 import { isRejected } from "../../src/base/rejected.ts";
@@ -45,14 +45,14 @@ test.each(sessions)(
   },
 );
 
-test("any coordinate survives encoding and decoding, including NaN and infinity", () => {
+test("any coordinate survives encoding and decoding, including NaN and infinity", async () => {
   const coordinate = fc.record({
     vec: fc.array(fc.double(), { maxLength: 20 }),
     error: fc.double(),
     adjustment: fc.double(),
     height: fc.double(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(coordinate, (value) => {
       expect(decodePingPayload(encodePingPayload(value))).toEqual({
         coordinate: value,
@@ -62,7 +62,7 @@ test("any coordinate survives encoding and decoding, including NaN and infinity"
   );
 });
 
-test("decoding arbitrary bytes as a coordinate never throws", () => {
+test("decoding arbitrary bytes as a coordinate never throws", async () => {
   const bytes = fc.uint8Array({ maxLength: 200 }).map((rest) => Uint8Array.of(1, ...rest));
-  fc.assert(fc.property(fc.oneof(bytes, fc.uint8Array()), (payload) => void decodePingPayload(payload)));
+  await fc.assert(fc.property(fc.oneof(bytes, fc.uint8Array()), (payload) => void decodePingPayload(payload)));
 });

@@ -1,6 +1,6 @@
 /** The direct codecs exist only for speed, so they must give the same results as the general ones. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemberListEncoder, membersBody } from "../../src/agent/rpc/rpc-records.ts";
 import { bytesEqual, utf8Decode, utf8DecodeStrict, utf8Encode } from "../../src/base/bytes.ts";
@@ -36,8 +36,8 @@ function damage(bytes: Uint8Array, seed: number): Uint8Array {
   return mutate(bytes, [bytes], new SeededRandom(seed));
 }
 
-test("a valid record is written and read as by the general schema", () => {
-  fc.assert(
+test("a valid record is written and read as by the general schema", async () => {
+  await fc.assert(
     fc.property(anyRecordOfEitherForm, (record) => {
       expect(compareCodecs(generalRecordSchema.encode(record))).toEqual(record);
     }),
@@ -45,9 +45,9 @@ test("a valid record is written and read as by the general schema", () => {
   );
 });
 
-test("a damaged record has the same result or the same failure as with the general schema", () => {
+test("a damaged record has the same result or the same failure as with the general schema", async () => {
   const outcomes = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(anyRecordOfEitherForm, fc.nat(), (record, seed) => {
       const result = compareCodecs(damage(generalRecordSchema.encode(record), seed));
       outcomes.add(isRejected(result) ? result.reason : "read");
@@ -57,8 +57,8 @@ test("a damaged record has the same result or the same failure as with the gener
   expect([...outcomes].sort()).toEqual(["malformed", "read", "truncated"]);
 });
 
-test("valid and damaged tags are decoded as by the schema of a map", () => {
-  fc.assert(
+test("valid and damaged tags are decoded as by the schema of a map", async () => {
+  await fc.assert(
     fc.property(anyMeta, fc.nat(), (meta, seed) => {
       compareTagDecoders(meta);
       compareTagDecoders(damage(meta, seed));
@@ -67,9 +67,9 @@ test("valid and damaged tags are decoded as by the schema of a map", () => {
   );
 });
 
-test("the cache of strings decodes like TextDecoder, the first time and the second", () => {
+test("the cache of strings decodes like TextDecoder, the first time and the second", async () => {
   const texts = new TextCache();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(anyUnicode, anyStrayBytes).map(utf8Encode), (bytes) => {
       const padded = Uint8Array.of(65, ...bytes, 65);
       for (const _time of [1, 2]) expect(texts.decode(padded, 1, padded.length - 1)).toBe(utf8DecodeStrict(bytes));
@@ -92,8 +92,8 @@ const listsOf = (text: fc.Arbitrary<string>) =>
 test.each([
   ["Unicode", anyUnicode],
   ["stray bytes", fc.oneof({ arbitrary: anyUnicode, weight: 400 }, anyStrayBytes, fc.constant("\ud800"))],
-])("while members with %s change, each list has the same bytes as from msgpackr", (_title, text) => {
-  fc.assert(
+])("while members with %s change, each list has the same bytes as from msgpackr", async (_title, text) => {
+  await fc.assert(
     fc.property(listsOf(text), fc.nat(20), (members, index) => {
       const failed = members.map((one, at): AgentMember => (at === index ? { ...one, status: "failed" } : one));
       const accusers = [{ name: "b", sinceMs: 1_800_000_000_000 }];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes, emptyBytes, hexEncode } from "../../src/base/bytes.ts";
 import { createLabel } from "../../src/wire/label.ts";
@@ -55,9 +55,9 @@ function receive(
   throw new Error("The decoder waits for more bytes than the push/pull has.");
 }
 
-test("while members change, the cache never sends or accepts a stale record", () => {
+test("while members change, the cache never sends or accepts a stale record", async () => {
   const anyChunkBytes = fc.constantFrom(30, 200, 100_000);
-  fc.assert(
+  await fc.assert(
     fc.property(anyMembers, fc.array(anyChange, { maxLength: 20 }), anyChunkBytes, (first, changes, chunkBytes) => {
       const cache = new RecordCache();
       let members: Members = first;
@@ -74,8 +74,8 @@ test("while members change, the cache never sends or accepts a stale record", ()
   );
 });
 
-test("each unchanged record but the node's own is taken from the cache, in any order", () => {
-  fc.assert(
+test("each unchanged record but the node's own is taken from the cache, in any order", async () => {
+  await fc.assert(
     fc.property(anyMembers, (members) => {
       const cache = new RecordCache();
       cache.encode(members);
@@ -85,8 +85,8 @@ test("each unchanged record but the node's own is taken from the cache, in any o
   );
 });
 
-test("a pause between slices does not wait again for a cached record that arrived in two chunks", () => {
-  const [own, other] = fc.sample(anyRecordOfEitherForm, 2) as [NodeStateRecord, NodeStateRecord];
+test("a pause between slices does not wait again for a cached record that arrived in two chunks", async () => {
+  const [own, other] = (await fc.sample(anyRecordOfEitherForm, { numRuns: 2 })) as [NodeStateRecord, NodeStateRecord];
   // The long record ends in the second chunk. A slice has 1,000 records, so one short record is left after the pause.
   const others = Array.from({ length: 1001 }, (_, index) => ({
     ...other,

@@ -1,6 +1,6 @@
 /** Plays random stories of deploys, canaries, rollbacks, partitions and reboots among five machines. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Fleet } from "../support/fakes/fleet.ts";
 
@@ -75,7 +75,7 @@ class Story {
   }
 }
 
-test("no pool is emptied, no chosen version is replaced, no old code serves, and all converge in a calm", () => {
+test("no pool is emptied, no chosen version is replaced, no old code serves, and all converge in a calm", async () => {
   const property = fc.property(stories, (steps) => {
     const story = new Story();
     const { chosen, fleet } = story;
@@ -98,5 +98,5 @@ test("no pool is emptied, no chosen version is replaced, no old code serves, and
     const wanted = [...names].map((name) => `${name}=${chosen.get(name) ?? story.released.at(-1)}`);
     expect(fleet.served()).toBe(wanted.join(" "));
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -1,7 +1,7 @@
 /** Messages and bytes for property tests. */
 
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToIp } from "../../src/base/address.ts";
 import { hexDecode } from "../../src/base/bytes.ts";
 import { type NodeStateRecord, nodeStates, type PacketMessage, type StateExchange } from "../../src/wire/messages.ts";

@@ -1,6 +1,6 @@
 /** What holds for every message and for all bytes. fast-check prints the seed that replays a failure. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bytesToIp, canonicalIp, ipToBytes } from "../../src/base/address.ts";
 import { bytesEqual, utf8Decode, utf8Encode, utf8Length } from "../../src/base/bytes.ts";
@@ -44,8 +44,8 @@ function openingOf({ label, keys }: Sealing): Opening {
 }
 
 describe("message round trips", () => {
-  test("every memberlist message survives encoding and decoding", () => {
-    fc.assert(
+  test("every memberlist message survives encoding and decoding", async () => {
+    await fc.assert(
       fc.property(anyMessage, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message);
       }),
@@ -53,8 +53,8 @@ describe("message round trips", () => {
     );
   });
 
-  test("any list of messages survives sealing and opening a packet", () => {
-    fc.assert(
+  test("any list of messages survives sealing and opening a packet", async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyMessage, { minLength: 1, maxLength: 20 }),
         anySealing,
@@ -70,8 +70,8 @@ describe("message round trips", () => {
     );
   });
 
-  test("any push/pull survives a sealed stream, however it is split into chunks", () => {
-    fc.assert(
+  test("any push/pull survives a sealed stream, however it is split into chunks", async () => {
+    await fc.assert(
       fc.property(anyExchange, anySealing, fc.array(fc.nat({ max: 3000 })), (exchange, sealing, cuts) => {
         const stream = sealStreamMessage(encodeStateExchange(exchange), sealing);
         expect(decodeStream(stream, openingOf(sealing), cuts)).toEqual(exchange);
@@ -80,8 +80,8 @@ describe("message round trips", () => {
     );
   });
 
-  test("an encrypted packet with one flipped bit is rejected", () => {
-    fc.assert(
+  test("an encrypted packet with one flipped bit is rejected", async () => {
+    await fc.assert(
       fc.property(anyMessage, anySealing, fc.nat(), (message, sealing, position) => {
         const sealed = { ...sealing, keys: [keys[0]!], label: createLabel("blue") };
         const packet = sealPacket([encodeMessage(message)], sealed, true);
@@ -95,8 +95,8 @@ describe("message round trips", () => {
 });
 
 describe("arbitrary bytes", () => {
-  test("decoding arbitrary bytes as a message never throws, and the result has a bounded size", () => {
-    fc.assert(
+  test("decoding arbitrary bytes as a message never throws, and the result has a bounded size", async () => {
+    await fc.assert(
       fc.property(anyBytes, (bytes) => {
         const message = decodeMessage(bytes);
         expect(footprintBytes(message, bytes)).toBeLessThan(1000 + 4 * bytes.length);
@@ -107,8 +107,8 @@ describe("arbitrary bytes", () => {
 
   test.each([true, false])(
     "opening arbitrary bytes as a packet never throws, and results have a bounded size (verifying: %s)",
-    (verifyIncoming) => {
-      fc.assert(
+    async (verifyIncoming) => {
+      await fc.assert(
         fc.property(anyBytes, fc.subarray(keys), (bytes, someKeys) => {
           let largestBytes = 0;
           const problem = openPacket(bytes, { label: createLabel(""), keys: someKeys, verifyIncoming }, (message) => {
@@ -122,8 +122,8 @@ describe("arbitrary bytes", () => {
     },
   );
 
-  test("decoding arbitrary bytes as a stream gives the same outcome in any chunks, with a bounded size", () => {
-    fc.assert(
+  test("decoding arbitrary bytes as a stream gives the same outcome in any chunks, with a bounded size", async () => {
+    await fc.assert(
       fc.property(anyBytes, fc.subarray(keys), fc.array(fc.nat({ max: 1500 })), (bytes, someKeys, cuts) => {
         const opening = { label: createLabel(""), keys: someKeys, verifyIncoming: false };
         const whole = decodeStream(bytes, opening, []);
@@ -137,9 +137,9 @@ describe("arbitrary bytes", () => {
     );
   });
 
-  test("decoding arbitrary bytes with a MessagePack schema never throws, and the result has a bounded size", () => {
+  test("decoding arbitrary bytes with a MessagePack schema never throws, and the result has a bounded size", async () => {
     const schemas = [map(u64), list(nullable(map(looseText))), list(f64), i64, list(list(list(u64)))];
-    fc.assert(
+    await fc.assert(
       fc.property(anyBytes, fc.constantFrom(...schemas), (bytes, schema) => {
         const value: unknown = schema.decode(bytes);
         expect(footprintBytes(value, bytes)).toBeLessThan(1000 + 40 * bytes.length);
@@ -151,8 +151,8 @@ describe("arbitrary bytes", () => {
     );
   });
 
-  test("arbitrary bytes fail to decrypt, and never decompress beyond the size limit", () => {
-    fc.assert(
+  test("arbitrary bytes fail to decrypt, and never decompress beyond the size limit", async () => {
+    await fc.assert(
       fc.property(anyBytes, fc.nat({ max: 5000 }), (bytes, bytesMax) => {
         const plain = decrypt(bytes, keys, new Uint8Array(0));
         expect(isRejected(plain)).toBe(true);
@@ -164,8 +164,8 @@ describe("arbitrary bytes", () => {
     );
   });
 
-  test("any bytes survive compression and decompression, whole or in slices", () => {
-    fc.assert(
+  test("any bytes survive compression and decompression, whole or in slices", async () => {
+    await fc.assert(
       fc.property(anyBytes, fc.nat({ max: 200 }), (bytes, sliceBytes) => {
         if (bytes.length > 0) expect(decompress(compress(bytes), bytes.length)).toEqual(bytes);
         const inflater = new LzwInflater(compressLzw(bytes), bytes.length);
@@ -176,9 +176,9 @@ describe("arbitrary bytes", () => {
     );
   });
 
-  test("any 4 or 16 bytes convert to a canonical IP address string that survives a round trip", () => {
+  test("any 4 or 16 bytes convert to a canonical IP address string that survives a round trip", async () => {
     const lengths = fc.constantFrom(4, 16).chain((length) => fc.uint8Array({ minLength: length, maxLength: length }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           lengths,
@@ -195,8 +195,8 @@ describe("arbitrary bytes", () => {
   });
 });
 
-test("utf8Length predicts the encoded length of any string", () => {
-  fc.assert(
+test("utf8Length predicts the encoded length of any string", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.nat({ max: 0xffff }).map((unit) => String.fromCharCode(unit)) }), (text) => {
       expect(utf8Length(text)).toBe(utf8Encode(text).length);
       if (!/\p{Surrogate}/u.test(text)) expect(utf8Decode(utf8Encode(text))).toBe(text);
@@ -205,11 +205,11 @@ test("utf8Length predicts the encoded length of any string", () => {
   );
 });
 
-test("canonicalIp rejects a string or returns a form that is itself canonical", () => {
+test("canonicalIp rejects a string or returns a form that is itself canonical", async () => {
   const parts = fc.array(fc.constantFrom("0", "1", "ff", "ffff", "255", "256", ":", "::", ".", "01", "g", "%1"), {
     maxLength: 16,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, (pieces) => {
       const canonical = canonicalIp(pieces.join(""));
       if (canonical !== undefined) expect(canonicalIp(canonical)).toBe(canonical);

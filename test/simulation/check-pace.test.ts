@@ -19,7 +19,7 @@ function watchOf(check: object, results: string) {
     verdict: () => bench.checks.toAnnouncedInstance(declaration!).verdict,
     /** `each` is called ten times a second. */
     async run(ms: number, each = () => {}) {
-      for (const endMs = bench.nowMs + ms; bench.nowMs < endMs; ) {
+      for (const endMs = bench.nowMs + ms; bench.nowMs < endMs;) {
         if (bench.nowMs % 100 === 0) each();
         await new Promise(setImmediate);
         bench.nowMs += 50;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { PacketMessage } from "../../src/wire/messages.ts";
 import { Cluster } from "./cluster.ts";
@@ -39,8 +39,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe("arbitrary incoming messages", () => {
-  it("no incoming message makes a node throw, stop listing itself as alive, or lower its incarnation", () => {
-    fc.assert(
+  it("no incoming message makes a node throw, stop listing itself as alive, or lower its incarnation", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), (steps) => {
         const cluster = new Cluster();
         const { memberlist } = cluster.add();

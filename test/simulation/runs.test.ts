@@ -1,7 +1,7 @@
 /** Runs under packet loss, partitions, crashes and restarts. Only the scripts and the RPC connection are stand-ins. */
 
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CachedChannels } from "../../src/agent/runs/cached-channels.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
@@ -82,7 +82,7 @@ test("under faults, a run starts no script twice, reports no false success, and 
   });
   const plan = fc.constantFrom<RunOptions>({}, { batch: 2 }, { batch: "50%", maxFailures: 6 });
   const seen = new Set<string>();
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.nat(),
     plan,
     fc.uniqueArray(fault, { selector: ({ at }) => at, maxLength: 3 }),
@@ -112,7 +112,7 @@ test("under faults, a run starts no script twice, reports no false success, and 
       }
     },
   );
-  await fc.assert(property, { seed: 1, numRuns: 60, unbiased: true });
+  await fc.assert(property, { seed: 1, numRuns: 60, plugins: [fc.unbiased()] });
   expect([...seen].sort()).toEqual(["failed", "ok", "skipped", "unknown", "unreachable"]);
 });
 

@@ -1,5 +1,5 @@
 import { decode, encode, type Packet, type RecordType } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hexDecode } from "../../base/bytes.ts";
 import { isRejected } from "../../base/rejected.ts";
@@ -198,14 +198,14 @@ describe("mDNS messages", () => {
     }
   });
 
-  test("decoding and answering arbitrary or damaged mDNS messages never throws", () => {
+  test("decoding and answering arbitrary or damaged mDNS messages never throws", async () => {
     const valid = records.answer(query(service, "PTR"), true)!;
     const damaged = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 8 }).map((changes) => {
       const bytes = new Uint8Array(valid);
       for (const [at, byte] of changes) bytes[at] = byte;
       return bytes;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 600 }), damaged), (bytes) => {
         const message = decodeMessage(bytes);
         if (isRejected(message)) return;

@@ -63,10 +63,7 @@ export function serveRuns(
   config: () => AgentConfig,
 ): AgentRuns {
   const { serf } = agent;
-  let markReady = (): void => undefined;
-  const isReady = new Promise<void>((resolve) => {
-    markReady = resolve;
-  });
+  const { promise: isReady, resolve: markReady } = Promise.withResolvers<void>();
   const target = new RunTarget(createTargetDeps(agent, records, host, config), isReady);
   const guard: RunGuard = (channel) => whyNoRuns(serf, host.transport.bound, config(), channel);
   serf.memberlist.channels.serve(runService, new RunServer(target, guard));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { serfMember } from "../../../test/support/fakes/members.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
@@ -81,14 +81,14 @@ describe("a full script queue", () => {
   });
 });
 
-test("a member list that scripts keep from joins and leaves ends up correct, however small the queue", () => {
+test("a member list that scripts keep from joins and leaves ends up correct, however small the queue", async () => {
   const names = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { minLength: 1 });
   const step = fc.oneof(
     fc.record({ kind: fc.constantFrom("member-join" as const, "member-leave" as const), names }),
     fc.constant("user" as const),
     fc.constant("run" as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 4 }), (steps, lengthMax) => {
       const queue = createQueue(lengthMax);
       const truth = new Set<string>();

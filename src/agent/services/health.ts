@@ -91,7 +91,7 @@ export class AgentHealth {
     // Times are in whole milliseconds, so wait until a new check gets a later time than `sinceMs`.
     await sleep(2);
     for (const [, check] of this.instances.requiredChecks(service)) check.resetPasses();
-    for (let askMs = 0; ; ) {
+    for (let askMs = 0; ;) {
       // Look for missing services before collecting the checks, so that the checks cover each service that is back.
       const absences = returning.flatMap((one) => this.instances.whyNotServing(one) || []);
       const checks = await this.collectChecks(service);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatDuration, parseDuration } from "./duration.ts";
 
@@ -35,8 +35,8 @@ describe("parseDuration", () => {
     expect(parseDuration(text)).toEqual({ problem });
   });
 
-  test("parseDuration returns a finite value or an error for any string", () => {
-    fc.assert(
+  test("parseDuration returns a finite value or an error for any string", async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         const parsed = parseDuration(text);
         expect("problem" in parsed || Number.isFinite(parsed.value)).toBe(true);
@@ -64,8 +64,8 @@ describe("formatDuration", () => {
     expect(formatDuration(valueMs)).toBe(text);
   });
 
-  test("a formatted duration is parsed back to the same value", () => {
-    fc.assert(
+  test("a formatted duration is parsed back to the same value", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 ** 11 }), (valueMs) => {
         const parsed = parseDuration(formatDuration(valueMs));
         expect("value" in parsed && Math.round(parsed.value)).toBe(valueMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findJsonProblem, findRepeatedKey, type KeyPath, parseJson } from "./json-problem.ts";
 
@@ -43,8 +43,8 @@ test("the JSON checker finds the first duplicate key in the outer objects", () =
     expect(findRepeatedKey(unique, asTyped)).toBeUndefined();
 });
 
-test("the JSON checker finds the exact line of a control character anywhere in a document", () => {
-  fc.assert(
+test("the JSON checker finds the exact line of a control character anywhere in a document", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.nat(), (value, at) => {
       const json = JSON.stringify(value, null, 2);
       const before = json.slice(0, at % (json.length + 1));

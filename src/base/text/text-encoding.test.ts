@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { utf8Encode } from "../bytes.ts";
 import { decodeText } from "./text-encoding.ts";
@@ -24,8 +24,8 @@ describe("decoding text", () => {
     expect(decodeText(bytes)).toEqual({ text: sample });
   });
 
-  test("any Unicode text is decoded unchanged, even if it contains the replacement character", () => {
-    fc.assert(
+  test("any Unicode text is decoded unchanged, even if it contains the replacement character", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme" }), (text) => {
         expect(decodeText(utf8Encode(`x${text}\ufffd`))).toEqual({ text: `x${text}\ufffd` });
         expect(decodeText(utf16(`\ufeffx${text}`, "big"))).toEqual({ text: `x${text}` });
@@ -50,7 +50,7 @@ describe("rejecting text in other encodings", () => {
     expect(decodeText(bytes)).toEqual({ problem: "the text is not UTF-8, or is damaged. Save the file as UTF-8" });
   });
 
-  test("the text decoder never throws on arbitrary bytes", () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void decodeText(bytes)));
+  test("the text decoder never throws on arbitrary bytes", async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void decodeText(bytes)));
   });
 });

@@ -1,7 +1,6 @@
 /** The text at the end of a run. */
 
 import { formatDuration } from "../../base/go/duration.ts";
-import { groupBy } from "../../base/group-by.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
@@ -25,7 +24,7 @@ export function statusLabel(status: RunStatus, { deploy, problems, state }: RunR
 export function summaryLines(report: RunReport, dryRun: boolean): string[] {
   return runStatuses.flatMap((status) => {
     const results = report.results.filter((result) => result.status === status);
-    return [...groupBy(results, ({ reason }) => reason)].map(([reason, group]) => {
+    return [...Map.groupBy(results, ({ reason }) => reason)].map(([reason, group]) => {
       const nodes = group.map(({ node }) => node);
       const word = dryRun && group[0]!.code === "would-run" ? "would run" : statusLabel(status, report);
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);

@@ -60,7 +60,7 @@ export function parsePublicKey(text: string): Checked<PublicKey> {
 /** A key is a list of fields, each with its length in 4 bytes, and begins with its type. Undefined if it is cut off. */
 function readFields(key: Uint8Array = new Uint8Array()): string[] | undefined {
   const fields: string[] = [];
-  for (let rest = Buffer.from(key); rest.length > 0; ) {
+  for (let rest = Buffer.from(key); rest.length > 0;) {
     const end = rest.length < 4 ? Number.POSITIVE_INFINITY : 4 + rest.readUInt32BE();
     if (end > rest.length) return undefined;
     fields.push(rest.toString("latin1", 4, end));

@@ -38,7 +38,7 @@ function listFoldersOnTheWay(path: string): string[] {
   const folders: string[] = [];
   const names = (path.startsWith(sep) ? path : `${resolve()}${sep}${path}`).split(sep);
   let folder: string = sep;
-  for (let links = 0; names.length > 0 && links <= linksMax; ) {
+  for (let links = 0; names.length > 0 && links <= linksMax;) {
     const name = names.shift()!;
     folders.push(folder);
     const next = name === ".." ? dirname(folder) : join(folder, name);

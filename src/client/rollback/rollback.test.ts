@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { deployOf, historyOf, playStory, storiesOf } from "../../../test/support/fakes/past-deploys.ts";
 import { adviseAfter, planRollback, rollbackCommand } from "./rollback.ts";
@@ -93,12 +93,12 @@ test.each([
   expect([steps.flatMap(({ nodes }) => nodes), forAll]).toEqual([["a", "b"], undefined]);
 });
 
-test("no plan gives a member a version that it has never run", () => {
+test("no plan gives a member a version that it has never run", async () => {
   const holds = fc.property(storiesOf(..."1234"), (story) => {
     const { deploys, ran } = playStory(story);
     const history = historyOf(...deploys);
     for (const { nodes, version } of planRollback(history[0]!, history))
       for (const node of nodes) expect(ran[node]).toContain(version);
   });
-  fc.assert(holds, { numRuns: 2_000, seed: 1 });
+  await fc.assert(holds, { numRuns: 2_000, seed: 1 });
 });

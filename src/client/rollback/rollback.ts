@@ -1,7 +1,6 @@
 /** Plans rollbacks, for the commands, the doctor and the dashboard. Pure. */
 
 import { toExactExpression } from "../../base/cluster/whole-expression.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
 import { changesOf, type MemberChange, type PastRun, VersionHistory, type VersionMove } from "./version-history.ts";
 
@@ -126,7 +125,7 @@ export function failedNodesOf({ results }: PastRun): Set<string> {
 
 /** Merges the steps that have the same versions and handler. */
 export function mergeSteps(steps: readonly DeployStep[]): DeployStep[] {
-  const groups = groupBy(steps, ({ from, handler, version }) => `${from} ${version} ${handler}`);
+  const groups = Map.groupBy(steps, ({ from, handler, version }) => `${from} ${version} ${handler}`);
   return [...groups.values()].map((group) => ({ ...group[0]!, nodes: group.flatMap(({ nodes }) => nodes) }));
 }
 

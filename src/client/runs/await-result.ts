@@ -18,7 +18,7 @@ export async function awaitResult(
   seenBytes: number,
 ): Promise<RunRecord> {
   const limitMs = silenceLimitMsOf(session.spec.options);
-  for (let lastAnswerMs = performance.now(); await session.sleepUnlessDetached(askEveryMs); ) {
+  for (let lastAnswerMs = performance.now(); await session.sleepUnlessDetached(askEveryMs);) {
     const answer = await session.side.ask({ ...request, ...stepFields("result") });
     const { Output: output, Run: facts } = answer;
     if (facts?.Phase === "") {

@@ -55,8 +55,7 @@ export interface GateOptions extends BatchRules {
 
 /** The next batch, or the reason why the run cannot go on. The batch can be empty if the run has stopped. */
 export type BatchChoice =
-  | { readonly kind: "batch"; readonly nodes: readonly string[] }
-  | ({ readonly kind: "blocked" } & Obstacle);
+  { readonly kind: "batch"; readonly nodes: readonly string[] } | ({ readonly kind: "blocked" } & Obstacle);
 
 /** With `fault`, the obstacle is that the deployed service does not work for clients. */
 type GateObstacle = Obstacle & { readonly fault?: string };
@@ -133,7 +132,7 @@ export class HealthGate {
   /** Waits between two batches, and keeps checking the deployed members meanwhile. */
   async pause(ms: number, isStopped: () => boolean): Promise<void> {
     const { cluster } = this;
-    for (const endMs = cluster.nowMs() + ms; cluster.nowMs() < endMs && !isStopped(); ) {
+    for (const endMs = cluster.nowMs() + ms; cluster.nowMs() < endMs && !isStopped();) {
       await cluster.sleep(Math.min(pausePollMs, endMs - cluster.nowMs()));
       await this.pollMembers(false);
     }

@@ -74,11 +74,12 @@ async function deploy({
   ...more
 }: Deploy) {
   let nowMs = 0;
+  let questions = 0;
   let deployed: string[] = [];
   const lines: string[] = [];
   const consumers = new RunConsumers({
     askForRoutes: async ({ endpoints }) => {
-      if (lost-- > 0) return undefined;
+      if (questions++ < lost) return undefined;
       const later = Object.entries(after).findLast(([second]) => deployed.length > 0 && Number(second) * 1000 <= nowMs);
       const asked = (one: Consumer) => ({ ...one, routes: one.routes.filter((it) => endpoints.includes(it.endpoint)) });
       return (later?.[1] ?? before).map((one) =>

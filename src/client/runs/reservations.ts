@@ -50,7 +50,7 @@ export class ReservationRenewer {
       await target.release(verdict);
       answers += 1;
     });
-    for (let before = -1; before < answers; ) {
+    for (let before = -1; before < answers;) {
       before = answers;
       if (await waitAtMost(all, releaseSilenceMs, { ref: false })) return;
     }

@@ -1,7 +1,6 @@
 /** The path of a request to one service, as three columns of boxes: site, balancers and instances. No I/O. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { BalancerView } from "../../services/consumers/balancer-view.ts";
@@ -190,7 +189,7 @@ function instanceMark(
 }
 
 function mergeEqualBoxes(boxes: readonly PathBox[]): PathBox[] {
-  const groups = groupBy(boxes, ({ label, text }) => JSON.stringify([label, text]));
+  const groups = Map.groupBy(boxes, ({ label, text }) => JSON.stringify([label, text]));
   return [...groups.values()].map((alike) => {
     const { member, ...first } = alike[0]!;
     if (alike.length === 1) return alike[0]!;

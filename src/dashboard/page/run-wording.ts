@@ -2,7 +2,6 @@
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import { listBehind } from "../../services/releases/behind-text.ts";
 import { capitalize, formatCount, shortVersion } from "../shared/format.ts";
@@ -54,7 +53,7 @@ export function describeServing(
 ): string {
   if (deploy === undefined || state === "ok" || state === "running") return "";
   const serving = instances.filter((one) => one.serving);
-  const groups = [...groupBy(serving, ({ tags }) => tags[versionTag] ?? unknownVersion)];
+  const groups = [...Map.groupBy(serving, ({ tags }) => tags[versionTag] ?? unknownVersion)];
   const name = (version: string) =>
     version === unknownVersion ? "an unknown version" : `version ${shortVersion(version)}`;
   if (groups.length > 1) {

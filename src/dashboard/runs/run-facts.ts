@@ -1,6 +1,5 @@
 /** Condenses the results of a run into the facts that lists and the history carry. Pure. */
 
-import { groupBy } from "../../base/group-by.ts";
 import type { RunReport } from "../../client/runs/types.ts";
 import { callerOfReleasedName, factsOfReleasedSummary } from "../../platform/released-texts.ts";
 import type { RunCaller } from "../../platform/run-codes.ts";
@@ -21,12 +20,12 @@ export function factsOf({ caller, problems, rows, state, targets }: RunOutcome):
   // If the targets of a past run are not all known, each member without a record has a row, although it may be none.
   const known = new Set(targets.nodes);
   const own = rows.filter(({ node, status }) => status !== "unknown" || known.has(node));
-  const counts = new Map([...groupBy(own, ({ status }) => status)].map(([status, { length }]) => [status, length]));
+  const counts = new Map([...Map.groupBy(own, ({ status }) => status)].map(([status, { length }]) => [status, length]));
   const unnamed = targets.count - own.length;
   const ofUnnamed = state === "ok" ? "ok" : "unknown";
   if (unnamed > 0) counts.set(ofUnnamed, (counts.get(ofUnnamed) ?? 0) + unnamed);
   const open = own.filter(({ code, status }) => status !== "ok" && code !== "under-way");
-  const unfinished = [...groupBy(open, ({ code }) => code)].map(([code, all]) => [
+  const unfinished = [...Map.groupBy(open, ({ code }) => code)].map(([code, all]) => [
     code,
     all.slice(0, namesPerCodeMax).map(({ node }) => node),
   ]);

@@ -59,12 +59,7 @@ export interface FailedCheck extends Pick<CheckView, "name" | "result" | "output
 }
 
 export type MemberEventKind =
-  | "member-join"
-  | "member-leave"
-  | "member-failed"
-  | "member-update"
-  | "member-reap"
-  | "member-suspicion";
+  "member-join" | "member-leave" | "member-failed" | "member-update" | "member-reap" | "member-suspicion";
 
 /** An event of the history. */
 export interface LogEntry {

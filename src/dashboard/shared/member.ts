@@ -8,7 +8,6 @@ import {
   maintenanceOf,
   serviceNamesIn,
 } from "../../base/cluster/services.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../../services/instances.ts";
@@ -95,7 +94,7 @@ export interface TagGroup {
 
 /** The members by the values of a tag: groups with members in trouble first, then the largest. */
 export function groupByTag(members: readonly Member[], tag: string): readonly TagGroup[] {
-  const groups = groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag] : undefined));
+  const groups = Map.groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag] : undefined));
   const troubled = ({ counts }: TagGroup): number => troubleStates.reduce((sum, state) => sum + counts[state], 0);
   return [...groups]
     .map(([value, some]) => ({ value, size: some.length, counts: countStates(some) }))

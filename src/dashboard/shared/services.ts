@@ -1,6 +1,5 @@
 import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { abridge } from "../../base/text/abridge.ts";
 import { isDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
@@ -125,7 +124,7 @@ export function versionsOf(instances: readonly ListedInstance[]): readonly strin
  * whose members have all left is included.
  */
 export function groupServices(members: readonly Member[]): readonly Service[] {
-  const groups = groupBy(listServices(members), ({ service }) => service);
+  const groups = Map.groupBy(listServices(members), ({ service }) => service);
   const deserted = new Map<string, Member[]>();
   for (const member of members.filter(({ status }) => status === "left")) {
     for (const { service } of servicesOf({ ...member, status: "leaving" })) {

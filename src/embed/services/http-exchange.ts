@@ -104,7 +104,7 @@ export class HttpExchange {
         fetch(url, options as RequestInit).then(resolve, reject);
       });
       if (this.state === "unknown") this.deps.ended(this);
-      else tieBodyToResponse(response, init.signal);
+      else tieBodyToResponse(response);
       return response;
     } catch (error) {
       // Keeps this exchange from reading the body later, because the next attempt may need it.

@@ -28,7 +28,7 @@ interface ErrorLink {
 }
 
 /** Makes `response.body` a stream that keeps `response` from being garbage collected. */
-export function tieBodyToResponse(response: Response, signal?: AbortSignal | null): void {
+export function tieBodyToResponse(response: Response): void {
   // `clone` replaces Node's stream, so look it up each time.
   const source = (): Body => Reflect.get(Object.getPrototypeOf(response), "body", response);
   if (!(source() instanceof ReadableStream) || Object.hasOwn(response, "body")) return;
@@ -38,7 +38,7 @@ export function tieBodyToResponse(response: Response, signal?: AbortSignal | nul
   const open = () => (reader ??= source().getReader());
   const get = () => {
     if (reader === undefined && source().locked) return source();
-    body ??= createRelayStream(open, forwardError(source(), signal ? new WeakRef(signal) : undefined));
+    body ??= createRelayStream(open, forwardError(source()));
     return body;
   };
   Reflect.defineProperty(response, "body", { get, configurable: true });
@@ -48,13 +48,10 @@ export function tieBodyToResponse(response: Response, signal?: AbortSignal | nul
  * Passes an error of `source` to the program's stream, without locking `source`. This is a separate function so
  * that its closure does not capture the `Response`, which could then never be garbage collected.
  */
-function forwardError(source: Body, signal: WeakRef<AbortSignal> | undefined): ErrorLink {
+function forwardError(source: Body): ErrorLink {
   const link: ErrorLink = {};
   const forward = (error: unknown): void => {
-    // Use the signal's reason if there is no error. After `clone`, Node 20 ends an unread stream without an error when
-    // the request is aborted, which would look like a complete body.
-    const reason: unknown = error ?? (source.locked ? undefined : signal?.deref()?.reason);
-    if (reason !== undefined) link.weak?.deref()?.error(reason);
+    if (error !== undefined) link.weak?.deref()?.error(error);
   };
   try {
     finished(source as never, forward);

@@ -223,7 +223,7 @@ export class ServiceClient implements Service {
       await this.untilFirstView(signal);
     }
     const refused: ListedInstance[] = [];
-    for (let cause: Error | undefined; ; ) {
+    for (let cause: Error | undefined; ;) {
       const left = this.candidates.filter(({ instance }) => canTry(instance, refused));
       const candidate = this.chooser.choose(left, key);
       if (candidate === undefined) throw this.noInstanceError(cause);

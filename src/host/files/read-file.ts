@@ -26,7 +26,7 @@ export function readToEnd(descriptor: number, bytesMax: number): Uint8Array | un
   if (fstatSync(descriptor).size > bytesMax) return undefined;
   const chunks: Uint8Array[] = [];
   const chunk = new Uint8Array(chunkBytes);
-  for (let length = 0; length <= bytesMax; ) {
+  for (let length = 0; length <= bytesMax;) {
     const count = readSync(descriptor, chunk);
     if (count === 0) return copyBytes(Buffer.concat(chunks));
     chunks.push(chunk.slice(0, count));

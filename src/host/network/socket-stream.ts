@@ -42,7 +42,7 @@ export class SocketStream implements Stream {
   handle(handler: StreamHandler): void {
     if (this.isClosed) return;
     this.handler = handler;
-    this.socket.on("data", (bytes) => this.handler?.received(viewBytes(bytes, 0, bytes.length)));
+    this.socket.on("data", (bytes: Buffer) => this.handler?.received(viewBytes(bytes, 0, bytes.length)));
     this.socket.on("end", () => this.handler?.ended());
   }
 

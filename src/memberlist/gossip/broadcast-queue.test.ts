@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 
@@ -155,12 +155,12 @@ describe("the broadcast queue", () => {
     expect(queue.length).toBe(1);
   });
 
-  test("the broadcast queue behaves like a sorted-list model for any sequence of operations", () => {
+  test("the broadcast queue behaves like a sorted-list model for any sequence of operations", async () => {
     const step = fc.oneof(
       fc.record({ bytes: fc.integer({ min: 1, max: 40 }), key: fc.option(fc.integer({ min: 0, max: 5 })) }),
       fc.record({ take: fc.integer({ min: 0, max: 120 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new BroadcastQueue({ nodeCount: () => 10, retransmitMult: 2, lengthMax: 12 });
         const model = new SortedList(12, 4);

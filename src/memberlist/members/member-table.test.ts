@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type NodeState, nodeStates } from "../../wire/messages.ts";
 import { unknownVersions } from "../../wire/versions.ts";
@@ -118,10 +118,10 @@ describe("the member table", () => {
     expect([one.find("b"), other.find("b")]).toEqual([-1, 0]);
   });
 
-  test("the member table behaves like a map from names to members for any sequence of operations", () => {
+  test("the member table behaves like a map from names to members for any sequence of operations", async () => {
     const name = fc.integer({ min: 0, max: 60 }).map((i) => `node ${i}`);
     const step = fc.record({ name, port: fc.nat(3), state: fc.constantFrom<NodeState>(...nodeStates) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(step, { maxLength: 60 }), { maxLength: 5 }), (phases) => {
         const directory = new Directory();
         const table = new MemberTable(directory, 1_000);

@@ -116,7 +116,7 @@ export class StateMerger {
   private mergeNextSlice(state: RemoteState): void {
     const { membership } = this.deps;
     const { nodes } = state;
-    for (let cost = 0; cost < costPerTurn && this.merged < nodes.length; )
+    for (let cost = 0; cost < costPerTurn && this.merged < nodes.length;)
       cost += membership.merge(nodes[this.merged++]!, this.isIntroduction) ? newRecordCost : 1;
     // A delegate may have stopped this node.
     if (this.waiting[0] !== state) return;

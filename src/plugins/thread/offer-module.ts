@@ -1,4 +1,4 @@
-import Module, { createRequire } from "node:module";
+import { createRequire, registerHooks } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -25,53 +25,19 @@ export function offerModules(pluginFolder: string): void {
     });
 }
 
-/** The parts of `node:module` that the types of Node 20 lack. */
-interface ModuleInternals {
-  _resolveFilename(request: string, ...rest: unknown[]): string;
-  /** Since Node 22.15. Node 26 warns of `register`, which this replaces. */
-  registerHooks?(hooks: {
-    resolve(specifier: string, context: object, next: (specifier: string, context: object) => object): object;
-  }): void;
-}
-
 function offerInNode(paths: Paths): void {
-  const internals = Module as unknown as ModuleInternals;
   const urls = new Map(Object.entries(paths).map(([name, path]) => [name, pathToFileURL(path).href]));
-  if (internals.registerHooks === undefined)
-    Module.register(`data:text/javascript,${encodeURIComponent(hookFor(urls))}`);
-  else
-    internals.registerHooks({
-      resolve(specifier, context, next) {
-        try {
-          return next(specifier, context);
-        } catch (error) {
-          if (!urls.has(specifier)) throw error;
-          return { url: urls.get(specifier), shortCircuit: true };
-        }
-      },
-    });
-  const resolve = internals._resolveFilename;
-  internals._resolveFilename = (request, ...rest) => {
-    try {
-      return resolve.call(Module, request, ...rest);
-    } catch (error) {
-      if (urls.has(request)) return paths[request]!;
-      throw error;
-    }
-  };
-}
-
-/** Returns the source of a hook for `register`, which runs in a thread of its own. */
-function hookFor(urls: ReadonlyMap<string, string>): string {
-  return `const urls = new Map(${JSON.stringify([...urls])});
-    export async function resolve(specifier, context, next) {
-      if (!urls.has(specifier)) return next(specifier, context);
+  registerHooks({
+    resolve(specifier, context, next) {
       try {
-        return await next(specifier, context);
-      } catch {
-        return { url: urls.get(specifier), shortCircuit: true };
+        return next(specifier, context);
+      } catch (error) {
+        const url = urls.get(specifier);
+        if (url === undefined) throw error;
+        return { url, shortCircuit: true };
       }
-    }`;
+    },
+  });
 }
 
 /** The functions of Bun that are used here. Bun runs the standalone executable, and ignores Node's module hooks. */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hexEncode, utf8Encode } from "../../base/bytes.ts";
 import { EventDigest } from "./event-digest.ts";
@@ -44,9 +44,9 @@ describe("the event digest", () => {
     expect(hexEncode(bytes)).toBe("4040000000000000e247735e91158d75");
   });
 
-  test("comparing with arbitrary bytes as an event digest never throws, and invalid digests are rejected", () => {
+  test("comparing with arbitrary bytes as an event digest never throws, and invalid digests are rejected", async () => {
     const digest = digestOf(range(1, 100));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), fc.nat(2_000), (bytes, to) => {
         expect(digest.compare(bytes, to)?.length ?? 0).toBeLessThanOrEqual(2_000 / 32 + 1);
       }),

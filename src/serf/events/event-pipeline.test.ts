@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { serfMember } from "../../../test/support/fakes/members.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
@@ -70,7 +70,7 @@ function changeLive(before: SerfMember, { kind, role }: Step): SerfMember | unde
 
 test.each(["leading", "trailing"] as const)(
   "with %s coalescing, a script that follows member events ends up with exactly the live members",
-  (coalesce) => {
+  async (coalesce) => {
     const periods = {
       coalescePeriodMs: 3000,
       quiescentPeriodMs: 1000,
@@ -93,7 +93,7 @@ test.each(["leading", "trailing"] as const)(
       const servers = cluster.live.map(({ address, tags }) => [address, tags["role"]] as const);
       expect(balancer.roles).toEqual(new Map(servers));
     };
-    fc.assert(fc.property(fc.array(anyStep, { maxLength: 30 }), follow), { numRuns: 500 });
+    await fc.assert(fc.property(fc.array(anyStep, { maxLength: 30 }), follow), { numRuns: 500 });
   },
 );
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hexEncode, utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { isRejected } from "../../base/rejected.ts";
@@ -28,8 +28,8 @@ describe("tags", () => {
     expect(decodeTags(new Uint8Array(0))).toEqual({ tags: { role: "" } });
   });
 
-  test("any tags survive encoding and decoding", () => {
-    fc.assert(
+  test("any tags survive encoding and decoding", async () => {
+    await fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: "grapheme" }), fc.string({ unit: "grapheme" })), (tags) => {
         expect(Object.entries(roundTrip(tags))).toEqual(Object.entries(tags));
       }),
@@ -46,9 +46,9 @@ describe("tags", () => {
     expect(roundTrip({ kind: "rejected", reason: "truncated" })).toEqual({ kind: "rejected", reason: "truncated" });
   });
 
-  test("tags that are not valid MessagePack are rejected without an exception", () => {
+  test("tags that are not valid MessagePack are rejected without an exception", async () => {
     expect(decodeTags(Uint8Array.of(255, 0x81, 0xa4))).toMatchObject({ kind: "rejected" });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         decodeTags(Uint8Array.of(255, ...bytes));
       }),

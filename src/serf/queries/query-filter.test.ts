@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hexEncode } from "../../base/bytes.ts";
 import { decodeSerfMessage, encodeSerfMessage } from "../messages.ts";
@@ -97,9 +97,9 @@ describe("query filters", () => {
     expect(decodeSerfMessage(queryOf(1_025))).toMatchObject({ reason: "too-large" });
   });
 
-  test("evaluating arbitrary bytes as query filters never throws", () => {
+  test("evaluating arbitrary bytes as query filters never throws", async () => {
     const hostile = fc.array(fc.oneof(fc.uint8Array({ maxLength: 64 }), taggedBytes), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, (filters) => {
         const verdict = decideAddressed(filters, web);
         expect(typeof verdict === "boolean" || typeof verdict.problem === "string").toBe(true);
@@ -107,8 +107,8 @@ describe("query filters", () => {
     );
   });
 
-  test("a query's tag filter never throws, whatever its regular expression", () => {
-    fc.assert(
+  test("a query's tag filter never throws, whatever its regular expression", async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 40, unit: fc.constantFrom(..."ab(|)[]{}*+?^$.\\pL1,-:") }), (expression) => {
         decideAddressed(filtersOf([], { role: expression }), web);
       }),

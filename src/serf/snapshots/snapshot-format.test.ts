@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { utf8Encode } from "../../base/bytes.ts";
 import { emptySnapshot, readSnapshot, renderSnapshot, type SnapshotState } from "./snapshot-format.ts";
@@ -145,10 +145,10 @@ describe("reading a snapshot", () => {
     expect(warnings.at(-1)).toBe("Not read: 4990 more snapshot lines");
   });
 
-  test("the snapshot reader never throws, whatever the file contains", () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readSnapshot(bytes, false)));
+  test("the snapshot reader never throws, whatever the file contains", async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readSnapshot(bytes, false)));
     const words = fc.constantFrom("alive: ", "not-alive: ", "# failed: ", "clock: ", "leave", "\n", " ", "a", "7", "#");
-    fc.assert(fc.property(fc.array(words), (parts) => void read(parts.join(""))));
+    await fc.assert(fc.property(fc.array(words), (parts) => void read(parts.join(""))));
   });
 });
 
@@ -160,7 +160,7 @@ describe("rendering a snapshot", () => {
     .array(fc.tuple(name, fc.constantFrom("10.0.0.1:7946", "[fe80::1]:1")))
     .map((all) => new Map(all));
 
-  test("a rendered snapshot is read back as the same state", () => {
+  test("a rendered snapshot is read back as the same state", async () => {
     const presence = fc.option(fc.record({ atMs: time, sinceMs: time, sinceTime: time }), { nil: undefined });
     const events = fc.array(fc.tuple(fc.integer({ min: 10, max: 20 }), fc.nat()));
     const record = {
@@ -170,7 +170,7 @@ describe("rendering a snapshot", () => {
       queryClock: time,
       presence,
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record(record), fc.nat(9), events, (given, floorTime, listed) => {
         const { reported } = emptySnapshot();
         reported.addAllUntil(floorTime);

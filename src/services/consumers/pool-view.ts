@@ -7,7 +7,6 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { listAbridged } from "../../base/text/abridge.ts";
 import type { ProblemCode } from "../../platform/consumer-problem.ts";
 import { codeOfReleasedConsumerProblem } from "../../platform/released-texts.ts";
@@ -105,7 +104,7 @@ const endpointsNamedMax = 3;
 
 /** Builds the pools from the members' answers, and matches each server with the instances at its endpoint. */
 export function viewPools(answers: readonly MemberRoutes[], instances: readonly ListedInstance[]): PoolsView {
-  const byEndpoint = groupBy(instances, formatEndpoint);
+  const byEndpoint = Map.groupBy(instances, formatEndpoint);
   const view = { pools: [] as Pool[], unknown: [] as UnknownConsumer[], behind: [] as PoolsView["behind"][number][] };
   for (const answer of answers) {
     const { member } = answer;
@@ -218,7 +217,7 @@ function classifyAbsentMember({
 function buildPools(member: string, one: Consumer, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
   const { files, isStopped = false, name: consumer, problem } = one;
   const kind = classifyPool(one);
-  const routes = groupBy(files ?? one.routes, ({ pool }) => pool);
+  const routes = Map.groupBy(files ?? one.routes, ({ pool }) => pool);
   const summaries = new Map(one.pools?.map((summary) => [summary.name, summary]));
   return [...new Set([...summaries.keys(), ...routes.keys()])].map((name) => {
     const summary = summaries.get(name);

@@ -68,13 +68,11 @@ export class Attachment {
   private lastProblem = "";
   private readonly sentWarnings = new Set<WarningKind>();
   private isStopped = false;
-  private endFirstAttempt: () => void = () => undefined;
+  private readonly firstAttemptEnd = Promise.withResolvers<void>();
 
   constructor(deps: AttachmentDeps) {
     this.deps = deps;
-    this.firstAttempt = new Promise((resolve) => {
-      this.endFirstAttempt = resolve;
-    });
+    this.firstAttempt = this.firstAttemptEnd.promise;
     deps.serf.joining.expectSeed("the agent has not answered yet");
     this.findAgent();
   }
@@ -96,7 +94,7 @@ export class Attachment {
     this.timer?.cancel();
     this.channel?.abort(this.deps.serf.state === "shutdown" ? "it has shut down" : leaveReason);
     this.channel = undefined;
-    this.endFirstAttempt();
+    this.firstAttemptEnd.resolve();
   }
 
   private findAgent(): void {
@@ -172,7 +170,7 @@ export class Attachment {
         result.joined > 0 ? resolve() : reject(new Error(describeFailures(result))),
       );
     });
-    this.endFirstAttempt();
+    this.firstAttemptEnd.resolve();
     await joined;
     this.lastEndpoint = endpoint;
     this.failures = 0;
@@ -185,7 +183,7 @@ export class Attachment {
     this.channel = undefined;
     this.failures += 1;
     serf.joining.expectSeed(problem);
-    this.endFirstAttempt();
+    this.firstAttemptEnd.resolve();
     // After an earlier attachment, the agent is probably only restarting. So the first retries are quick and silent.
     const isQuick = this.lastEndpoint !== undefined && this.failures <= quickAttempts;
     if (!isQuick && problem !== this.lastProblem) {

@@ -6,7 +6,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { AnnouncedInstance, Behind } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { instanceKey, listAnnouncedInstances, type ServiceProvider, servicesOf } from "../instances.ts";
 import { type CurrentRelease, findBehind, findCurrentRelease, type ReleaseHolder } from "./current-release.ts";
 import type { MemberReleases } from "./release.ts";
@@ -127,12 +126,12 @@ export class ReleaseIndex {
 }
 
 function entriesOf({ inPools, listed, releases }: IndexedMember): ReadonlyMap<string, Entry> {
-  const served = groupBy(
+  const served = Map.groupBy(
     servicesOf(inPools).filter(({ serving }) => serving),
     ({ service }) => service,
   );
   const entries = new Map<string, Entry>();
-  for (const [service, instances] of groupBy(listAnnouncedInstances(listed), (one) => one.service)) {
+  for (const [service, instances] of Map.groupBy(listAnnouncedInstances(listed), (one) => one.service)) {
     const own = releases.get(service);
     if (own === undefined) continue;
     const serving = [...new Set(served.get(service)?.flatMap(({ tags }) => tags[versionTag] ?? []))];

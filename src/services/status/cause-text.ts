@@ -1,7 +1,6 @@
 /** The list of failing instances in the cause of a status. */
 
 import type { InstanceStanding } from "../../base/cluster/service-instance.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { isPlaceholder } from "../own/deployed.ts";
 import type { ObservedInstance } from "./observed-service.ts";
 
@@ -21,7 +20,7 @@ export function describeInstances(instances: readonly ObservedInstance[]): strin
     one.why === "down" && isPlaceholder(one) ? "none runs" : (instanceLabels[one.why] ?? one.why);
   const sorted = instances.toSorted((one, other) => (one.node < other.node ? -1 : Number(one.node > other.node)));
   const labelled = new Map(sorted.map((one) => [`${labelOf(one)} ${one.node}`, one]));
-  const groups = [...groupBy([...labelled.values()].slice(0, namedMembersMax), labelOf)];
+  const groups = [...Map.groupBy([...labelled.values()].slice(0, namedMembersMax), labelOf)];
   const named = groups.map(([label, alike]) => `${label} on ${alike.map(({ node }) => node).join(", ")}`).join("; ");
   return labelled.size > namedMembersMax ? `${named} and ${labelled.size - namedMembersMax} more` : named;
 }

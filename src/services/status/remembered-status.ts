@@ -15,15 +15,7 @@
  * - `retired`: the service was removed on purpose, so its absence is not an outage.
  */
 export type RememberedStatus =
-  | "expected"
-  | "unknown"
-  | "up"
-  | "down"
-  | "left"
-  | "lost"
-  | "drained"
-  | "maintenance"
-  | "retired";
+  "expected" | "unknown" | "up" | "down" | "left" | "lost" | "drained" | "maintenance" | "retired";
 
 /** Maps the present state to the next one. A state that is not listed changes to `otherwise`, or stays if that is absent. */
 type Transition = Partial<Record<RememberedStatus | "otherwise", RememberedStatus>>;

@@ -184,7 +184,7 @@ describe("file storage", () => {
     await append();
     rmSync(path);
     // It may be open still, for a second at most.
-    for (const deadlineMs = performance.now() + 20_000; !existsSync(path) && performance.now() < deadlineMs; )
+    for (const deadlineMs = performance.now() + 20_000; !existsSync(path) && performance.now() < deadlineMs;)
       await append();
     expect(readFileSync(path, "utf8")).toMatch(/^(a\n)+$/);
     const openFiles = () =>

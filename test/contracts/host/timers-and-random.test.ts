@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Random, Timers } from "../../../src/base/host.ts";
 import { NodeRandom } from "../../../src/host/node-random.ts";
@@ -98,9 +98,9 @@ const randoms: Readonly<Record<string, () => Random>> = {
 };
 
 describe.each(Object.entries(randoms))("random contract: %s", (_name, createRandom) => {
-  test("random.below returns an integer below its bound, for bounds up to 2^32", () => {
+  test("random.below returns an integer below its bound, for bounds up to 2^32", async () => {
     const random = createRandom();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 ** 32 }), (bound) => {
         const drawn = random.below(bound);
         expect(Number.isInteger(drawn) && drawn >= 0 && drawn < bound).toBe(true);

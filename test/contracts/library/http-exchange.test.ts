@@ -50,7 +50,7 @@ test("a download that the caller does not read is not silent, until the caller w
   const reader = (await result).body!.getReader();
   await expect.poll(() => exchange["control"]?.paused).toBe(true);
   expect(survives(60)).toBe(true);
-  for (let count = 0; count < size; ) count += (await reader.read()).value.length;
+  for (let count = 0; count < size;) count += (await reader.read()).value.length;
   const next = reader.read().catch((error) => error.cause);
   await expect.poll(() => survives(10)).toBe(false);
   expect(await next).toBe(reason);
@@ -87,7 +87,7 @@ test("the upload of one large buffer goes on while the server reads it", async (
   const { request, survives } = await begin({ method: "PUT", body: Buffer.alloc(3 * stepBytes) });
   const chunks = request[Symbol.asyncIterator]();
   for (const _ of "ab") {
-    for (let count = 0; count < stepBytes; ) count += (await chunks.next()).value.length;
+    for (let count = 0; count < stepBytes;) count += (await chunks.next()).value.length;
     expect(survives(9)).toBe(true);
   }
 });

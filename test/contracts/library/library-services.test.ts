@@ -167,7 +167,7 @@ test("a body that is kept without its response stays whole after a garbage colle
   const download = async () => (await users.fetch("/")).body!;
   const [body, forwarded] = [await download(), new Response(await download())];
   v8.setFlagsFromString("--expose-gc");
-  for (let round = 0; round < 3; round++) await sleep(10).then(vm.runInNewContext("gc"));
+  for (let round = 0; round < 3; round++) await sleep(10).then(() => vm.runInNewContext("gc()"));
   expect([(await text(body)).length, (await forwarded.text()).length]).toEqual([300_000, 300_000]);
 });
 

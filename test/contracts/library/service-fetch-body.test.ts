@@ -27,7 +27,8 @@ afterAll(async () => {
 
 setFlagsFromString("--expose-gc");
 async function collectGarbage() {
-  for (let round = 0; round < 2; round++) await sleep(10).then(runInNewContext("gc"));
+  // With any argument, even undefined, `gc` collects only young objects.
+  for (let round = 0; round < 2; round++) await sleep(10).then(() => runInNewContext("gc()"));
 }
 
 const senders = {

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ServiceClient } from "../../../src/embed/services/service-client.ts";
 import { createSerf } from "../../../src/index.ts";
 import { cacheFolder } from "../../support/peers/peers.ts";
@@ -229,11 +229,16 @@ describe("service.fetch behaves as Node's fetch", () => {
 });
 
 // `test/support/peers/undici.sh` downloads these.
-// Node's `fetch` takes the dispatchers of its own interface, which changed with undici 8.
-for (const version of Number.parseInt(process.versions["undici"]!, 10) >= 8 ? ["undici-8"] : ["undici-6", "undici-7"]) {
+// Node's `fetch` takes only the dispatchers of undici 8. A program with undici 7 must install that version's `fetch` too.
+for (const version of ["undici-7", "undici-8"]) {
   const folder = join(cacheFolder, "peers/undici/node_modules", version);
   describe.skipIf(!existsSync(folder))(`service.fetch behaves as Node's fetch with ${version}`, () => {
     const undici = () => createRequire(import.meta.url)(folder);
+    beforeEach(() => {
+      if (version === "undici-7")
+        for (const name of ["fetch", "Request", "Response"]) vi.stubGlobal(name, undici()[name]);
+      return () => void vi.unstubAllGlobals();
+    });
     const retries = { maxRetries: 1, minTimeout: 1 };
     const dispatchers = {
       Agent: () => new (undici().Agent)({ connections: 1 }),

@@ -299,7 +299,7 @@ describeBalancer("haproxy", ({ program }) => {
     await site.setTag(`port=${site.two.port}`);
     // The agent dies as the change ends.
     const hasEnded = () => site.file().includes(`:${site.two.port} `) && !site.isChanging();
-    for (const endMs = Date.now() + 30_000; !hasEnded(); ) expect(Date.now()).toBeLessThan(endMs);
+    for (const endMs = Date.now() + 30_000; !hasEnded();) expect(Date.now()).toBeLessThan(endMs);
     await site.restart("SIGKILL");
     expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });

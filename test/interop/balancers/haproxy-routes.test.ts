@@ -213,7 +213,7 @@ describeBalancer("haproxy", ({ program }) => {
     pool.takeOut(pool.blue);
     await pool.until("out 1");
     const names = new Set<string>();
-    for (const end = pool.answers.asked + 20; pool.answers.asked < end; ) names.add(await ask(pool.port));
+    for (const end = pool.answers.asked + 20; pool.answers.asked < end;) names.add(await ask(pool.port));
     expect([...names]).toEqual(["green"]);
     pool.set(pool.blue);
     await pool.untilAnswer("blue");

@@ -28,20 +28,20 @@ describe.skipIf(requirePeer("serf") === undefined)("Ctrl-C", () => {
         return { code, lines: running.stdout.trimEnd().split("\n") };
       }
 
-      test.sequential("Ctrl-C ends serf monitor with exit code 0", async () => {
+      test("Ctrl-C ends serf monitor with exit code 0", { concurrent: false }, async () => {
         agent = await sandbox.startAgent({ kind: agentKind, name: "main", profile: "wan" });
         const { code, lines } = await interrupt(["monitor"], "EventMemberJoin: main");
         expect(code).toBe(0);
         expect(lines.filter((line) => !/\[(INFO|WARN)\]|^Event Info|^\t/.test(line))).toEqual([]);
       });
 
-      test.sequential("Ctrl-C ends serf query with exit code 1 and no totals", async () => {
+      test("Ctrl-C ends serf query with exit code 1 and no totals", { concurrent: false }, async () => {
         const { code, lines } = await interrupt(["query", "-timeout=60s", "nobody-answers"], "Ack from");
         expect(code).toBe(1);
         expect(lines).toEqual(["Query 'nobody-answers' dispatched", "Ack from 'main'"]);
       });
 
-      test.sequential("Ctrl-C ends serf reachability with exit code 1", async () => {
+      test("Ctrl-C ends serf reachability with exit code 1", { concurrent: false }, async () => {
         // Alive to others for a minute or so, as the profile goes, but it acknowledges nothing.
         silent = await sandbox.startAgent({ kind: agentKind, name: "silent", profile: "wan", join: [agent] });
         await waitFor(async () => (await agent.view()) === "main=alive silent=alive", {

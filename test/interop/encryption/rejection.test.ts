@@ -25,7 +25,9 @@ for (const { title, founder: founderKind, newcomer: intruderKind } of directions
       const sandbox = useSandbox();
       let founder: Agent;
 
-      test.sequential("an agent whose encryption does not match the cluster's fails its -join and exits with code 1", async () => {
+      test("an agent whose encryption does not match the cluster's fails its -join and exits with code 1", {
+        concurrent: false,
+      }, async () => {
         founder = await sandbox.startAgent({ kind: founderKind, name: "founder", key: founderKey });
         const intruder = await sandbox.launchAgent({
           kind: intruderKind,
@@ -37,7 +39,9 @@ for (const { title, founder: founderKind, newcomer: intruderKind } of directions
         expect(intruder.log).toContain("Failed to join 127.0.0.1");
       });
 
-      test.sequential("an agent whose encryption does not match stays out of the cluster despite repeated join attempts", async () => {
+      test("an agent whose encryption does not match stays out of the cluster despite repeated join attempts", {
+        concurrent: false,
+      }, async () => {
         const args = [`-retry-join=${founder.address}`, "-retry-interval=1s"];
         const intruder = await sandbox.startAgent({ kind: intruderKind, name: "intruder", key: intruderKey, args });
         await waitFor(() => (intruder.log.match(/Join failed/g)?.length ?? 0) >= knocks, {
@@ -51,7 +55,9 @@ for (const { title, founder: founderKind, newcomer: intruderKind } of directions
       // The reference logs every knock.
       if (founderKind !== "ours") return;
 
-      test.sequential("repeated join attempts with mismatched encryption cause only one warning in the serf-ts log", () => {
+      test("repeated join attempts with mismatched encryption cause only one warning in the serf-ts log", {
+        concurrent: false,
+      }, () => {
         const complaints = founder.log.split("\n").filter((line) => /\[(WARN|ERR)\]/.test(line));
         expect(complaints).toHaveLength(1);
       });

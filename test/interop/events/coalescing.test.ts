@@ -20,7 +20,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     let handler: Handler;
     let eventNumber = 0;
 
-    test.sequential("members that join at once cause a single handler call, with one line for each", async () => {
+    test("members that join at once cause a single handler call, with one line for each", {
+      concurrent: false,
+    }, async () => {
       const first = await sandbox.startAgent({ kind: founderKind, name: "one", profile });
       const others = ["two", "three"].map((name) =>
         sandbox.startAgent({ kind: founderKind, name, join: [first], profile }),
@@ -58,14 +60,14 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     const seen = isPrompt ? ["first", "third"] : ["third"];
     const title = `a handler gets only the ${seen.join(" and the ")} of three rapid user events with the same name`;
 
-    test.sequential(title, async () => {
+    test(title, { concurrent: false }, async () => {
       const name = `deploy-${++eventNumber}`;
       await sendQuickly(cluster[0]!, name, () => !isPrompt || watcher.log.includes(`user-event: ${name}`));
       const calls = await settledCalls(name, seen.length);
       expect(calls.map(({ stdin }) => stdin)).toEqual(seen.map((payload) => `${payload}\n`));
     });
 
-    test.sequential("a handler runs for every user event that is sent with -coalesce=false", async () => {
+    test("a handler runs for every user event that is sent with -coalesce=false", { concurrent: false }, async () => {
       const name = `restart-${++eventNumber}`;
       for (const payload of ["first", "second", "third"])
         await cluster[0]?.command(["event", "-coalesce=false", name, payload]);

@@ -28,7 +28,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       agents.push(await sandbox.startAgent({ kind, name, key, args, join: agents.slice(0, 1), profile: "lan" }));
     };
 
-    test.sequential("serf-ts and HashiCorp Serf agents with raised size limits form a cluster", async () => {
+    test("serf-ts and HashiCorp Serf agents with raised size limits form a cluster", {
+      concurrent: false,
+    }, async () => {
       await start("ours", "ours-1");
       await start("debian", "debian-1");
       await start("ours", "ours-2");
@@ -36,7 +38,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       await waitForView(agents, { "ours-1": "alive", "ours-2": "alive", "debian-1": "alive", "debian-2": "alive" });
     });
 
-    test.sequential("a large user event from serf-ts reaches all members of a mixed cluster within 8 s", async () => {
+    test("a large user event from serf-ts reaches all members of a mixed cluster within 8 s", {
+      concurrent: false,
+    }, async () => {
       const { code } = await agents[0]!.command(["event", "event", payload]);
       expect(code).toBe(0);
       for (const agent of agents) {
@@ -49,7 +53,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       }
     });
 
-    test.sequential("a large query from serf-ts gets a large response from every member of a mixed cluster", async () => {
+    test("a large query from serf-ts gets a large response from every member of a mixed cluster", {
+      concurrent: false,
+    }, async () => {
       const { code, stdout } = await agents[0]!.command(
         ["query", "-format=json", "-timeout=3s", "question", payload],
         "ours",
@@ -61,7 +67,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       for (const answer of Object.values(Responses)) expect(answer).toBe(`${payload}\n`);
     });
 
-    test.sequential("serf-ts and HashiCorp Serf refuse an event above the size limit with the same message", async () => {
+    test("serf-ts and HashiCorp Serf refuse an event above the size limit with the same message", {
+      concurrent: false,
+    }, async () => {
       const tooLarge = "x".repeat(9300);
       const outcomes = await Promise.all(agents.map((agent) => agent.command(["event", "event", tooLarge])));
       for (const outcome of outcomes) expect(outcome).toEqual(outcomes[1]);

@@ -22,7 +22,9 @@ for (const { title, founder, newcomer } of directions) {
     let asking: Agent;
     let others: readonly Agent[];
 
-    test.sequential("three serf-ts and HashiCorp Serf agents with query handlers form a cluster", async () => {
+    test("three serf-ts and HashiCorp Serf agents with query handlers form a cluster", {
+      concurrent: false,
+    }, async () => {
       const handler = (text: string) => `-event-handler=query:load=${text}`;
       asking = await sandbox.startAgent({
         kind: founder,
@@ -47,7 +49,9 @@ for (const { title, founder, newcomer } of directions) {
       await waitForView([asking, ...others], { asking: "alive", "web-1": "alive", "web-2": "alive" });
     });
 
-    test.sequential("serf query prints the acks and responses of all members of a mixed cluster", async () => {
+    test("serf query prints the acks and responses of all members of a mixed cluster", {
+      concurrent: false,
+    }, async () => {
       const result = await asking.command(["query", "load", "now"]);
       expect(linesOf(result)).toEqual([
         "Ack from 'asking'",
@@ -63,7 +67,9 @@ for (const { title, founder, newcomer } of directions) {
       expect(result.code).toBe(0);
     });
 
-    test.sequential("serf query filters by tag and by node name, and supports -no-ack and JSON output", async () => {
+    test("serf query filters by tag and by node name, and supports -no-ack and JSON output", {
+      concurrent: false,
+    }, async () => {
       const byTag = await asking.command(["query", "-no-ack", "-tag=role=^w.b$", "load"]);
       expect(linesOf(byTag)).toEqual([
         "Query 'load' dispatched",
@@ -75,14 +81,16 @@ for (const { title, founder, newcomer } of directions) {
       expect(JSON.parse(byName.stdout)).toEqual({ Acks: ["web-2"], Responses: { "web-2": "two\n" } });
     });
 
-    test.sequential("serf query counts relayed acks and responses only once", async () => {
+    test("serf query counts relayed acks and responses only once", { concurrent: false }, async () => {
       const result = await asking.command(["query", "-relay-factor=1", "load"]);
       expect(linesOf(result).slice(-2)).toEqual(["Total Acks: 3", "Total Responses: 3"]);
       const relays = [asking, ...others].filter(({ log }) => log.includes("serf: Relaying response to addr"));
       expect(relays.length).toBeGreaterThan(0);
     });
 
-    test.sequential("a query gets no response if the answer is too large, the handler fails, or the filter is invalid", async () => {
+    test("a query gets no response if the answer is too large, the handler fails, or the filter is invalid", {
+      concurrent: false,
+    }, async () => {
       const large = await asking.command(["query", "-timeout=3s", "-tag=role=web", "large"]);
       expect(linesOf(large).slice(-2)).toEqual(["Total Acks: 2", "Total Responses: 0"]);
       for (const other of others)
@@ -96,7 +104,9 @@ for (const { title, founder, newcomer } of directions) {
       for (const other of others) expect(other.log).toContain("[WARN] serf: failed to compile filter regex (():");
     });
 
-    test.sequential("a member handles a query once even if it is resent for lack of a response", async () => {
+    test("a member handles a query once even if it is resent for lack of a response", {
+      concurrent: false,
+    }, async () => {
       const result = await asking.command(["query", "-timeout=2s", "-node=web-1", "unanswered"]);
       expect(linesOf(result).slice(-2)).toEqual(["Total Acks: 1", "Total Responses: 0"]);
       const { log } = others[0]!;
@@ -106,7 +116,7 @@ for (const { title, founder, newcomer } of directions) {
       expect(log.split("agent: Received event: query: unanswered").length - 1).toBe(1);
     });
 
-    test.sequential("serf reachability contacts all live members of a mixed cluster", async () => {
+    test("serf reachability contacts all live members of a mixed cluster", { concurrent: false }, async () => {
       const result = await asking.command(["reachability"]);
       expect(result.stdout).toBe(
         "Total members: 3, live members: 3\nStarting reachability test...\nSuccessfully contacted all live nodes\n",

@@ -23,11 +23,10 @@ if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the prod
 const withOwnAddresses = (script: string) =>
   script.replaceAll("10.0.0.0/24", "172.29.4.0/24").replace(/10\.0\.0\.(\d)/g, "172.29.4.2$1");
 
-/** What the reader has before the first step. Debian 13 would have a package of Node, and Prometheus its folder. */
+/** What the reader has before the first step. Node is a package, and Prometheus has its folder. */
 const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
-  [ -e /usr/bin/node ] || ln -s ${process.execPath} /usr/bin/node
   mkdir -p /srv/node/DEBIAN
-  printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= 20.19)\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
+  printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= ${process.versions.node})\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
   dpkg-deb -b /srv/node && dpkg -i /srv/node.deb
   echo 172.29.4.21 www.example blog.example >>/etc/hosts
   chown prometheus /var/lib/prometheus`;

@@ -34,7 +34,9 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
   const sandbox = useSandbox();
   const [west, east]: [Agent[], Agent[]] = [[], []];
 
-  test.sequential("two encrypted clusters form separately, each with its own members and events", async () => {
+  test("two encrypted clusters form separately, each with its own members and events", {
+    concurrent: false,
+  }, async () => {
     const grow = async (cluster: Agent[], side: string, kinds: readonly Kind[]) => {
       for (const [index, kind] of kinds.entries()) {
         const name = `${side}-${index + 1}`;
@@ -63,7 +65,7 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
     await waitForView(east.slice(0, 2), { "east-1": "alive", "east-2": "alive", "east-3": "left" });
   });
 
-  test.sequential("a single join merges two clusters, with all their members and tags", async () => {
+  test("a single join merges two clusters, with all their members and tags", { concurrent: false }, async () => {
     const { code, stdout } = await east[0]!.command(["join", west[0]!.address]);
     expect([code, stdout]).toEqual([0, "Successfully joined cluster by contacting 1 nodes.\n"]);
     const agents = [...west, ...east.slice(0, 2)];
@@ -89,7 +91,7 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
     expect(Object.fromEntries(tags)).toEqual(Object.fromEntries(agents.map(({ name }) => [name, name.slice(0, 4)])));
   });
 
-  test.sequential("two merged clusters share events, queries and keys", async () => {
+  test("two merged clusters share events, queries and keys", { concurrent: false }, async () => {
     const agents = [...west, ...east.slice(0, 2)];
     for (const agent of [west[1]!, east[1]!]) {
       await agent.command(["event", "-coalesce=false", `together-${agent.name}`]);
@@ -104,7 +106,9 @@ describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted cl
   });
 
   // Its gossip can miss a member. A push/pull repairs that for an event, but nothing does for a query.
-  test.sequential("events, queries and key requests of a HashiCorp agent reach the other cluster", async () => {
+  test("events, queries and key requests of a HashiCorp agent reach the other cluster", {
+    concurrent: false,
+  }, async () => {
     const sender = west[2]!;
     await sender.command(["event", "-coalesce=false", "across"]);
     await waitForEvent([...west, ...east.slice(0, 2)], "across", 75_000);

@@ -32,7 +32,9 @@ function tellLife(story: Direction): void {
       ...(member === undefined ? {} : { place: member.place }),
     });
 
-  test.sequential("a member that joins is alive on both sides, with its tags, address and protocol", async () => {
+  test("a member that joins is alive on both sides, with its tags, address and protocol", {
+    concurrent: false,
+  }, async () => {
     founderHandler = await Handler.create(await sandbox.folder(), "seen by the founder");
     memberHandler = await Handler.create(await sandbox.folder(), "seen by the member");
     founder = await sandbox.startAgent({
@@ -68,11 +70,13 @@ function tellLife(story: Direction): void {
     }
   });
 
-  test.sequential("a member's join reaches the other agent's handler as one tab-separated line", async () => {
+  test("a member's join reaches the other agent's handler as one tab-separated line", {
+    concurrent: false,
+  }, async () => {
     await waitForLine("member-join", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");
   });
 
-  test.sequential("tags that are set or deleted at run time reach the other agent", async () => {
+  test("tags that are set or deleted at run time reach the other agent", { concurrent: false }, async () => {
     const update = await member.command(["tags", "-set=zone=south", "-set=rack=4", "-delete=role"]);
     expect(update).toMatchObject({ code: 0, stdout: "Successfully updated agent tags\n" });
     await waitForTags(founder, "member", { zone: "south", rack: "4" });
@@ -82,7 +86,9 @@ function tellLife(story: Direction): void {
     await waitForLine("member-update", "member\t127.0.0.1\t\track=4,zone=south\n");
   });
 
-  test.sequential("a user event runs the handlers of both agents, with its name, Lamport time and payload", async () => {
+  test("a user event runs the handlers of both agents, with its name, Lamport time and payload", {
+    concurrent: false,
+  }, async () => {
     await member.command(["event", "deploy", "two words\tand\ttabs"]);
     const expected = { stdin: "two words\tand\ttabs\n", user: { SERF_USER_EVENT: "deploy", SERF_USER_LTIME: "1" } };
     expect(await callFor(founderHandler, "deploy")).toEqual({
@@ -95,7 +101,9 @@ function tellLife(story: Direction): void {
     });
   });
 
-  test.sequential("a user event without a payload gives the handler empty input and the next Lamport time", async () => {
+  test("a user event without a payload gives the handler empty input and the next Lamport time", {
+    concurrent: false,
+  }, async () => {
     await founder.command(["event", "-coalesce=false", "restart"]);
     expect(await callFor(memberHandler, "restart")).toEqual({
       environment: { SERF_EVENT: "user", ...selfOfMember, SERF_USER_EVENT: "restart", SERF_USER_LTIME: "2" },
@@ -103,40 +111,40 @@ function tellLife(story: Direction): void {
     });
   });
 
-  test.sequential("the output of a handler appears in the agent's log", async () => {
+  test("the output of a handler appears in the agent's log", { concurrent: false }, async () => {
     expect(founder.log).toContain("[DEBUG] agent: Event 'user' script output: seen by the founder");
   });
 
-  test.sequential("a member that leaves gracefully exits with code 0, and is listed as left", async () => {
+  test("a member that leaves gracefully exits with code 0, and is listed as left", { concurrent: false }, async () => {
     expect(await member.leave()).toBe(0);
     await waitForView([founder], { founder: "alive", member: "left" });
     await waitForLine("member-leave", "member\t127.0.0.1\t\track=4,zone=south\n");
   });
 
-  test.sequential("a member that has left is listed as alive again after it rejoins", async () => {
+  test("a member that has left is listed as alive again after it rejoins", { concurrent: false }, async () => {
     member = await startMember();
     await waitForView([founder, member], { founder: "alive", member: "alive" });
   });
 
-  test.sequential("a member that is killed is listed as failed", async () => {
+  test("a member that is killed is listed as failed", { concurrent: false }, async () => {
     await member.kill();
     await waitForView([founder], { founder: "alive", member: "failed" });
     await waitForLine("member-failed", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");
   });
 
-  test.sequential("a failed member is listed as alive again after its restart", async () => {
+  test("a failed member is listed as alive again after its restart", { concurrent: false }, async () => {
     member = await startMember();
     await waitForView([founder, member], { founder: "alive", member: "alive" });
   });
 
-  test.sequential("a failed member is listed as left after a force-leave", async () => {
+  test("a failed member is listed as left after a force-leave", { concurrent: false }, async () => {
     await member.kill();
     await waitForView([founder], { founder: "alive", member: "failed" });
     expect(await founder.command(["force-leave", "member"])).toMatchObject({ code: 0 });
     await waitForView([founder], { founder: "alive", member: "left" });
   });
 
-  test.sequential("a pruned member is removed from the member list", async () => {
+  test("a pruned member is removed from the member list", { concurrent: false }, async () => {
     expect(await founder.command(["force-leave", "-prune", "member"])).toMatchObject({ code: 0 });
     await waitForView([founder], { founder: "alive" });
     await waitForLine("member-reap", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");

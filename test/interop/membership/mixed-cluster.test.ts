@@ -30,14 +30,18 @@ for (const secrecy of keys) {
         return agent;
       };
 
-      test.sequential("five serf-ts and five HashiCorp Serf agents all see each other as alive", async () => {
+      test("five serf-ts and five HashiCorp Serf agents all see each other as alive", {
+        concurrent: false,
+      }, async () => {
         const [first, ...others] = parts;
         const founder = await start(first!, 0, []);
         await Promise.all(others.map((part, index) => start(part, index + 1, [founder])));
         await waitForView([...agents.values()], statuses);
       });
 
-      test.sequential("an event from serf-ts or HashiCorp Serf reaches all ten agents of a mixed cluster", async () => {
+      test("an event from serf-ts or HashiCorp Serf reaches all ten agents of a mixed cluster", {
+        concurrent: false,
+      }, async () => {
         // Of these, only ours-2 does not compress.
         for (const sender of ["debian-2", "ours-1", "ours-2"]) {
           await agents.get(sender)?.command(["event", `from-${sender}`, "x".repeat(300)]);
@@ -46,7 +50,9 @@ for (const secrecy of keys) {
       });
 
       for (const victim of ["debian-3", "ours-3"]) {
-        test.sequential(`all other agents of a mixed cluster mark ${victim} as failed after it is killed`, async () => {
+        test(`all other agents of a mixed cluster mark ${victim} as failed after it is killed`, {
+          concurrent: false,
+        }, async () => {
           await agents.get(victim)?.kill();
           agents.delete(victim);
           statuses[victim] = "failed";
@@ -54,7 +60,7 @@ for (const secrecy of keys) {
         });
       }
 
-      test.sequential("only the killed agents of a mixed cluster are ever marked as failed", () => {
+      test("only the killed agents of a mixed cluster are ever marked as failed", { concurrent: false }, () => {
         for (const agent of agents.values()) {
           const failures = agent.log.match(/EventMemberFailed: \S+/g) ?? [];
           expect([...new Set(failures)].sort(), agent.name).toEqual([

@@ -39,7 +39,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     return sandbox.startAgent({ kind, name: "old", args, join: [current], ...options });
   };
 
-  test.sequential("an agent with an older protocol and a current one list each other with their versions and tags", async () => {
+  test("an agent with an older protocol and a current one list each other with their versions and tags", {
+    concurrent: false,
+  }, async () => {
     const handlers = ["-event-handler=user:hello=echo heard", "-event-handler=query:ask=echo answer"];
     current = await sandbox.startAgent({ kind: other, name: "current", args: ["-tag=role=db", ...handlers] });
     old = await startOld();
@@ -59,7 +61,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     expect((await old.command(["info", "-format=json"])).stdout).toContain("web");
   });
 
-  test.sequential("user events pass both ways between an agent with an older protocol and a current one", async () => {
+  test("user events pass both ways between an agent with an older protocol and a current one", {
+    concurrent: false,
+  }, async () => {
     for (const [sender, receiver] of [
       [old, current],
       [current, old],
@@ -71,7 +75,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     }
   });
 
-  test.sequential("an agent with an older protocol answers queries, but can send them only from version 4 on", async () => {
+  test("an agent with an older protocol answers queries, but can send them only from version 4 on", {
+    concurrent: false,
+  }, async () => {
     const ask = (agent: Agent) => agent.command(["query", "-format=json", "-timeout=2s", "ask"]);
     const everybody = { Acks: ["current", "old"], Responses: { current: "answer\n", old: "answer\n" } };
     const read = (stdout: string) => {
@@ -84,7 +90,9 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     else expect(asked).toMatchObject({ code: 1, stdout: "Error sending query: Feature not supported\n" });
   });
 
-  test.sequential("an agent with an older protocol can leave, rejoin, fail and be forced to leave", async () => {
+  test("an agent with an older protocol can leave, rejoin, fail and be forced to leave", {
+    concurrent: false,
+  }, async () => {
     expect(await old.leave()).toBe(0);
     await waitForView([current], { current: "alive", old: "left" });
     old = await startOld({ place: old.place });

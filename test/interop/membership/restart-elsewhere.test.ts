@@ -23,12 +23,16 @@ for (const { title, founder: stayingKind, newcomer: movingKind } of directions) 
 describe.concurrent("same name, another port: serf-ts joins serf-ts", () => {
   const sandbox = useSandbox();
 
-  test.sequential("a serf-ts agent at a new port gets its name within 10 s right after its old process is killed", async () => {
+  test("a serf-ts agent at a new port gets its name within 10 s right after its old process is killed", {
+    concurrent: false,
+  }, async () => {
     const { newcomer, staying } = await startReplaced(sandbox, "ours", "ours");
     await waitForMove(staying, newcomer, 10_000);
   });
 
-  test.sequential("a serf-ts agent at a new port gets its name within 10 s after its old process is marked as failed", async () => {
+  test("a serf-ts agent at a new port gets its name within 10 s after its old process is marked as failed", {
+    concurrent: false,
+  }, async () => {
     const staying = await startWithFailed(sandbox, "ours");
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 10_000);
@@ -39,14 +43,18 @@ function tellOfDebian(stayingKind: Kind): void {
   const sandbox = useSandbox();
   let staying: readonly Agent[];
 
-  test.sequential("a HashiCorp Serf agent at a new port loses the name vote and exits if the old one is listed as alive", async () => {
+  test("a HashiCorp Serf agent at a new port loses the name vote and exits if the old one is listed as alive", {
+    concurrent: false,
+  }, async () => {
     const { newcomer, ...cluster } = await startReplaced(sandbox, stayingKind, "debian");
     staying = cluster.staying;
     expect(await newcomer.process.exited).toBe(0);
     expect(newcomer.log).toContain("minority in name conflict resolution");
   });
 
-  test.sequential("the members mark a killed agent as failed after its replacement has lost the name vote", async () => {
+  test("the members mark a killed agent as failed after its replacement has lost the name vote", {
+    concurrent: false,
+  }, async () => {
     await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
   });
 
@@ -54,7 +62,7 @@ function tellOfDebian(stayingKind: Kind): void {
   const title = isFreeAtOnce
     ? "serf-ts members let a new agent take a failed member's name within 10 s"
     : "HashiCorp Serf members let a new agent take a failed member's name once they forget the old address";
-  test.sequential(title, async () => {
+  test(title, { concurrent: false }, async () => {
     const newcomer = await sandbox.startAgent({ kind: "debian", name: "moving", join: staying });
     // The others keep a dead address as long as they gossip to the dead: 15 s in the local profile, 30 s in the LAN's.
     await waitForMove(staying, newcomer, isFreeAtOnce ? 10_000 : 90_000);
@@ -66,18 +74,24 @@ function tellOfOurs(stayingKind: Kind): void {
   const sandbox = useSandbox();
   let staying: readonly Agent[];
 
-  test.sequential("a serf-ts agent at a new port regains its name within 10 s while the old one is listed as alive", async () => {
+  test("a serf-ts agent at a new port regains its name within 10 s while the old one is listed as alive", {
+    concurrent: false,
+  }, async () => {
     const replaced = await startReplaced(sandbox, stayingKind, "ours");
     await waitForMove(replaced.staying, replaced.newcomer, 10_000);
   });
 
-  test.sequential("HashiCorp Serf members eventually let a serf-ts agent at a new port take a failed member's name", async () => {
+  test("HashiCorp Serf members eventually let a serf-ts agent at a new port take a failed member's name", {
+    concurrent: false,
+  }, async () => {
     staying = await startWithFailed(sandbox, stayingKind);
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 90_000);
   });
 
-  test.sequential("a new agent with the name of a live member loses the vote and exits with code 0", async () => {
+  test("a new agent with the name of a live member loses the vote and exits with code 0", {
+    concurrent: false,
+  }, async () => {
     const newcomer = await sandbox.launchAgent({ kind: "ours", name: "first", join: staying });
     expect(await newcomer.process.exited).toBe(0);
     expect(newcomer.log).toContain("[WARN] serf: minority in name conflict resolution, quiting [0 / ");
@@ -88,7 +102,9 @@ function tellOfOurs(stayingKind: Kind): void {
     }
   });
 
-  test.sequential("with disable_name_resolution, a new agent with the name of a live member keeps running", async () => {
+  test("with disable_name_resolution, a new agent with the name of a live member keeps running", {
+    concurrent: false,
+  }, async () => {
     const config = join(await sandbox.folder(), "stay.json");
     await writeFile(config, JSON.stringify({ disable_name_resolution: true }));
     const args = [`-config-file=${config}`];

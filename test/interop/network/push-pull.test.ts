@@ -16,7 +16,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     const agents: Agent[] = [];
     const everybodyAlive = { founder: "alive", newcomer: "alive", late: "alive" };
 
-    test.sequential("three agents form a mixed cluster over TCP although every UDP packet is lost", async () => {
+    test("three agents form a mixed cluster over TCP although every UDP packet is lost", {
+      concurrent: false,
+    }, async () => {
       for (const [name, kind] of [
         ["founder", founderKind],
         ["newcomer", newcomerKind],
@@ -32,7 +34,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       await waitForView(agents, everybodyAlive, 60_000);
     });
 
-    test.sequential("a tag change reaches all members of a mixed cluster although every UDP packet is lost", async () => {
+    test("a tag change reaches all members of a mixed cluster although every UDP packet is lost", {
+      concurrent: false,
+    }, async () => {
       await agents[1]?.command(["tags", "-set=version=2"]);
       for (const agent of agents) {
         await waitFor(
@@ -45,7 +49,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       }
     });
 
-    test.sequential("a user event reaches all members of a mixed cluster although every UDP packet is lost", async () => {
+    test("a user event reaches all members of a mixed cluster although every UDP packet is lost", {
+      concurrent: false,
+    }, async () => {
       await agents[0]?.command(["event", "-coalesce=false", "deploy", "v2"]);
       for (const agent of agents) {
         await waitFor(() => agent.log.includes("agent: Received event: user-event: deploy"), {
@@ -56,7 +62,9 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       }
     });
 
-    test.sequential("no member of a mixed cluster is marked as failed while every UDP packet is lost and TCP works", async () => {
+    test("no member of a mixed cluster is marked as failed while every UDP packet is lost and TCP works", {
+      concurrent: false,
+    }, async () => {
       await waitForView(agents, everybodyAlive);
       for (const agent of agents) expect(agent.log).not.toContain("EventMemberFailed");
       for (const relay of relays) expect(relay.packetsLost).toBeGreaterThan(10);

@@ -30,6 +30,14 @@ async function setUp() {
   return { cache, forge, home, run };
 }
 
+test("the command refuses an older Node before it loads anything", async () => {
+  const { home, run } = await setUp();
+  writeFileSync(join(home, "old.cjs"), 'Object.defineProperty(process.versions, "node", { value: "24.9.0" })');
+  expect(() => run({ NODE_OPTIONS: `--require=${join(home, "old.cjs")}` })).toThrow(
+    `serf-ts needs Node.js 26 or later, but ${process.execPath} is 24.9.0.`,
+  );
+});
+
 describe.skipIf(process.platform === "win32")("the cache of compiled code", () => {
   test("a command runs its cached code, unless that is turned off", async () => {
     const { forge, run } = await setUp();

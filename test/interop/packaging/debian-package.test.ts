@@ -20,7 +20,7 @@ const lower = process.env["SERF_TS_SPARE_SYSTEM"] ?? "/";
 const obstacle = whyNoSpareSystem();
 if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the Debian package is not tested\n`);
 
-const nodeSatisfies = `dpkg --compare-versions "$(dpkg-query -W -f '$\{Version}' nodejs 2>/dev/null)" ge-nl 20.19`;
+const nodeSatisfies = `dpkg --compare-versions "$(dpkg-query -W -f '$\{Version}' nodejs 2>/dev/null)" ge-nl 26`;
 
 /** A build only computes, and takes over ten times as long beside tests with many processes. */
 const timeout = 600_000;
@@ -41,8 +41,6 @@ describe.skipIf(obstacle !== undefined)("the Debian package", { timeout }, () =>
     const build = [join(root, "scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
     packageFile = execFileSync(process.execPath, build, { encoding: "utf8" }).trim();
     system = await SpareSystem.start({ lower, packageFile });
-    // A machine whose Node is no Debian package, or an old one, has another in its path.
-    run(`${nodeSatisfies} || ln -sf ${process.execPath} /usr/bin/node`);
     run("rm -f /var/lib/man-db/auto-update"); // an index of all manual pages, made anew each time, is what takes longest
   }, timeout);
 

@@ -47,8 +47,7 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     const build = [join(import.meta.dirname, "../../../scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
     const room = await MachineRoom.open(sandbox, execFileSync(process.execPath, build, { encoding: "utf8" }).trim());
     system = await room.boot("web", "10.0.0.1/24");
-    run(`[ -e /usr/bin/node ] || ln -s ${process.execPath} /usr/bin/node
-      cat >/srv/daemon <<'END'\n${daemon}\nEND
+    run(`cat >/srv/daemon <<'END'\n${daemon}\nEND
       chmod +x /srv/daemon
       echo 'serf ALL=(root) NOPASSWD: /srv/daemon' >/etc/sudoers.d/serf
       mkdir /etc/serf; echo '${JSON.stringify(config)}' >/etc/serf/serf.json

@@ -1,6 +1,6 @@
 /** A short notation for the deploys that members remember. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** "VERSION NODE:PREVIOUS:STATUS …". A member is ok by default. "has" means that it had the version already. */
 export function deployOf(text: string, id = 0) {

@@ -24,7 +24,7 @@ export async function runPool<Task, Answer>(options: PoolOptions<Task, Answer>):
     write: false,
     platform: "node",
     format: "cjs",
-    target: "node20.19",
+    target: "node26",
     logLevel: "warning",
   });
   await Promise.all(Array.from({ length: options.workers }, () => work(outputFiles[0]!.text, options)));

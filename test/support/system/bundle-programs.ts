@@ -11,7 +11,7 @@ export async function bundlePrograms(programs: readonly string[], folder: string
     mainFields: ["module", "main"],
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: "node26",
     // Packages that are CommonJS load Node's modules by it.
     banner: { js: 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);' },
     logLevel: "warning",

@@ -23,6 +23,9 @@ const environment = [
 ];
 const emptyCache = "rm -rf /root/.cache/serf-ts; install -d -o root -m 0700 /root /root/.cache";
 
+/** The Debian package runs /usr/bin/node. On this machine, that may be missing, or be older than the Node of the tests. */
+const useOwnNode = `[ "$1" != / ] || [ /usr/bin/node -ef ${process.execPath} ] || ln -sf ${process.execPath} ${base}/root/usr/bin/node`;
+
 /** $1: the folder below. $2: a package to bring along, or nothing. $3: a script that changes the files. $4: a disk, or nothing. */
 const layers = `
 set -e
@@ -31,6 +34,7 @@ mkdir -p ${base}/upper ${base}/work ${base}/root
 mount -t overlay -o "lowerdir=$1,upperdir=${base}/upper,workdir=${base}/work" overlay ${base}/root
 mount -t proc proc ${base}/root/proc
 [ "$2" = "" ] || cp "$2" ${base}/root/package.deb
+${useOwnNode}
 chroot ${base}/root sh -ec "${emptyCache}; $3"
 ip link set lo up`;
 

@@ -16,10 +16,7 @@ export class PluginPools {
   private readonly deps: PluginPoolsDeps;
   private loading: Promise<ServicePools> | undefined;
   private offered: OfferedBalancer | undefined;
-  private resolveStarted: () => void = () => undefined;
-  private readonly started = new Promise<void>((resolve) => {
-    this.resolveStarted = resolve;
-  });
+  private readonly started = Promise.withResolvers<void>();
   private hasStarted = false;
 
   constructor(deps: PluginPoolsDeps) {
@@ -33,7 +30,9 @@ export class PluginPools {
     return {
       instances: watched.instances,
       onChange: (listener) =>
-        watched.onChange((instances) => void deps.scheduler.perform(() => started.then(() => listener(instances)))),
+        watched.onChange(
+          (instances) => void deps.scheduler.perform(() => started.promise.then(() => listener(instances))),
+        ),
     };
   }
 
@@ -52,7 +51,7 @@ export class PluginPools {
   async start({ actions = {} }: RunningPlugin): Promise<void> {
     const { context, plugin, scheduler, show } = this.deps;
     this.hasStarted = true;
-    this.resolveStarted();
+    this.started.resolve();
     // The `haproxy` and `nginx` plugins implement these two actions themselves, and do not call `serveBalancer`.
     const answersItself = Object.hasOwn(actions, "routes") || Object.hasOwn(actions, "reach");
     if (this.offered === undefined) {

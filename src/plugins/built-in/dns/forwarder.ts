@@ -324,7 +324,7 @@ const askOverUdp: AskServer = ({ address, port }, question, accept, fail) => {
 const askOverTcp: AskServer = ({ address, port }, question, accept, fail) => {
   const socket = connect(port, address, () => socket.write(frame(question)));
   let received = Buffer.alloc(0);
-  socket.on("data", (bytes) => {
+  socket.on("data", (bytes: Buffer) => {
     received = Buffer.concat([received, bytes]);
     if (received.length < 2) return;
     const end = 2 + received.readUInt16BE(0);

@@ -143,7 +143,7 @@ class Connection {
     this.options = options;
     this.address = socket.remoteAddress ?? "";
     socket.setNoDelay(true);
-    socket.on("data", (bytes) => this.receiveBytes(bytes));
+    socket.on("data", (bytes: Buffer) => this.receiveBytes(bytes));
     socket.on("drain", () => this.handleBufferedMessages());
     socket.on("end", () => this.closeIfDone());
     // A client that resets the connection does not want its answers.

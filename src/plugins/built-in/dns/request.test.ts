@@ -1,7 +1,7 @@
 /** Tests invalid messages: each gets an error or no answer, and none throws. */
 
 import { DNSSEC_OK, decode, encode, type OptAnswer, type Packet } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseNetwork } from "../../../base/networks.ts";
 import { NameServer } from "./name-server.ts";
@@ -199,11 +199,11 @@ describe("random DNS input", () => {
     expect(repeated.equals(request.question.bytes)).toBe(true);
   };
 
-  test("random bytes get a valid DNS response or none", () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), check), { numRuns: 2000 });
+  test("random bytes get a valid DNS response or none", async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), check), { numRuns: 2000 });
   });
 
-  test("random DNS queries with corrupted bytes get a valid response or none", () => {
-    fc.assert(fc.property(anyQuestion, fc.boolean(), check), { numRuns: 4000 });
+  test("random DNS queries with corrupted bytes get a valid response or none", async () => {
+    await fc.assert(fc.property(anyQuestion, fc.boolean(), check), { numRuns: 4000 });
   });
 });

@@ -3,7 +3,6 @@
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../../base/address.ts";
 import type { AnnouncedInstance } from "../../../base/cluster/service-instance.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import type { PluginMember } from "../../plugin.ts";
 
 /** The ports for metrics. */
@@ -38,6 +37,6 @@ export function groupByTag(
   members: readonly PluginMember[],
   tag: string,
 ): readonly (readonly [string, PluginMember[]])[] {
-  const groups = groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag]! : ""));
+  const groups = Map.groupBy(members, ({ tags }) => (Object.hasOwn(tags, tag) ? tags[tag]! : ""));
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
 }

@@ -3,7 +3,6 @@
  * for any other value, because the usual cause is a misspelled name.
  */
 
-import { groupBy } from "../../../base/group-by.ts";
 import { instancesOf, isAvailable, type ServiceProvider } from "../../../services/instances.ts";
 import { withoutHolds } from "../../../services/releases/holds.ts";
 import { compileMemberChoice } from "../../members/member-choice.ts";
@@ -146,7 +145,7 @@ function withFailOpenEntries(from: unknown, list: readonly unknown[], entries: r
 }
 
 function groupsOf(entries: readonly unknown[], key: string): ReadonlyMap<string, readonly unknown[]> {
-  const groups = groupBy(entries, (entry) => textOf(valueAt(entry, key)));
+  const groups = Map.groupBy(entries, (entry) => textOf(valueAt(entry, key)));
   groups.delete("");
   return groups;
 }

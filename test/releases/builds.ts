@@ -72,14 +72,34 @@ export function readReleased({ revision }: Release, path: string): string {
   return execFileSync("git", ["show", `${revision}:${path}`], { cwd: root, encoding: "utf8" });
 }
 
-/** Writes the files of a release into a new folder of the cache. They use the packages of the clone. */
-export function unpack({ version, revision }: Release): string {
+/** Writes the files of a release into a new folder of the cache. They use the packages of their own lockfile. */
+export function unpack(release: Release): string {
+  const { version, revision } = release;
   mkdirSync(join(cacheFolder, "releases"), { recursive: true });
   const folder = mkdtempSync(join(cacheFolder, "releases", `unpacked-${version}-`));
   const archive = execFileSync("git", ["archive", revision], { cwd: root, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "--no-same-owner", "-C", folder], { input: archive });
-  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  symlinkSync(installPackages(release), join(folder, "node_modules"));
   return folder;
+}
+
+/** Returns the release's `node_modules`. Its code neither compiles nor passes its tests with today's libraries. */
+function installPackages(release: Release): string {
+  const folder = join(cacheFolder, "releases", `packages-${commitOf(release)}`);
+  if (!existsSync(folder)) {
+    const unfinished = mkdtempSync(`${folder}-`);
+    try {
+      for (const name of ["package.json", "package-lock.json"])
+        writeFileSync(join(unfinished, name), readReleased(release, name));
+      execFileSync("npm", ["ci", "--include=dev", "--ignore-scripts", "--no-audit", "--no-fund"], { cwd: unfinished });
+      chmodSync(unfinished, 0o755);
+      // Another test may have installed them meanwhile.
+      if (!existsSync(folder)) renameSync(unfinished, folder);
+    } finally {
+      rmSync(unfinished, { recursive: true, force: true });
+    }
+  }
+  return join(folder, "node_modules");
 }
 
 function commitOf({ revision }: Release): string | undefined {

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { buildRelease, type Release, root, unpack } from "./builds.ts";
+import { buildRelease, type Release, unpack } from "./builds.ts";
 import { applyChanges } from "./changes.ts";
 import { adaptations, differences } from "./differences.ts";
 import { findMissingNames } from "./exported-names.ts";
@@ -53,7 +53,7 @@ export function runTheirTests(release: Release, words: readonly string[]): reado
 }
 
 function runTests(folder: string, words: readonly string[]): readonly TestResult[] | undefined {
-  const vitest = join(root, "node_modules/vitest/vitest.mjs");
+  const vitest = join(folder, "node_modules/vitest/vitest.mjs");
   const config = join(import.meta.dirname, "their-tests.config.ts");
   // This variable would choose another command. The tests must leave nothing in the home folder.
   const { SERF_TS_COMMAND: _, ...inherited } = process.env;

@@ -181,7 +181,7 @@ test.each([
     expect.stringMatching(/^Warning: blog has no instance left.* If this maintenance is the cause, /),
     expect.stringMatching(why),
   ]);
-  await expect.poll(shown, soon).toBe("up -, maintenance -");
+  await expect.poll(() => shown(), soon).toBe("up -, maintenance -");
 });
 
 test("a restart after a leave logs no warning", async () => {

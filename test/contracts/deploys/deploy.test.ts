@@ -24,7 +24,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(order()).toEqual(["web-1 shop 1.2", "web-2 shop 1.2"]);
     expect([await shown("blog"), await shown("wiki")]).toEqual(["up -, down -", "up -"]);
     await restart(0);
-    await expect.poll(shown).toBe("up 1.2, up 1.2");
+    await expect.poll(() => shown()).toBe("up 1.2, up 1.2");
     expect((await serf("-list")).stdout).toMatch(/ ok +shop 1\.2: 2 ok/);
   });
 
@@ -37,7 +37,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(stdout).toContain("1 ok: web-2 (skipped: it has this version. To repeat, add -force)");
     expect((await client.listRuns()).runs.map(({ state }) => state)).toEqual(["ok", "ok"]);
     writeFileSync(path("down-shop-web-2"), "");
-    await expect.poll(shown).toBe("up 2, down 2");
+    await expect.poll(() => shown()).toBe("up 2, down 2");
     await deploy("shop", "2");
     await deploy("-force", "shop", "2");
     expect(order().slice(2)).toEqual(["web-2 shop 2", "web-1 shop 2", "web-2 shop 2"]);
@@ -182,7 +182,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     await serf("job", "2");
     expect(await deploy("shop", "3")).toMatchObject({ code: 1, stdout: expect.stringContaining("Failed to write") });
     expect(order().map((line) => line.split(" ").at(-1))).toEqual(ran);
-    await expect.poll(shown).toBe(state);
+    await expect.poll(() => shown()).toBe(state);
   });
 
   test("the command that goes back does not spread a canary", async () => {
@@ -206,7 +206,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(statuses(await client.deploy("shop", "2", { ...quick, pauseMs: 60_000, onProgress }))).toBe(
       "failed skipped",
     );
-    await expect.poll(shown).toBe("down ?, up -");
+    await expect.poll(() => shown()).toBe("down ?, up -");
   });
 
   test("a deploy goes on after a restart of its target's agent, which keeps only that service drained", async () => {

@@ -24,7 +24,7 @@ async function startAndMiss(meanwhile: (sites) => Promise<unknown> = (sites) => 
 test("commands and programs see that the member is behind, and the command that they name updates it", async () => {
   const { agents, command, missed, shown } = await startAndMiss();
   expect(missed).toMatchObject({ code: 0, stdout: expect.stringContaining("shows whether they are behind") });
-  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  await expect.poll(() => shown()).toBe("up 3, up 3, behind 2");
   const sentence =
     "shop on web-3 is behind: it has version 2, and the release is 3. To update it, run: serf deploy -handler=job -node=web-3 shop 3";
   expect((await command("services", "shop")).stderr).toContain(sentence);
@@ -49,20 +49,20 @@ test("commands and programs see that the member is behind, and the command that 
 
 test("the member stays held through a restart and a failed update, and serves when the others are down", async () => {
   const { client, command, deploy, path, shown } = await startAndMiss();
-  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  await expect.poll(() => shown()).toBe("up 3, up 3, behind 2");
   expect([(await command("restart", "shop", "-drain=50ms")).code, await shown()]).toEqual([0, "up 3, up 3, behind 2"]);
   writeFileSync(path("broken-web-3"), "");
   expect((await deploy("-node=web-3", "shop", "3")).code).toBe(1);
-  await expect.poll(shown).toBe("up 3, up 3, behind ?");
+  await expect.poll(() => shown()).toBe("up 3, up 3, behind ?");
   expect((await client.services("shop"))[2]!.behind).toMatchObject({ release: "3", catchUp: "failed" });
   for (const name of ["web-1", "web-2"]) writeFileSync(path(`down-shop-${name}`), "");
-  await expect.poll(shown).toBe("down 3, down 3, up ?");
+  await expect.poll(() => shown()).toBe("down 3, down 3, up ?");
 });
 
 test("the next deploy begins with the member that is behind, even if only one other member serves", async () => {
   const { deploy, order, path, shown } = await startAndMiss();
   writeFileSync(path("down-shop-web-2"), "");
-  await expect.poll(shown).toBe("up 3, down 3, behind 2");
+  await expect.poll(() => shown()).toBe("up 3, down 3, behind 2");
   expect((await deploy("-node=web-[13]", "shop", "4")).code).toBe(0);
   expect(order().slice(-2)).toEqual(["web-3 shop 4", "web-1 shop 4"]);
 });
@@ -71,11 +71,11 @@ test("a rollback is a release, and a broken member that is behind does not hold 
   const { deploy, path, rollback, shown } = await startAndMiss(async (sites) => {
     for (const version of ["3", "4"]) await sites.deploy("shop", version);
   });
-  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  await expect.poll(() => shown()).toBe("up 4, up 4, behind 2");
   writeFileSync(path("broken-web-3"), "");
   await deploy("-node=web-3", "shop", "4");
   expect((await rollback()).code).toBe(0);
-  await expect.poll(shown).toBe("up 3, up 3, behind ?");
+  await expect.poll(() => shown()).toBe("up 3, up 3, behind ?");
   rmSync(path("broken-web-3"));
   await deploy("-node=web-3", "shop", "3");
   expect(await rollback()).toMatchObject({ code: 1, stdout: expect.stringContaining("Nothing was rolled back") });
@@ -85,7 +85,7 @@ test("a rollback takes a member that has caught up to the version before the rel
   const { deploy, rollback, shown } = await startAndMiss(async (sites) => {
     for (const version of ["3", "4"]) await sites.deploy("shop", version);
   });
-  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  await expect.poll(() => shown()).toBe("up 4, up 4, behind 2");
   await deploy("-node=web-3", "shop", "4");
   const { deploys, ok } = JSON.parse((await rollback("-format=json")).stdout);
   const outputs = deploys.map(({ results }) => results.map(({ node, output }) => `${node} ${output.trim()}`));
@@ -95,7 +95,7 @@ test("a rollback takes a member that has caught up to the version before the rel
 
 test("a member whose list cannot be fetched stays out of pools, because it may be behind", async () => {
   const { agents, shown } = await startAndMiss();
-  await expect.poll(shown).toBe("up 3, up 3, behind 2");
+  await expect.poll(() => shown()).toBe("up 3, up 3, behind 2");
   agents[2]!.ownTags.instances.announcement.bytes = Buffer.from("damaged");
   const node = await createSerf({ bind: "127.0.0.1:0", join: [`127.0.0.1:${agents[0]!.bound.port}`] });
   onTestFinished(() => node.shutdown());
@@ -111,7 +111,7 @@ test("a member whose list cannot be fetched stays out of pools, because it may b
 test("a rollback goes on if only a member that is behind can take over, and a restart does not", async () => {
   const { command, path, rollback, shown } = await startAndMiss();
   writeFileSync(path("down-shop-web-2"), "");
-  await expect.poll(shown).toBe("up 3, down 3, behind 2");
+  await expect.poll(() => shown()).toBe("up 3, down 3, behind 2");
   const restarted = await command("restart", "shop", "-node=web-1", "-drain=50ms", "-health-timeout=300ms");
   expect(restarted).toMatchObject({ code: 1, stdout: expect.stringContaining("web-3: behind") });
   expect((await rollback("-node=web-1", "-health-timeout=3s")).code).toBe(0);
@@ -121,17 +121,17 @@ test("a member without a data directory does not keep a rollback from the versio
   const { deploy, rollback, shown } = await startAndMiss(async (sites) => {
     await sites.agents[1]!.leave();
     await sites.launch(1, { dataDir: "" });
-    await expect.poll(sites.shown).toBe("up 2, up -");
+    await expect.poll(() => sites.shown()).toBe("up 2, up -");
     for (const version of ["3", "4"]) await sites.deploy("shop", version);
   });
-  await expect.poll(shown).toBe("up 4, up 4, behind 2");
+  await expect.poll(() => shown()).toBe("up 4, up 4, behind 2");
   await deploy("-node=web-3", "shop", "4");
   expect([(await rollback()).code, await shown()]).toEqual([0, "up 3, up 3, up 3"]);
 });
 
 test("a member that has missed a rollback is behind", async () => {
   const { shown } = await startAndMiss((sites) => sites.command("rollback", "shop", "-drain=50ms", "-node=.*"));
-  await expect.poll(shown).toBe("up 1, up 1, behind 2");
+  await expect.poll(() => shown()).toBe("up 1, up 1, behind 2");
 });
 
 test("an agent in a program refuses catch_up, because it would never catch up", async () => {

@@ -80,7 +80,7 @@ withBrowser("a service's page follows a deploy, finishes it and rolls back", { t
   const posted = page.waitForRequest(/dryRun=false.*pause=10ms/);
   await click("Yes, deploy it");
   await posted;
-  await expect.poll(shown, { timeout: 60_000 }).toBe("up 1.2, up 1.2");
+  await expect.poll(() => shown(), { timeout: 60_000 }).toBe("up 1.2, up 1.2");
   await deploys.getByText("2 ok").waitFor();
 
   await client.deploy("shop", "1.3", { drainMs: quick.drainMs, nodes: ["web-1"] });
@@ -119,7 +119,7 @@ withBrowser("one button returns each member to its own version", { timeout: 300_
   await sites.click("Roll back");
   await sites.see("web-1: 3 → 2, web-2: 3 → 1");
   await sites.click("Yes, deploy it");
-  await expect.poll(sites.shown, { timeout: 90_000 }).toBe("up 2, up 1");
+  await expect.poll(() => sites.shown(), { timeout: 90_000 }).toBe("up 2, up 1");
   for (const folder of ["d1", "d2"]) expect(readRollbackMarks(sites.path(folder)).at(-1)).toBe(true);
 });
 

@@ -66,6 +66,6 @@ test.skipIf(process.platform !== "linux")(
     await restart(0);
     expect((await run(500)).reason).toMatch(busy);
     openGate();
-    await expect.poll(run).toMatchObject({ status: "ok" });
+    await expect.poll(() => run()).toMatchObject({ status: "ok" });
   },
 );

@@ -83,7 +83,7 @@ describe("cloud-init user data", () => {
   });
 
   test.each(roles)("the cloud-init script for %s fails if Node.js is too old", async (role) => {
-    for (const old of ["v18.20.4", "v20.9.0"]) await expect(boot(role, old)).rejects.toThrow(`or later, not ${old}`);
+    for (const old of ["v20.19.2", "v24.9.0"]) await expect(boot(role, old)).rejects.toThrow(`or later, not ${old}`);
   });
 
   test("the cloud-init script binds the webhook to loopback if there is no certificate", async () => {

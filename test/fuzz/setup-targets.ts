@@ -3,10 +3,10 @@
 import { parse } from "yaml";
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
-import { parsePublicKey } from "../../src/cli/setup/allow-ci.ts";
 import { parseVariables } from "../../src/cli/setup/config-folder.ts";
-import { formatInvitation, invitationBytesMax, parseInvitation } from "../../src/cli/setup/invitation.ts";
-import { parseSite, renderComposeFile } from "../../src/cli/setup/site-spec.ts";
+import { formatInvitation, invitationBytesMax, parseInvitation } from "../../src/cli/setup/invite/invitation.ts";
+import { parsePublicKey } from "../../src/cli/setup/site/allow-ci.ts";
+import { parseSite, renderComposeFile } from "../../src/cli/setup/site/site-spec.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const fields = { key: "AAAAAAAAAAAAAAAAAAAAAA==", seeds: ["10.0.0.1:7946", "[fd00::1]:1"], label: "a" };

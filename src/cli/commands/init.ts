@@ -3,10 +3,10 @@ import { type ResolvedOptions, text } from "../../base/options/options.ts";
 import { defineCommand } from "../command.ts";
 import { formatRunCommand } from "../run/summary.ts";
 import { withoutUnitAdvice } from "../setup/agent-unit.ts";
-import { readInvitation } from "../setup/init-edits.ts";
-import { initFolder } from "../setup/init-folder.ts";
-import { describeSuccess, initUnit } from "../setup/init-unit.ts";
-import { looksLikeInvitation } from "../setup/invitation.ts";
+import { readInvitation } from "../setup/init/init-edits.ts";
+import { initFolder } from "../setup/init/init-folder.ts";
+import { describeSuccess, initUnit } from "../setup/init/init-unit.ts";
+import { looksLikeInvitation } from "../setup/invite/invitation.ts";
 import { onThisMachine } from "../setup/real-server.ts";
 import { beginAsRoot, type Setup } from "../setup/setup.ts";
 

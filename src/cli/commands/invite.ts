@@ -1,7 +1,7 @@
 import { defineCommand } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { formatInvitation } from "../setup/invitation.ts";
-import { createInvitation } from "../setup/invite.ts";
+import { formatInvitation } from "../setup/invite/invitation.ts";
+import { createInvitation } from "../setup/invite/invite.ts";
 import { withAgent } from "../with-agent.ts";
 
 export const inviteCommand = defineCommand({

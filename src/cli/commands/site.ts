@@ -1,13 +1,13 @@
 import { isServiceName } from "../../base/cluster/services.ts";
 import { boolean, text } from "../../base/options/options.ts";
 import { defineCommand, misused } from "../command.ts";
-import { addSite, type SiteFlags } from "../setup/add-site.ts";
-import { allowCi } from "../setup/allow-ci.ts";
 import { SetupError } from "../setup/progress.ts";
 import { onThisMachine } from "../setup/real-server.ts";
 import { beginAsRoot, type Setup } from "../setup/setup.ts";
-import { serveFileTask, taskSubcommand } from "../setup/site-files.ts";
-import { parseSite } from "../setup/site-spec.ts";
+import { addSite, type SiteFlags } from "../setup/site/add.ts";
+import { allowCi } from "../setup/site/allow-ci.ts";
+import { parseSite } from "../setup/site/site-spec.ts";
+import { serveFileTask, taskSubcommand } from "../setup/site-folder/site-files.ts";
 
 const options = {
   agreeTos: {

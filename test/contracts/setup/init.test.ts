@@ -2,7 +2,7 @@
 
 import { chmodSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { formatInvitation } from "../../../src/cli/setup/invitation.ts";
+import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { FakeServer, srvOfAgentUser } from "../../support/fakes/setup-server.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 

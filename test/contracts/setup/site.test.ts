@@ -4,7 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { chmodSync, statSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { formatInvitation } from "../../../src/cli/setup/invitation.ts";
+import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { unsignedCertificate } from "../../support/fakes/certificate.ts";
 import { FakeServer, srvOfAgentUser } from "../../support/fakes/setup-server.ts";
 import { useSandbox } from "../../support/sandbox.ts";

@@ -3,7 +3,7 @@
 import { chownSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { formatInvitation } from "../../../src/cli/setup/invitation.ts";
+import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { serfCommand } from "../../support/agents/serf-command.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 

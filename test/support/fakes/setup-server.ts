@@ -11,12 +11,12 @@ import { messageOf } from "../../../src/base/errors.ts";
 import type { Terminal } from "../../../src/cli/command.ts";
 import { type InitFlags, runInit } from "../../../src/cli/commands/init.ts";
 import { runAllowCi, runSiteAdd } from "../../../src/cli/commands/site.ts";
-import { endpointOf } from "../../../src/cli/setup/choose-address.ts";
 import { parseVariables } from "../../../src/cli/setup/config-folder.ts";
+import { endpointOf } from "../../../src/cli/setup/init/choose-address.ts";
 import { Progress } from "../../../src/cli/setup/progress.ts";
 import type { Agent, ProgramOptions, ProgramResult, Server } from "../../../src/cli/setup/server.ts";
 import type { Setup } from "../../../src/cli/setup/setup.ts";
-import { performFileTask } from "../../../src/cli/setup/site-files.ts";
+import { performFileTask } from "../../../src/cli/setup/site-folder/site-files.ts";
 import { valueIn, withVariable } from "../../../src/compose/env-file.ts";
 import { unsignedCertificate } from "./certificate.ts";
 

@@ -1,6 +1,6 @@
 /** Chooses and checks the address at which the agent listens for other members. */
 
-import { canonicalIp, type Endpoint, memberPortDefault, parseEndpoint } from "../../base/address.ts";
+import { canonicalIp, type Endpoint, memberPortDefault, parseEndpoint } from "../../../base/address.ts";
 import {
   isAnyAddress,
   isLinkLocal,
@@ -8,9 +8,9 @@ import {
   isPrivateAddress,
   listInterfaceAddresses,
   virtualBridgePattern,
-} from "../../host/network/advertised-address.ts";
-import { SetupError } from "./progress.ts";
-import type { Server } from "./server.ts";
+} from "../../../host/network/advertised-address.ts";
+import { SetupError } from "../progress.ts";
+import type { Server } from "../server.ts";
 
 /** Reads a `bind` or a seed. Returns undefined for a host name, and for the address that means all addresses. */
 export function endpointOf(text: string): Endpoint | undefined {

@@ -3,15 +3,15 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { formerClusterPath, wasInCluster } from "../../agent/data-dir/former-cluster.ts";
-import { instancesFilePath } from "../../agent/data-dir/instances-file.ts";
-import { savedKeyringPath } from "../../agent/data-dir/saved-keyring.ts";
-import type { AgentOptions } from "../../agent/options/agent-options.ts";
-import { shellQuote } from "../../base/text/shell-quote.ts";
-import type { ConfigFolder, Edits } from "./config-folder.ts";
-import { type Invitation, invitationBytesMax, looksLikeInvitation, parseInvitation } from "./invitation.ts";
-import { SetupError } from "./progress.ts";
-import { readInput, type Setup } from "./setup.ts";
+import { formerClusterPath, wasInCluster } from "../../../agent/data-dir/former-cluster.ts";
+import { instancesFilePath } from "../../../agent/data-dir/instances-file.ts";
+import { savedKeyringPath } from "../../../agent/data-dir/saved-keyring.ts";
+import type { AgentOptions } from "../../../agent/options/agent-options.ts";
+import { shellQuote } from "../../../base/text/shell-quote.ts";
+import type { ConfigFolder, Edits } from "../config-folder.ts";
+import { type Invitation, invitationBytesMax, looksLikeInvitation, parseInvitation } from "../invite/invitation.ts";
+import { SetupError } from "../progress.ts";
+import { readInput, type Setup } from "../setup.ts";
 
 /** The flags that `serf init` shares with the agent. It has only those that the operator has given. */
 export type AgentFlags = Partial<

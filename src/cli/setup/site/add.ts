@@ -4,19 +4,19 @@
  */
 
 import { existsSync, lstatSync } from "node:fs";
-import { toExactExpression } from "../../base/cluster/whole-expression.ts";
-import { Docker } from "../../compose/docker.ts";
-import { variablesIn } from "../../compose/env-file.ts";
-import { findFreeRange, type HostPorts } from "../../platform/host-ports.ts";
-import { confirmAgent, expectUnit, readUnitConfig, restartUnit } from "./agent-unit.ts";
-import { initUnit } from "./init-unit.ts";
-import { SetupError } from "./progress.ts";
-import { askAgent, readAgentState, waitForAgent } from "./running-agent.ts";
-import { type AgentAccess, runOrFail } from "./server.ts";
-import { type RootSetup, readInput } from "./setup.ts";
-import { prepareSiteAddress } from "./site-address.ts";
-import * as checks from "./site-checks.ts";
-import { createSiteFiles, listSiteFolders } from "./site-files.ts";
+import { toExactExpression } from "../../../base/cluster/whole-expression.ts";
+import { Docker } from "../../../compose/docker.ts";
+import { variablesIn } from "../../../compose/env-file.ts";
+import { findFreeRange, type HostPorts } from "../../../platform/host-ports.ts";
+import { confirmAgent, expectUnit, readUnitConfig, restartUnit } from "../agent-unit.ts";
+import { initUnit } from "../init/init-unit.ts";
+import { prepareSiteAddress } from "../init/move-sites.ts";
+import { SetupError } from "../progress.ts";
+import { askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
+import { type AgentAccess, runOrFail } from "../server.ts";
+import { type RootSetup, readInput } from "../setup.ts";
+import { createSiteFiles, listSiteFolders } from "../site-folder/site-files.ts";
+import * as checks from "./checks.ts";
 import { describePool, registryOf, renderComposeFile, type Site } from "./site-spec.ts";
 
 export interface SiteFlags {

@@ -1,10 +1,10 @@
 /** Checks the arguments of `serf site add`, and turns them into the site's Compose file and its pool. Pure. */
 
-import { isServiceName, isVersion } from "../../base/cluster/services.ts";
-import type { Checked } from "../../base/options/options.ts";
-import { hostAddressInPorts } from "../../compose/host-address.ts";
-import { readUrl } from "../../platform/site-url.ts";
-import { readService } from "../../services/own/declaration.ts";
+import { isServiceName, isVersion } from "../../../base/cluster/services.ts";
+import type { Checked } from "../../../base/options/options.ts";
+import { hostAddressInPorts } from "../../../compose/host-address.ts";
+import { readUrl } from "../../../platform/site-url.ts";
+import { readService } from "../../../services/own/declaration.ts";
 
 export interface Site {
   readonly name: string;

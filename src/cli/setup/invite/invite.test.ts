@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type KeyReport, KeysError } from "../../base/cluster/key-report.ts";
+import { type KeyReport, KeysError } from "../../../base/cluster/key-report.ts";
 import { createInvitation } from "./invite.ts";
 
 const [key = "", oldKey = ""] = [1, 2].map((byte) => Buffer.alloc(16, byte).toString("base64"));

@@ -2,20 +2,20 @@
 
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import type { AgentOptions } from "../../agent/options/agent-options.ts";
-import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { isServiceName } from "../../base/cluster/services.ts";
-import { toExactExpression } from "../../base/cluster/whole-expression.ts";
-import { hostAddressInPorts, hostAddressVariable } from "../../compose/host-address.ts";
-import { writeFileWhole } from "../../host/files/replace-file.ts";
-import { isLoopback } from "../../host/network/advertised-address.ts";
-import { servicesOf } from "../../services/instances.ts";
+import type { AgentOptions } from "../../../agent/options/agent-options.ts";
+import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
+import { isServiceName } from "../../../base/cluster/services.ts";
+import { toExactExpression } from "../../../base/cluster/whole-expression.ts";
+import { hostAddressInPorts, hostAddressVariable } from "../../../compose/host-address.ts";
+import { writeFileWhole } from "../../../host/files/replace-file.ts";
+import { isLoopback } from "../../../host/network/advertised-address.ts";
+import { servicesOf } from "../../../services/instances.ts";
+import { SetupError } from "../progress.ts";
+import { type AgentState, askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
+import type { AgentAccess } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
+import { listSiteFolders, type SiteFolder, saveSiteAddress, usesHostAddress } from "../site-folder/site-files.ts";
 import { endpointOf, isPublicAddress } from "./choose-address.ts";
-import { SetupError } from "./progress.ts";
-import { type AgentState, askAgent, readAgentState, waitForAgent } from "./running-agent.ts";
-import type { AgentAccess } from "./server.ts";
-import type { RootSetup } from "./setup.ts";
-import { listSiteFolders, type SiteFolder, saveSiteAddress, usesHostAddress } from "./site-files.ts";
 
 /**
  * Saves the new address in each site's `.env`, before the agent gets it. An agent at another address ignores containers

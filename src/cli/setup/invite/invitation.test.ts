@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeText } from "../../base/text/text-encoding.ts";
+import { decodeText } from "../../../base/text/text-encoding.ts";
 import { formatInvitation, type Invitation, parseInvitation } from "./invitation.ts";
 
 const key = Buffer.alloc(32, 251).toString("base64");

@@ -1,10 +1,10 @@
 /** Asks a running agent for all that a new machine needs to join its cluster. */
 
-import { formatEndpoint } from "../../base/address.ts";
-import { type KeyReport, KeysError } from "../../base/cluster/key-report.ts";
-import { isProgram } from "../../base/cluster/services.ts";
-import type { SerfClient } from "../../client/client.ts";
-import { isLoopback } from "../../host/network/advertised-address.ts";
+import { formatEndpoint } from "../../../base/address.ts";
+import { type KeyReport, KeysError } from "../../../base/cluster/key-report.ts";
+import { isProgram } from "../../../base/cluster/services.ts";
+import type { SerfClient } from "../../../client/client.ts";
+import { isLoopback } from "../../../host/network/advertised-address.ts";
 import { checkInvitation, type Invitation } from "./invitation.ts";
 
 /** Three seeds are enough for any number of machines. */

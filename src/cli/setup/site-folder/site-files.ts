@@ -7,12 +7,12 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import * as v from "valibot";
-import { messageOf } from "../../base/errors.ts";
-import { EnvFile, usesVariable, valueIn, withVariable } from "../../compose/env-file.ts";
-import { hostAddressVariable } from "../../compose/host-address.ts";
-import { writeFileWhole } from "../../host/files/replace-file.ts";
-import type { Terminal } from "../command.ts";
-import { runOrFail, type Server } from "./server.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { EnvFile, usesVariable, valueIn, withVariable } from "../../../compose/env-file.ts";
+import { hostAddressVariable } from "../../../compose/host-address.ts";
+import { writeFileWhole } from "../../../host/files/replace-file.ts";
+import type { Terminal } from "../../command.ts";
+import { runOrFail, type Server } from "../server.ts";
 
 /** The subcommand of `serf site` that performs a task. It is not for operators, so the help does not show it. */
 export const taskSubcommand = "perform-file-task";

@@ -2,16 +2,16 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { base64Decode } from "../../base/bytes.ts";
-import type { Checked } from "../../base/options/options.ts";
-import { makePrivateDirectory, replaceFile } from "../../host/files/replace-file.ts";
-import { isAvailable } from "../../services/instances.ts";
-import { readUnitConfig } from "./agent-unit.ts";
-import { SetupError } from "./progress.ts";
-import { expectOutOfReach } from "./rights.ts";
-import { askAgent } from "./running-agent.ts";
-import { type RootSetup, readInput } from "./setup.ts";
-import { expectPackage, packageFolder } from "./site-checks.ts";
+import { base64Decode } from "../../../base/bytes.ts";
+import type { Checked } from "../../../base/options/options.ts";
+import { makePrivateDirectory, replaceFile } from "../../../host/files/replace-file.ts";
+import { isAvailable } from "../../../services/instances.ts";
+import { readUnitConfig } from "../agent-unit.ts";
+import { SetupError } from "../progress.ts";
+import { expectOutOfReach } from "../rights.ts";
+import { askAgent } from "../running-agent.ts";
+import { type RootSetup, readInput } from "../setup.ts";
+import { expectPackage, packageFolder } from "./checks.ts";
 
 interface PublicKey {
   readonly type: string;

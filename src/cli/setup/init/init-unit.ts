@@ -1,20 +1,20 @@
 /** `serf init`: configures the agent of the systemd unit, restarts it, and has it confirm the result. */
 
-import { isSameEndpoint } from "../../base/address.ts";
-import { listAbridged } from "../../base/text/abridge.ts";
-import { isLoopback } from "../../host/network/advertised-address.ts";
-import { formatUnixAddress } from "../../rpc/address.ts";
-import { packagedPath } from "../with-agent.ts";
-import { confirmAgent, expectUnit, readUnitConfig, restartUnit } from "./agent-unit.ts";
+import { isSameEndpoint } from "../../../base/address.ts";
+import { listAbridged } from "../../../base/text/abridge.ts";
+import { isLoopback } from "../../../host/network/advertised-address.ts";
+import { formatUnixAddress } from "../../../rpc/address.ts";
+import { packagedPath } from "../../with-agent.ts";
+import { confirmAgent, expectUnit, readUnitConfig, restartUnit } from "../agent-unit.ts";
+import type { ConfigFolder, Edits } from "../config-folder.ts";
+import type { Invitation } from "../invite/invitation.ts";
+import { createInvitation } from "../invite/invite.ts";
+import { type AgentState, askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
+import { runOrFail } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
 import { AddressChoice, endpointOf } from "./choose-address.ts";
-import type { ConfigFolder, Edits } from "./config-folder.ts";
 import { type AgentFlags, hasKey, planEdits, refuseKeyChange } from "./init-edits.ts";
-import type { Invitation } from "./invitation.ts";
-import { createInvitation } from "./invite.ts";
-import { type AgentState, askAgent, readAgentState, waitForAgent } from "./running-agent.ts";
-import { runOrFail } from "./server.ts";
-import type { RootSetup } from "./setup.ts";
-import { moveSites } from "./site-address.ts";
+import { moveSites } from "./move-sites.ts";
 
 export interface InitRequest {
   readonly flags: AgentFlags;

@@ -2,13 +2,13 @@
 
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { shellQuote } from "../../base/text/shell-quote.ts";
-import { makePrivateDirectory } from "../../host/files/replace-file.ts";
-import { ConfigFolder } from "./config-folder.ts";
+import { shellQuote } from "../../../base/text/shell-quote.ts";
+import { makePrivateDirectory } from "../../../host/files/replace-file.ts";
+import { ConfigFolder } from "../config-folder.ts";
+import { SetupError } from "../progress.ts";
+import { runOrFail } from "../server.ts";
+import type { Setup } from "../setup.ts";
 import { type AgentFlags, planEdits, readInvitation, refuseKeyChange } from "./init-edits.ts";
-import { SetupError } from "./progress.ts";
-import { runOrFail } from "./server.ts";
-import type { Setup } from "./setup.ts";
 
 export async function initFolder(setup: Setup, given: string, flags: AgentFlags, invitePath: string): Promise<void> {
   const { server, progress } = setup;

@@ -2,13 +2,13 @@
 
 import { X509Certificate } from "node:crypto";
 import { existsSync, lstatSync, readdirSync, readFileSync } from "node:fs";
-import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { isServiceName, unknownVersion, versionTag } from "../../base/cluster/services.ts";
-import { findOwnMember } from "../../client/own-member.ts";
-import { SetupError } from "./progress.ts";
-import { expectOutOfReach } from "./rights.ts";
-import type { Agent, Server } from "./server.ts";
-import type { RootSetup } from "./setup.ts";
+import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
+import { isServiceName, unknownVersion, versionTag } from "../../../base/cluster/services.ts";
+import { findOwnMember } from "../../../client/own-member.ts";
+import { SetupError } from "../progress.ts";
+import { expectOutOfReach } from "../rights.ts";
+import type { Agent, Server } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
 import { certificatePath, type Site } from "./site-spec.ts";
 
 export const packageFolder = "/usr/share/serf-ts";

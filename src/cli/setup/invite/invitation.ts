@@ -1,10 +1,10 @@
 /** The line that `serf invite` prints and `serf init -invite` reads: "serf1." and JSON in base64url. */
 
 import * as v from "valibot";
-import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
-import { base64Decode } from "../../base/bytes.ts";
-import type { Checked } from "../../base/options/options.ts";
-import { isKeyLength } from "../../wire/cipher.ts";
+import { formatEndpoint, parseEndpoint } from "../../../base/address.ts";
+import { base64Decode } from "../../../base/bytes.ts";
+import type { Checked } from "../../../base/options/options.ts";
+import { isKeyLength } from "../../../wire/cipher.ts";
 
 export const invitationBytesMax = 4_096;
 const prefix = "serf1.";

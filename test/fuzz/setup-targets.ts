@@ -5,8 +5,9 @@ import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
 import { parseVariables } from "../../src/cli/setup/config-folder.ts";
 import { formatInvitation, invitationBytesMax, parseInvitation } from "../../src/cli/setup/invite/invitation.ts";
-import { parsePublicKey } from "../../src/cli/setup/site/allow-ci.ts";
+import { findDeployedService, parsePublicKey } from "../../src/cli/setup/site/allow-ci.ts";
 import { parseSite, renderComposeFile } from "../../src/cli/setup/site/site-spec.ts";
+import { findObstacle, parseSshdSettings } from "../../src/cli/setup/site/sshd.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const fields = { key: "AAAAAAAAAAAAAAAAAAAAAA==", seeds: ["10.0.0.1:7946", "[fd00::1]:1"], label: "a" };
@@ -45,6 +46,18 @@ export const setupTargets: Readonly<Record<string, FuzzTarget>> = {
         assert(/^[\w@.-]+ [\w+/=]+$/.test(Object.values(read.value).join(" ")), "a key is two words");
       return read;
     },
+  },
+  "authorized-keys-line": {
+    ...limits,
+    seeds: ['from="10.*,\\"",restrict,command="/usr/bin/deploy-from-ci web 2" ssh-ed25519 AAAA'].map(utf8Encode),
+    decode: (input) => findDeployedService(utf8Decode(input)),
+    isRefusal: (service) => service === undefined,
+  },
+  "sshd-settings": {
+    ...limits,
+    seeds: ["allowusers r*t@10.0.0.0/8\ndenygroups a?m\nauthorizedkeysfile %h/.ssh/authorized_keys\n"].map(utf8Encode),
+    decode: (input) => findObstacle(parseSshdSettings(utf8Decode(input)), "ssh-rsa", ["root"]),
+    isRefusal: (obstacle) => obstacle !== undefined,
   },
   "site-arguments": {
     ...limits,

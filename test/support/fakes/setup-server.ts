@@ -35,7 +35,9 @@ export class FakeServer implements Server {
   readonly patienceMs = 0;
   /** The machine's addresses by interface. */
   addresses: Record<string, string[]> = { eth0: ["203.0.113.8"], eth1: ["10.7.0.4"], docker0: ["172.17.0.1"] };
-  programs = ["systemctl", "docker", "haproxy", "certbot"];
+  programs = ["systemctl", "docker", "haproxy", "certbot", "sshd"];
+  /** The output of `sshd -T`. */
+  sshdSettings = "permitrootlogin without-password\nauthorizedkeysfile .ssh/authorized_keys\nforcecommand none\n";
   hosts: Record<string, string[]> = { "shop.example": ["203.0.113.8"], "blog.example": ["203.0.113.8"] };
   /** The cluster that the agent meets if it has this key and seed. */
   cluster: { key: string; seed: string; services?: string[] } | undefined;
@@ -48,6 +50,10 @@ export class FakeServer implements Server {
   /** The primary key after `serf keys -use`. */
   rotatedKey: string | undefined;
   isEnabled = false;
+  /** The answer of `systemctl is-enabled`. */
+  unitFileState = "enabled";
+  /** The running agent is not the unit's. */
+  isStartedByHand = false;
   listeningPorts: number[] = [];
   pools: Record<string, unknown> | undefined;
   urlState = "works";
@@ -194,6 +200,15 @@ export class FakeServer implements Server {
       case "systemctl enable":
         this.isEnabled = true;
         return;
+      case "systemctl is-enabled":
+        return `${this.unitFileState}\n`;
+      case "systemctl is-active":
+        if (args[1] === "serf-ts" && (this.running === undefined || this.isStartedByHand)) throw new Error("failed");
+        return;
+      case "sshd -T":
+        return this.sshdSettings;
+      case "id -Gn":
+        return "root adm\n";
       case "systemctl stop":
         this.running = undefined;
         return;

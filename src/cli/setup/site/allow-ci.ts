@@ -12,6 +12,7 @@ import { expectOutOfReach } from "../rights.ts";
 import { askAgent } from "../running-agent.ts";
 import { type RootSetup, readInput } from "../setup.ts";
 import { expectPackage, packageFolder } from "./checks.ts";
+import { authorizedKeysPath, expectSshdToAccept } from "./sshd.ts";
 
 interface PublicKey {
   readonly type: string;
@@ -19,7 +20,7 @@ interface PublicKey {
 }
 
 export async function allowCi(setup: RootSetup, service: string, keyPath: string): Promise<void> {
-  const { server, progress, agentUser } = setup;
+  const { server, progress } = setup;
   expectPackage(setup);
   const key = parsePublicKey(await readInput(setup, keyPath, { what: "public key", bytesMax: 16 * 1024 }));
   if ("problem" in key)
@@ -35,16 +36,44 @@ export async function allowCi(setup: RootSetup, service: string, keyPath: string
       'Check the name with "serf services", and repeat the command.',
     );
 
-  const path = server.path("/root/.ssh/authorized_keys");
-  expectOutOfReach(path, agentUser);
-  // latin1 keeps every byte of the other lines.
-  const text = withCiKey(existsSync(path) ? readFileSync(path, "latin1") : "", key.value, service, machineCount);
-  makePrivateDirectory(dirname(path));
-  await replaceFile(path, { content: Buffer.from(text, "latin1"), mode: 0o600 });
+  const text = withCiKey(readAuthorizedKeys(setup), key.value, service, machineCount);
+  await expectSshdToAccept(setup, key.value.type);
+  await writeAuthorizedKeys(setup, text);
   progress.printResult(
     `The key can deploy ${service}.`,
     "In the job, run: ssh -i PRIVATE_KEY_FILE root@SERVER VERSION",
   );
+}
+
+/** Removes the keys that can deploy `service` from root's authorized_keys. Resolves to their number. */
+export async function removeCiKeys(setup: RootSetup, service: string): Promise<number> {
+  const lines = readAuthorizedKeys(setup).split(/(?<=\n)/);
+  const kept = lines.filter((line) => findDeployedService(line) !== service);
+  const count = lines.length - kept.length;
+  if (count === 0) return 0;
+  await writeAuthorizedKeys(setup, kept.join(""));
+  setup.progress.noteChange(`removed the CI keys of ${service} from ${authorizedKeysPath}`);
+  return count;
+}
+
+/** Returns the service that a line of authorized_keys passes to deploy-from-ci, wherever that script is installed. */
+export function findDeployedService(line: string): string | undefined {
+  // The options end at the first space outside quotes. Text after them, such as the key's comment, does not count.
+  const options = /^[ \t]*(?:[\w-]+(?:="(?:\\.|[^"\\])*")?,)*command="(?:[^" ]*\/)?deploy-from-ci +([^" ]+)/i;
+  return options.exec(line)?.[1]?.toLowerCase();
+}
+
+/** latin1 keeps every byte of the file. */
+function readAuthorizedKeys({ server, agentUser }: RootSetup): string {
+  const path = server.path(authorizedKeysPath);
+  expectOutOfReach(path, agentUser);
+  return existsSync(path) ? readFileSync(path, "latin1") : "";
+}
+
+async function writeAuthorizedKeys({ server }: RootSetup, text: string): Promise<void> {
+  const path = server.path(authorizedKeysPath);
+  makePrivateDirectory(dirname(path));
+  await replaceFile(path, { content: Buffer.from(text, "latin1"), mode: 0o600 });
 }
 
 /** Drops the key's comment, and refuses options before the key. Either could change the line that sshd reads. */
@@ -84,7 +113,7 @@ function withCiKey(text: string, { type, base64 }: PublicKey, service: string, m
   const [before, after] = lines[at]!.split(command);
   if (after === undefined || !/^[ "]/.test(after))
     throw new SetupError(
-      `line ${at + 1} of /root/.ssh/authorized_keys has this key for another purpose, and sshd would use only that line.`,
+      `line ${at + 1} of ${authorizedKeysPath} has this key for another purpose, and sshd would use only that line.`,
       `Create a key only for ${service}: ssh-keygen -t ed25519 -N '' -f ci-${service}`,
     );
   const updated = after.replace(/^ \d+(?=")/, "").replace(/^ \d+(?= )/, ` ${machineCount}`);

@@ -1,11 +1,11 @@
 /** Controls the systemd unit `serf-ts`. Its alias `serf` exists only while the unit is enabled. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
-import { ConfigFolder } from "./config-folder.ts";
+import { ConfigFolder, listConfigFiles } from "./config-folder.ts";
 import { SetupError } from "./progress.ts";
 import { expectOutOfReach } from "./rights.ts";
 import { type AgentState, readAgentState, waitForAgent } from "./running-agent.ts";
-import { type AgentAccess, runOrFail } from "./server.ts";
+import { type AgentAccess, runOrFail, type Server } from "./server.ts";
 import type { RootSetup } from "./setup.ts";
 
 export const withoutUnitAdvice = "To configure an agent that you start yourself, add -config-dir DIRECTORY.";
@@ -24,19 +24,40 @@ export async function expectUnit({ server }: RootSetup): Promise<void> {
 /** Reads the files that the unit gives to the agent. */
 export function readUnitConfig({ server, agentUser }: RootSetup): ConfigFolder {
   const variablesFile = server.path("/etc/default/serf");
-  for (const path of [server.path("/etc/serf/serf.json"), variablesFile]) expectOutOfReach(path, agentUser);
+  for (const path of [...listConfigFiles(server.path("/etc/serf")), variablesFile]) expectOutOfReach(path, agentUser);
   return new ConfigFolder(server.path("/etc/serf"), { group: agentUser.gid, variablesFile });
+}
+
+const journalAdvice = 'Read "journalctl -u serf-ts", correct the cause, and repeat the command.';
+
+/** Call it when an agent has answered. Throws if that agent cannot be the unit's, because the unit does not run. */
+export async function refuseOtherAgent({ server }: RootSetup): Promise<void> {
+  if (!(await isUnitActive(server)))
+    throw new SetupError(
+      "an agent has answered, but the unit serf-ts is not active.",
+      'If you have started an agent by hand, stop it. Otherwise read "journalctl -u serf-ts". Then repeat the command.',
+    );
+}
+
+async function isUnitActive(server: Server): Promise<boolean> {
+  return (await server.run(["systemctl", "is-active", "serf-ts"])).code === 0;
 }
 
 /** Enables and restarts the unit. In a restart the agent stays in its pools, unless it `leavesFirst`. */
 export async function restartUnit({ server, progress }: RootSetup, { leavesFirst = false } = {}): Promise<void> {
   progress.begin("Starting the agent");
   progress.noteChange("enabled and restarted the unit serf-ts");
-  const remedy = 'Read "journalctl -u serf-ts", correct the cause, and repeat the command.';
   await runOrFail(server, ["systemctl", "daemon-reload"]);
   await runOrFail(server, ["systemctl", "enable", "serf-ts"]);
-  if (leavesFirst) await runOrFail(server, ["systemctl", "stop", "serf-ts"], { remedy });
-  await runOrFail(server, ["systemctl", "restart", "serf-ts"], { remedy });
+  // `systemctl enable` also succeeds for a unit without the section [Install], which stays "static".
+  const { code, stdout } = await server.run(["systemctl", "is-enabled", "serf-ts"]);
+  if (code !== 0 || stdout.trim() === "static")
+    throw new SetupError(
+      "the unit serf-ts is not enabled, so the agent would not start after a reboot.",
+      'Check the section [Install] in "systemctl cat serf-ts", and repeat the command.',
+    );
+  if (leavesFirst) await runOrFail(server, ["systemctl", "stop", "serf-ts"], { remedy: journalAdvice });
+  await runOrFail(server, ["systemctl", "restart", "serf-ts"], { remedy: journalAdvice });
 }
 
 interface Expectation {
@@ -57,6 +78,8 @@ export async function confirmAgent(setup: RootSetup, access: AgentAccess, expect
     state = await readAgentState(agent);
     return findDifference(state, expected);
   });
+  if (state !== undefined) await refuseOtherAgent(setup);
+  else if (!(await isUnitActive(server))) throw new SetupError("the unit serf-ts has stopped.", journalAdvice);
   if (problem === undefined) return state!;
   progress.begin("Running serf doctor");
   await server.runSerfCommand(["doctor"], access);

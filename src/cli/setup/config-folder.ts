@@ -7,12 +7,13 @@ import { readConfigPaths } from "../../agent/config/config-files.ts";
 import { readEnvironment } from "../../agent/config/environment.ts";
 import { type AgentOptions, agentOptions } from "../../agent/options/agent-options.ts";
 import { mergeSources, type Option, resolveOptions, variableOf } from "../../base/options/options.ts";
+import { listJsonFiles } from "../../host/files/list-json-files.ts";
 import { readTextFile } from "../../host/files/read-file.ts";
 import { removeFile, replaceFile } from "../../host/files/replace-file.ts";
 import { SetupError } from "./progress.ts";
 
-/** The new value of each option that changes. Undefined removes the option from `serf.json`. */
-export type Edits = { [Name in keyof AgentOptions]?: AgentOptions[Name] | undefined };
+/** The new value of each option that changes. */
+export type Edits = Partial<AgentOptions>;
 
 /** A file with options of the agent. */
 interface Source {
@@ -64,7 +65,7 @@ export class ConfigFolder {
       (name) => additiveOptions.includes(name) || !isDeepStrictEqual(wanted[name], this.options[name]),
     );
     for (const name of effective) {
-      if (additiveOptions.includes(name) || wanted[name] === undefined) continue;
+      if (additiveOptions.includes(name)) continue;
       this.refuseSetting(name, (source) => source.path !== this.path);
       for (const rival of rivalsOf[name] ?? []) this.refuseSetting(rival, () => true);
     }
@@ -79,6 +80,14 @@ export class ConfigFolder {
     const ordered = [...new Set([...files, this.path])].sort().map((path) => (path === this.path ? draft : path));
     await this.write(draft, edits);
     await check(ordered.map((path) => `-config-file=${path}`)).finally(() => removeFile(draft));
+  }
+
+  /** Names the settings of `serf.json` that the edits change. It shows no values, because several can be secrets. */
+  describeEdits(edits: Edits): string | undefined {
+    const before = this.sources.find(({ path }) => path === this.path)?.options ?? {};
+    const names = (Object.keys(edits) as (keyof Edits)[]).filter((one) => !isDeepStrictEqual(edits[one], before[one]));
+    const byVerb = Map.groupBy(names, (name) => (name in before ? "replaced" : "added"));
+    return [...byVerb].map(([verb, all]) => `${verb} ${all.map(keyOf).join(", ")}`).join("; ") || undefined;
   }
 
   save(edits: Edits): Promise<void> {
@@ -118,6 +127,11 @@ export class ConfigFolder {
     if ("problem" in read) throw new Error(`cannot read ${this.path}: ${read.problem}.`);
     return JSON.parse(read.text) ?? {};
   }
+}
+
+/** Returns the paths that a `ConfigFolder` opens. */
+export function listConfigFiles(folder: string): string[] {
+  return [join(folder, "serf.json"), ...(existsSync(folder) ? listJsonFiles(folder) : [])];
 }
 
 function keyOf(name: string): string {

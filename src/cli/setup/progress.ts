@@ -33,6 +33,11 @@ export class Progress {
     this.changes.add(change);
   }
 
+  /** Lists the recorded changes after a success. */
+  printChanges(): void {
+    this.printResult("Changed:", ...[...this.changes].map((change) => `  - ${change}`));
+  }
+
   warn(warning: string): void {
     this.terminal.printError(`Warning: ${escapeUnprintable(warning)}`);
   }

@@ -3,7 +3,7 @@
  * link, and so make root read or overwrite any file of the machine.
  */
 
-import { lstatSync, readlinkSync } from "node:fs";
+import { lstatSync, readlinkSync, type Stats } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { SetupError } from "./progress.ts";
 import type { Server, UserIds } from "./server.ts";
@@ -20,36 +20,64 @@ export async function findAgentUser(server: Server): Promise<UserIds | undefined
 
 /** Throws if `path` leads through a folder that `agentUser` can write, also by way of a link. */
 export function expectOutOfReach(path: string, agentUser: UserIds): void {
-  const writable = listFoldersOnTheWay(path).find((folder) => {
-    const { uid, gid, mode } = lstatSync(folder);
-    // In a sticky folder such as /tmp, a user cannot replace the files of others.
-    const isShared = (mode & 0o1000) === 0 && (mode & (gid === agentUser.gid ? 0o022 : 0o002)) !== 0;
-    return uid === agentUser.uid || isShared;
-  });
+  const writable = listEntriesOnTheWay(path).find(
+    ({ entry, isInStickyFolder }) =>
+      (entry.uid === agentUser.uid && (entry.isDirectory() || isInStickyFolder)) ||
+      isShared(entry, entry.gid === agentUser.gid),
+  )?.path;
   if (writable !== undefined)
     throw new SetupError(
       `root must not open ${path}, because the user serf can write ${writable}.`,
       "Use a folder that only root can write, and repeat the command.",
     );
+  expectOwnLinks(path);
 }
 
-/** Returns each existing folder that the system looks into when it opens `path`. */
-function listFoldersOnTheWay(path: string): string[] {
-  const folders: string[] = [];
+/** As root, throws if `path` leads through a link of another user. */
+export function expectOwnLinks(path: string): void {
+  refuseAsRoot(path, (entry) => entry.isSymbolicLink() && entry.uid !== 0);
+}
+
+/** As root, throws if any other user could change where `path` leads. */
+export function expectNoOtherUser(path: string): void {
+  refuseAsRoot(path, (entry) => entry.uid !== 0 || isShared(entry, entry.gid !== 0));
+}
+
+function refuseAsRoot(path: string, isOfOthers: (entry: Stats) => boolean): void {
+  const found = process.geteuid?.() === 0 && listEntriesOnTheWay(path).find(({ entry }) => isOfOthers(entry));
+  if (found)
+    throw new SetupError(
+      `root must not open ${path}, because another user controls ${found.path}.`,
+      "Use a path that only root can change, and repeat the command.",
+    );
+}
+
+/** True for a folder in which others than its owner can replace any file. */
+function isShared(entry: Stats, groupCounts: boolean): boolean {
+  return entry.isDirectory() && !isSticky(entry) && (entry.mode & (groupCounts ? 0o022 : 0o002)) !== 0;
+}
+
+/** In a sticky folder such as /tmp, users can replace only their own files. */
+const isSticky = ({ mode }: Stats) => (mode & 0o1000) !== 0;
+
+/** Returns each existing folder, link and file that the system meets when it opens `path`. */
+function listEntriesOnTheWay(path: string): { path: string; entry: Stats; isInStickyFolder: boolean }[] {
+  const entries = [];
   const names = (path.startsWith(sep) ? path : `${resolve()}${sep}${path}`).split(sep);
   let folder: string = sep;
   for (let links = 0; names.length > 0 && links <= linksMax;) {
     const name = names.shift()!;
-    folders.push(folder);
     const next = name === ".." ? dirname(folder) : join(folder, name);
     const entry = lstatSync(next, { throwIfNoEntry: false });
-    if (entry?.isSymbolicLink()) {
+    if (entry === undefined) break;
+    entries.push({ path: next, entry, isInStickyFolder: isSticky(lstatSync(folder)) });
+    if (entry.isSymbolicLink()) {
       const target = readlinkSync(next);
       names.unshift(...target.split(sep));
       if (target.startsWith(sep)) folder = sep;
       links++;
-    } else if (entry?.isDirectory()) folder = next;
+    } else if (entry.isDirectory()) folder = next;
     else break;
   }
-  return folders;
+  return entries;
 }

@@ -1,7 +1,8 @@
 /** `serf init` as root, on a fake server. */
 
-import { chmodSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { chmodSync, lchownSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { openSavedKeyring } from "../../../src/agent/data-dir/saved-keyring.ts";
 import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { FakeServer, srvOfAgentUser } from "../../support/fakes/setup-server.ts";
 import { useSandbox } from "../../support/sandbox.ts";
@@ -85,9 +86,43 @@ describe.skipIf(process.platform === "win32")("serf init", () => {
     const fields = { encrypt_key: key, retry_join: [seed], label: "blue", profile: "wan", bind: "10.7.0.4" };
     expect(server.readConfig()).toMatchObject(fields);
     expect(JSON.stringify([output, server.calls.map(({ command }) => command)])).not.toContain(key);
-    server.standardInput = formatInvitation({ key, seeds: [seed] });
-    await server.init({ invite: "-" });
-    expect(Object.keys(server.readConfig())).not.toContain("label");
+  });
+
+  test("the label and the profile stay if the invitation lacks them", async () => {
+    const server = await invitedServer();
+    server.write("/etc/serf/serf.json", { label: "blue", profile: "wan" });
+    expect(await server.init({ invite: "-" })).toEqual({ code: 0, output: expect.stringContaining('keeps "blue"') });
+    expect(server.readConfig()).toMatchObject({ label: "blue", profile: "wan" });
+  });
+
+  test("a success lists the changes without their values, and a repeat lists only the restart", async () => {
+    const server = await newServer();
+    server.write("/etc/serf/serf.json", { tags: { role: "lb" } });
+    const { output } = await server.init({ tags: { role: "web" } });
+    expect(output).toMatch(/Changed:\n.*serf\.json: added encrypt_key, .*retry_join; replaced tags\n.*restarted/);
+    expect((await server.init({ tags: { role: "web" } })).output).toMatch(/Changed:\n.*restarted.*\nThe agent/);
+  });
+
+  test("an agent that still looks for its seeds is not presented as a first machine", async () => {
+    const server = await newServer();
+    server.joinStates = Array(9).fill("searching");
+    const { output } = await server.init({ retryJoin: [seed] });
+    expect(output).toMatch(/has not joined its cluster yet.*serf doctor$/);
+  });
+
+  test("it refuses while an agent runs that is not the unit's", async () => {
+    const server = await newServer();
+    server.startAgent();
+    server.isStartedByHand = true;
+    await expectRefusal(server, {}, /serf-ts is not active.*started an agent by hand/s);
+  });
+
+  test("it fails if the unit is not active after the restart, or would not start at boot", async () => {
+    const [stopped, notEnabled] = [await newServer(), await newServer()];
+    stopped.isStartedByHand = true;
+    expect(await stopped.init()).toEqual({ code: 1, output: expect.stringContaining("serf-ts is not active") });
+    notEnabled.unitFileState = "static";
+    expect(await notEnabled.init()).toEqual({ code: 1, output: expect.stringContaining("serf-ts is not enabled") });
   });
 
   test("without a join, it runs the doctor and fails, and the corrected invitation then works", async () => {
@@ -262,6 +297,22 @@ describe.skipIf(process.platform === "win32")("the refusals of serf init", () =>
     server.write("/var/lib/serf/config", "{}");
     symlinkSync("../../var/lib/serf/config", server.path("/etc/serf/serf.json"));
     await expectRefusal(server, {}, "the user serf can write /var/lib/serf");
+    renameSync(server.path("/etc/serf/serf.json"), server.path("/etc/serf/other.json"));
+    await expectRefusal(server, {}, "the user serf can write /var/lib/serf");
+  });
+
+  test.runIf(process.geteuid?.() === 0)("a file of serf in a sticky folder, and a link of any other user", async () => {
+    const server = await invitedServer();
+    const [file, link] = [server.path("/tmp/invitation"), server.path("/tmp/link")];
+    server.write("/tmp/invitation", server.standardInput);
+    chmodSync(server.path("/tmp"), 0o1777);
+    symlinkSync(file, link);
+    lchownSync(link, 4343, 4343);
+    await expectRefusal(server, { invite: link }, "another user controls /tmp/link");
+    lchownSync(file, 4242, 4242);
+    await expectRefusal(server, { invite: file }, "the user serf can write /tmp/invitation");
+    lchownSync(file, 4343, 4343);
+    expect((await server.init({ invite: file })).code).toBe(0);
   });
 
   test("without root or systemd, it names -config-dir", async () => {
@@ -270,6 +321,97 @@ describe.skipIf(process.platform === "win32")("the refusals of serf init", () =>
     await expectRefusal(server, {}, /unit serf-ts is missing.*-config-dir/s);
     server.isRoot = false;
     await expectRefusal(server, {}, /needs root.*-config-dir/s);
+  });
+});
+
+describe.skipIf(process.platform === "win32")("serf init on a member", () => {
+  async function member(): Promise<FakeServer> {
+    const server = await invitedServer();
+    expect((await server.init({ invite: "-" })).code).toBe(0);
+    return server;
+  }
+
+  test.each([
+    ["alive: web-1 10.7.0.4:7946\nalive: lb-1 10.7.0.9:7946\n", 1],
+    ["alive: web-1 10.7.0.4:7946\nalive: lb-1 10.7.0.9:7946\nleave\n", 1],
+    ["alive: web-1 10.7.0.4:7946\n# failed: lb-1 10.7.0.9:7946\n", 1],
+    ["alive: previous-name 10.7.0.4:7946\nalive: web-1 10.7.0.4:7946\n", 0],
+  ])("a stopped agent without a key gets one only if its snapshot has no other machine: %j", async (text, code) => {
+    const server = await newServer();
+    server.write("/etc/serf/serf.json", { node_name: "web-1", snapshot_path: server.path("/var/lib/serf/snapshot") });
+    server.write("/var/lib/serf/snapshot", text);
+    const words = code === 0 ? "added encrypt_key" : "has been in a cluster";
+    expect(await server.init()).toEqual({ code, output: expect.stringContaining(words) });
+    expect(server.calls.find(({ input }) => input?.includes("read-agent"))).toMatchObject({ asAgentUser: true });
+  });
+
+  test("a stopped agent takes an invitation with the key that serf keys has saved", async () => {
+    const server = await member();
+    const [first, second] = [key, otherKey].map((one) => Buffer.from(one, "base64"));
+    openSavedKeyring(server.path("/var/lib/serf"), first, () => undefined).saveKeys!([second!]);
+    Object.assign(server, { running: undefined, cluster: { key: otherKey, seed } });
+    server.standardInput = formatInvitation({ key: otherKey, seeds: [seed] });
+    expect([(await server.init({ invite: "-" })).code, server.readConfig().encrypt_key]).toEqual([0, otherKey]);
+  });
+
+  test("an invitation with a key of the keyring file leaves that file in use", async () => {
+    const server = await member();
+    const config = { ...server.readConfig(), encrypt_key: undefined, keyring_file: server.path("/keys") };
+    server.write("/etc/serf/serf.json", config);
+    server.write("/keys", [key, otherKey]);
+    // The fake agent reads no keyring file.
+    Object.assign(server, { running: undefined, unitFlags: { encryptKey: key } });
+    expect([(await server.init({ invite: "-" })).code, server.readConfig()]).toEqual([0, config]);
+  });
+
+  test("a keyring file of an earlier start is not replaced by a new key", async () => {
+    const server = await newServer();
+    server.write("/etc/serf/serf.json", { data_dir: server.path("/var/lib/serf") });
+    server.write("/var/lib/serf/keyring.json", [key]);
+    await server.init();
+    expect(Object.keys(server.readConfig())).toEqual(["data_dir"]);
+  });
+
+  test("no restart undoes a change of the key that the agent could not save", async () => {
+    const server = await member();
+    server.rotatedKey = otherKey;
+    await expectRefusal(server, {}, /other members lack.*serf invite \| serf init -invite -/s);
+  });
+
+  test("no restart gives a key of the files to a member that runs without encryption", async () => {
+    const server = await newServer();
+    server.cluster = { key: "", seed };
+    server.write("/etc/serf/serf.json", { retry_join: [seed] });
+    server.startAgent();
+    server.write("/etc/serf/key.json", { encrypt_key: key });
+    await expectRefusal(server, {}, /other members lack.*ENCRYPTION\.md/s);
+  });
+
+  test("it refuses another label, and a loopback address", async () => {
+    const server = await member();
+    await expectRefusal(server, { bind: "127.0.0.1" }, "would get a loopback address");
+    server.standardInput = formatInvitation({ key, seeds: [seed], label: "blue" });
+    await expectRefusal(server, { invite: "-" }, "would get another label");
+  });
+
+  test("an invitation adds to the seeds, also in a repeat", async () => {
+    const server = await member();
+    await server.init({ retryJoin: [seed, "10.7.0.2", "seeds.example"] });
+    server.standardInput = formatInvitation({ key, seeds: ["10.7.0.2:7946", "10.7.0.3:7946"] });
+    for (const _ of ["first", "repeat"]) {
+      expect((await server.init({ invite: "-" })).code).toBe(0);
+      expect(server.readConfig().retry_join).toEqual([seed, "10.7.0.2", "seeds.example", "10.7.0.3:7946"]);
+    }
+  });
+
+  test("a member without seeds or a snapshot gets seeds before it leaves for another name", async () => {
+    const server = await invitedServer();
+    server.write("/etc/serf/serf.json", { encrypt_key: key });
+    // The operator has run "serf join".
+    server.unitFlags = { retryJoin: [seed] };
+    server.startAgent();
+    server.unitFlags = {};
+    expect([(await server.init({ nodeName: "web-9" })).code, server.readConfig().retry_join]).toEqual([0, [seed]]);
   });
 });
 

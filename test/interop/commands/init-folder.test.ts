@@ -1,6 +1,16 @@
 /** `serf init -config-dir` and `serf invite` as real processes. They need neither root nor systemd. */
 
-import { chownSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
@@ -39,7 +49,10 @@ test("two agents of -config-dir form an encrypted cluster, and keep its key", as
   const second = await startMachine("second", "-invite", file);
   expect((await serf("keys", "-list", second.rpc)).stdout).toContain(`${config.encrypt_key}  [2/2]`);
 
-  expect((await serf("init", "-config-dir", first.folder)).code).toBe(0);
+  expect(await serf("init", "-config-dir", first.folder)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("no setting has changed"),
+  });
   writeFileSync(file, formatInvitation({ key: Buffer.alloc(16).toString("base64"), seeds: [second.bind] }));
   await expect.poll(() => existsSync(join(first.folder, "data/joined"))).toBe(true);
   expect((await serf("init", "-config-dir", first.folder, "-invite", file)).stderr).toContain("has been in a cluster");
@@ -69,4 +82,39 @@ test.skipIf(process.platform === "win32")("the folder of another user is refused
     chownSync(folder, 4242, 4242);
   }
   expect((await serf("init", "-config-dir", folder)).stderr).toContain(`${folder} belongs to another user`);
+});
+
+test("a stopped member of an unencrypted cluster gets no key, but an agent that was always alone does", async () => {
+  const start = async (name: string) => {
+    const folder = await sandbox.folder();
+    writeFileSync(
+      join(folder, "serf.json"),
+      JSON.stringify({ node_name: name, snapshot_path: join(folder, "snapshot") }),
+    );
+    return { folder, agent: await sandbox.startAgent({ kind: "ours", name, args: [`-config-dir=${folder}`] }) };
+  };
+  const [one, two, lone] = [await start("one"), await start("two"), await start("lone")];
+  await one.agent.command(["join", two.agent.address]);
+  await expect.poll(() => readFileSync(join(one.folder, "snapshot"), "utf8")).toContain("alive: two");
+  for (const { agent } of [one, lone]) await agent.command(["leave"]);
+  expect((await serf("init", "-config-dir", one.folder)).stderr).toContain("has been in a cluster");
+  expect((await serf("init", "-config-dir", lone.folder)).stdout).toContain("added encrypt_key");
+});
+
+test.runIf(process.geteuid?.() === 0)("root follows no link of another user, and enters no folder of one", async () => {
+  const base = await sandbox.folder();
+  const [target, other, own] = [join(base, "target"), join(base, "other"), join(base, "own")];
+  for (const folder of [target, other, own]) mkdirSync(folder);
+  chownSync(other, 4242, 4242);
+  for (const [link, to] of [
+    [join(base, "link"), target],
+    [join(own, "serf.json"), join(target, "file")],
+  ] as const) {
+    symlinkSync(to, link);
+    lchownSync(link, 4242, 4242);
+  }
+  const withInvitation = [join(base, "new"), "-invite", join(own, "serf.json")];
+  for (const words of [[join(base, "link")], [join(other, "new")], [own], withInvitation])
+    expect((await serf("init", "-config-dir", ...words)).stderr).toContain("because another user controls");
+  expect([readdirSync(target), readdirSync(other)]).toEqual([[], []]);
 });

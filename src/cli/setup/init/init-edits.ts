@@ -1,17 +1,16 @@
 /** Decides which options `serf init` writes. It changes nothing itself. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { formerClusterPath, wasInCluster } from "../../../agent/data-dir/former-cluster.ts";
-import { instancesFilePath } from "../../../agent/data-dir/instances-file.ts";
-import { savedKeyringPath } from "../../../agent/data-dir/saved-keyring.ts";
 import type { AgentOptions } from "../../../agent/options/agent-options.ts";
-import { shellQuote } from "../../../base/text/shell-quote.ts";
+import { isSameEndpoint } from "../../../base/address.ts";
 import type { ConfigFolder, Edits } from "../config-folder.ts";
 import { type Invitation, invitationBytesMax, looksLikeInvitation, parseInvitation } from "../invite/invitation.ts";
 import { SetupError } from "../progress.ts";
 import { readInput, type Setup } from "../setup.ts";
+import { endpointOf } from "./choose-address.ts";
+import { type Membership, refuseCutOff } from "./membership.ts";
+import { digestKey } from "./stored-state.ts";
 
 /** The flags that `serf init` shares with the agent. It has only those that the operator has given. */
 export type AgentFlags = Partial<
@@ -35,16 +34,14 @@ export async function readInvitation(setup: Setup, path: string): Promise<Invita
   );
 }
 
-/** An agent without a configured key still encrypts with the keys that `serf keys` has saved in its data directory. */
-export function hasKey({ encryptKey, keyringFile, dataDir }: AgentOptions): boolean {
-  return encryptKey !== "" || keyringFile !== "" || (dataDir !== "" && existsSync(savedKeyringPath(dataDir)));
-}
-
-/** Returns the edits from the invitation and the flags. An agent without a key also gets one, and a place for its state. */
+/**
+ * Returns the edits from the invitation and the flags. An agent without a key also gets one, and a place for its state.
+ * Throws if the edits would cut the agent off from its cluster.
+ */
 export function planEdits(
   config: ConfigFolder,
-  flags: AgentFlags,
-  invitation: Invitation | undefined,
+  membership: Membership,
+  { flags, invitation }: { readonly flags: AgentFlags; readonly invitation?: Invitation | undefined },
   stateFolder: string,
 ): Edits {
   const forNewAgent: Edits = {
@@ -54,32 +51,27 @@ export function planEdits(
     ...(!config.isSet("snapshotPath") && { snapshotPath: join(config.options.dataDir || stateFolder, "snapshot") }),
     ...(!config.isSet("rejoinAfterLeave") && { rejoinAfterLeave: true }),
   };
-  const fromInvitation: Edits | undefined = invitation && {
-    encryptKey: invitation.key,
-    retryJoin: invitation.seeds,
-    label: invitation.label,
-    profile: invitation.profile,
-  };
-  return { ...(!hasKey(config.options) && forNewAgent), ...fromInvitation, ...flags };
+  const fromInvitation = invitation && planInvitation(config.options, membership, invitation);
+  const wanted = { ...(membership.keys.length === 0 && forNewAgent), ...fromInvitation, ...flags };
+  refuseCutOff(config.options, membership, wanted);
+  return wanted;
 }
 
-/**
- * Throws if `key` is another key for an agent that is in use. That agent would lose its cluster, and the programs
- * under it could no longer connect.
- */
-export function refuseKeyChange(options: AgentOptions, key: string | undefined, hasOtherMachines = false): void {
-  const { dataDir, encryptKey, snapshotPath } = options;
-  if (key === undefined || key === encryptKey) return;
-  const isMember = hasOtherMachines || wasInCluster(dataDir);
-  if (!isMember && (dataDir === "" || !existsSync(instancesFilePath(dataDir)))) return;
-  // Only these files tie the agent to its cluster. Its plugins and the login for the registry stay.
-  const inDataDir = dataDir === "" ? [] : [formerClusterPath, instancesFilePath, savedKeyringPath];
-  const paths = [...inDataDir.map((pathIn) => pathIn(dataDir)), snapshotPath].filter(Boolean);
-  const change = hasKey(options) ? "another encryption key" : "an encryption key";
-  throw new SetupError(
-    `the agent would get ${change}, but it ${isMember ? "has been in a cluster" : "has services"}.`,
-    "To encrypt a cluster that runs, or to change its key, follow docs/guides/ENCRYPTION.md.",
-    "To start afresh instead, stop the agent, and let it forget its members, keys and versions. Then repeat the command:",
-    `  rm -f ${paths.map(shellQuote).join(" ")}`,
-  );
+function planInvitation(options: AgentOptions, membership: Membership, invitation: Invitation): Edits {
+  const { key, seeds, label, profile } = invitation;
+  // The agent refuses encrypt_key beside a keyring file, which can also have further keys.
+  const isInKeyring = options.encryptKey === "" && membership.keys.includes(digestKey(key));
+  // An invitation has only the machines that were alive, so a member keeps its own seeds too.
+  const kept = membership.wasInCluster ? options.retryJoin : [];
+  return {
+    ...(!isInKeyring && { encryptKey: key }),
+    retryJoin: [...kept, ...seeds.filter((seed) => !kept.some((one) => isSameSeed(one, seed)))],
+    ...(label !== undefined && { label }),
+    ...(profile !== undefined && { profile }),
+  };
+}
+
+export function isSameSeed(first: string, second: string): boolean {
+  const [a, b] = [endpointOf(first), endpointOf(second)];
+  return a !== undefined && b !== undefined && isSameEndpoint(a, b);
 }

@@ -1,19 +1,23 @@
 /** `serf init`: configures the agent of the systemd unit, restarts it, and has it confirm the result. */
 
+import type { AgentOptions } from "../../../agent/options/agent-options.ts";
 import { isSameEndpoint } from "../../../base/address.ts";
+import { whyNotJoined } from "../../../base/cluster/join-state.ts";
 import { listAbridged } from "../../../base/text/abridge.ts";
 import { isLoopback } from "../../../host/network/advertised-address.ts";
 import { formatUnixAddress } from "../../../rpc/address.ts";
 import { packagedPath } from "../../with-agent.ts";
-import { confirmAgent, expectUnit, readUnitConfig, restartUnit } from "../agent-unit.ts";
+import { confirmAgent, expectUnit, readUnitConfig, refuseOtherAgent, restartUnit } from "../agent-unit.ts";
 import type { ConfigFolder, Edits } from "../config-folder.ts";
 import type { Invitation } from "../invite/invitation.ts";
-import { createInvitation } from "../invite/invite.ts";
+import { seedsMax } from "../invite/invite.ts";
 import { type AgentState, askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
 import { runOrFail } from "../server.ts";
 import type { RootSetup } from "../setup.ts";
+import { askForStoredState } from "../site-folder/site-files.ts";
 import { AddressChoice, endpointOf } from "./choose-address.ts";
-import { type AgentFlags, hasKey, planEdits, refuseKeyChange } from "./init-edits.ts";
+import { type AgentFlags, isSameSeed, planEdits } from "./init-edits.ts";
+import { addLiveState, type Membership } from "./membership.ts";
 import { moveSites } from "./move-sites.ts";
 
 export interface InitRequest {
@@ -25,50 +29,75 @@ export interface InitRequest {
   commandWith(address: string): string;
 }
 
+export interface InitResult extends AgentState {
+  /** Why the agent is not in the cluster that its seeds or its snapshot name, as text to follow "the agent". */
+  readonly joinProblem: string | undefined;
+}
+
 /** Resolves to what the restarted agent reports. Each repeat takes all steps again, so it finishes any earlier try. */
-export async function initUnit(setup: RootSetup, request: InitRequest): Promise<AgentState> {
+export async function initUnit(setup: RootSetup, request: InitRequest): Promise<InitResult> {
   const { server, progress } = setup;
   await expectUnit(setup);
   const config = readUnitConfig(setup);
   const before = await askAgent(server, config.options, readAgentState).catch(() => undefined);
   const hasOtherMachines = before !== undefined && before.otherMachines.length > 0;
-  const wanted = planEdits(config, request.flags, request.invitation, server.path("/var/lib/serf"));
-  // After `serf keys -use`, the agent's primary key differs from the one in its configuration.
-  const own = request.invitation && (await askAgent(server, config.options, createInvitation).catch(() => undefined));
-  if (wanted.encryptKey !== own?.key) refuseKeyChange(config.options, wanted.encryptKey, hasOtherMachines);
-  const edits = config.keepEffectiveEdits({ ...wanted, ...(await planAddresses(setup, config, wanted, request)) });
+  if (before !== undefined) await refuseOtherAgent(setup);
+  const stored = await askForStoredState(server, config.options);
+  const membership = before === undefined ? stored : await addLiveState(server, config.options, before, stored);
+  const wanted = planEdits(config, membership, request, server.path("/var/lib/serf"));
+  const planned = { ...wanted, ...(await planAddresses(setup, config, membership, wanted, request)) };
+  const next = { ...config.options, ...planned };
+  const endpoint = endpointOf(next.advertise || next.bind);
+  const isRenamed = before !== undefined && next.nodeName !== "" && next.nodeName !== before.self.name;
+  const hasMoved = before !== undefined && endpoint !== undefined && !isSameEndpoint(before.self, endpoint);
+  // After a plain restart, the other machines would still expect the old name at the old address.
+  const leavesFirst = (isRenamed || hasMoved) && hasOtherMachines;
+  const edits = config.keepEffectiveEdits({ ...planned, ...(leavesFirst && planWayBack(next, membership)) });
   await config.checkDraft(edits, (files) => runOrFail(server, ["serf", "validate", ...files], { asAgentUser: true }));
 
   const bind = endpointOf(edits.bind ?? config.options.bind);
   if (bind !== undefined && "bind" in edits) await moveSites(setup, config.options, bind.address, before);
   await config.save(edits);
-  if (Object.keys(edits).length > 0) progress.noteChange(`wrote ${config.path}`);
+  const change = config.describeEdits(edits);
+  if (change !== undefined) progress.noteChange(`wrote ${config.path}: ${change}`);
+  if (request.invitation !== undefined && request.invitation.label === undefined && next.label !== "")
+    progress.warn(
+      `the invitation has no label, so the agent keeps "${next.label}". If it cannot join, remove "label".`,
+    );
 
   const { options } = readUnitConfig(setup);
-  const endpoint = options.advertise === "" ? bind : endpointOf(options.advertise);
-  const isRenamed = before !== undefined && options.nodeName !== "" && options.nodeName !== before.self.name;
-  const hasMoved = before !== undefined && endpoint !== undefined && !isSameEndpoint(before.self, endpoint);
-  // After a plain restart, the other machines would still expect the old name at the old address.
-  await restartUnit(setup, { leavesFirst: (isRenamed || hasMoved) && hasOtherMachines });
+  await restartUnit(setup, { leavesFirst });
   const mustJoin = request.invitation !== undefined || hasOtherMachines;
-  const state = await confirmAgent(setup, options, { endpoint, mustJoin });
+  await confirmAgent(setup, options, { endpoint, mustJoin });
   // Even the first machine tries its seed, which is itself. Until then, a script's next command, such as `serf doctor`,
   // would fail with "has not joined". If the attempt takes too long, the set-up has still succeeded.
   await waitForAgent(server, options, async (agent) =>
     (await agent.stats())["join"]?.["state"] === "joining" ? "the agent is joining" : undefined,
   );
-  return state;
+  return askAgent(server, options, async (agent) => ({
+    ...(await readAgentState(agent)),
+    joinProblem: whyNotJoined(await agent.stats()),
+  }));
+}
+
+/** Other machines do not look for a member that has left. If it could not find them either, they become its seeds. */
+function planWayBack(next: AgentOptions, { peers }: Membership): Edits {
+  const hasOtherSeed = [...next.retryJoin, ...next.startJoin].some((seed) => !isSameSeed(seed, next.bind));
+  if (hasOtherSeed || next.discover !== "" || (next.snapshotPath !== "" && next.rejoinAfterLeave)) return {};
+  // The agent's answer is not trusted, and a seed such as "exec=COMMAND" would run.
+  return { retryJoin: [...next.retryJoin, ...peers.filter((peer) => endpointOf(peer)).slice(0, seedsMax)] };
 }
 
 /** Returns the edits of the agent's address, of its RPC socket, and of the seed that is the agent itself. */
 async function planAddresses(
   { server }: RootSetup,
   config: ConfigFolder,
+  { keys }: Membership,
   wanted: Edits,
   { flags, defaultAddress, commandWith }: InitRequest,
 ): Promise<Edits> {
   const { options } = config;
-  const isNewAgent = !hasKey(options);
+  const isNewAgent = keys.length === 0;
   if (flags.bind !== undefined && endpointOf(flags.bind) === undefined)
     throw new Error("-bind needs one IP address of this machine.");
   const choice = new AddressChoice(server, commandWith);
@@ -81,7 +110,7 @@ async function planAddresses(
   return {
     bind,
     ...(isNewAgent && !config.isSet("rpcAddress") && { rpcAddress: formatUnixAddress(packagedPath) }),
-    ...(wanted.retryJoin === undefined && bind !== options.bind && planOwnSeed(config, bind)),
+    ...(flags.retryJoin === undefined && bind !== options.bind && planOwnSeed(config, bind, wanted.retryJoin)),
   };
 }
 
@@ -89,20 +118,17 @@ async function planAddresses(
  * Keeps the agent among its own seeds when its address changes. The first machine of a cluster is its own seed. If that
  * seed kept the old address, the agent would search for it forever, and refuse deploys meanwhile.
  */
-function planOwnSeed(config: ConfigFolder, bind: string): Edits {
-  if (!config.isSet("retryJoin", "startJoin", "discover"))
+function planOwnSeed(config: ConfigFolder, bind: string, invited: readonly string[] | undefined): Edits {
+  if (invited === undefined && !config.isSet("retryJoin", "startJoin", "discover"))
     return isLoopback(endpointOf(bind)!.address) ? {} : { retryJoin: [bind] };
-  const former = endpointOf(config.options.bind);
-  const wasItself = (seed: string) => {
-    const endpoint = endpointOf(seed);
-    return former !== undefined && endpoint !== undefined && isSameEndpoint(endpoint, former);
-  };
-  return { retryJoin: config.options.retryJoin.map((seed) => (wasItself(seed) ? bind : seed)) };
+  const seeds = invited ?? config.options.retryJoin;
+  return { retryJoin: seeds.map((seed) => (isSameSeed(seed, config.options.bind) ? bind : seed)) };
 }
 
 /** Returns the lines that report a successful `serf init`, and name the next step. */
-export function describeSuccess({ self, otherMachines }: AgentState): string[] {
+export function describeSuccess({ self, otherMachines, joinProblem }: InitResult): string[] {
   const agent = `The agent ${self.name} listens at ${self.address}, and encrypts its traffic.`;
+  if (joinProblem !== undefined) return [agent, `It ${joinProblem}, and keeps trying. To see why, run: serf doctor`];
   // A join uses TCP, so it does not show that the firewall lets UDP pass.
   if (otherMachines.length > 0)
     return [agent, `It has joined ${listAbridged(otherMachines, 5)}. Next, check the network: serf doctor`];

@@ -17,7 +17,7 @@ const seed = v.pipe(
   v.transform((endpoint) => formatEndpoint(endpoint!)),
 );
 
-/** Unknown fields are dropped, so that later versions can add some. An absent label or profile means the default. */
+/** Unknown fields are dropped, so that later versions can add some. A label or profile can be absent. */
 const schema = v.object({
   key: v.pipe(
     v.string(),

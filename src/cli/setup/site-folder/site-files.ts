@@ -7,11 +7,13 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import * as v from "valibot";
+import type { AgentOptions } from "../../../agent/options/agent-options.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { EnvFile, usesVariable, valueIn, withVariable } from "../../../compose/env-file.ts";
 import { hostAddressVariable } from "../../../compose/host-address.ts";
 import { writeFileWhole } from "../../../host/files/replace-file.ts";
 import type { Terminal } from "../../command.ts";
+import { readStoredState, type StoredState, storedState } from "../init/stored-state.ts";
 import { runOrFail, type Server } from "../server.ts";
 
 /** The subcommand of `serf site` that performs a task. It is not for operators, so the help does not show it. */
@@ -21,6 +23,7 @@ export const taskSubcommand = "perform-file-task";
 const composeFileDefaults = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
 type Task =
+  | { readonly kind: "read-agent"; readonly options: AgentOptions }
   | { readonly kind: "list"; readonly parent: string }
   | { readonly kind: "save-address"; readonly folder: string; readonly address: string }
   | ({ readonly kind: "create"; readonly folder: string } & NewSiteFiles);
@@ -62,6 +65,10 @@ export async function createSiteFiles(server: Server, folder: string, files: New
   return v.parse(v.array(v.string()), await sendTask(server, { kind: "create", folder, ...files }));
 }
 
+export async function askForStoredState(server: Server, options: AgentOptions): Promise<StoredState> {
+  return v.parse(storedState, await sendTask(server, { kind: "read-agent", options }));
+}
+
 async function sendTask(server: Server, task: Task): Promise<unknown> {
   const input = JSON.stringify(task);
   return JSON.parse(await runOrFail(server, ["serf", "site", taskSubcommand], { asAgentUser: true, input }));
@@ -82,6 +89,8 @@ export async function serveFileTask(terminal: Terminal): Promise<number> {
 export async function performFileTask(json: string): Promise<string> {
   const task: Task = JSON.parse(json);
   switch (task.kind) {
+    case "read-agent":
+      return JSON.stringify(readStoredState(task.options));
     case "list":
       return JSON.stringify(existsSync(task.parent) ? readdirSync(task.parent).sort().map(readSite(task.parent)) : []);
     case "save-address":

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
-import { loadConfig } from "./config.ts";
+import { listChangesNeedingRestart, loadConfig } from "./config.ts";
 
 let folder = "";
 beforeEach(() => {
@@ -42,6 +42,29 @@ describe("configuration", () => {
         compression: true,
       },
     });
+  });
+
+  test("the sites of all files are merged by name, and a reload can change them", () => {
+    const shop = { folder: "/srv/shop", start_first: true };
+    const first = file("first.json", { sites: { shop: { ...shop, health_timeout: "5m" }, blog: shop } });
+    const second = file("second.json", { sites: { blog: { folder: "/srv/blog", start_first: false } } });
+    const { config } = load({ configPaths: [first, second] });
+    expect(config.sites).toStrictEqual({
+      shop: { folder: "/srv/shop", startFirst: true, healthTimeoutMs: 300_000 },
+      blog: { folder: "/srv/blog", startFirst: false },
+    });
+    expect(listChangesNeedingRestart({ ...config, sites: {} }, config)).toEqual([]);
+  });
+
+  test.each([
+    [["shop"], "sites: must be an object with a key for each site"],
+    [{ Shop: {} }, 'sites: "Shop" is not the name of a service'],
+    [{ shop: { folder: "shop", start_first: true } }, "sites: shop: folder: must be an absolute path"],
+    [{ shop: { folder: "/srv/shop" } }, "sites: shop: start_first: must be true or false"],
+    [{ shop: { health_timeout: 5 } }, "sites: shop: health_timeout: must be a duration"],
+    [{ shop: { foldr: "/srv/shop" } }, 'sites: shop: unknown option "foldr", did you mean "folder"?'],
+  ])("the sites %j are refused", (sites, problem) => {
+    expect(() => load({ configPaths: [file("sites.json", { sites })] })).toThrow(problem);
   });
 
   test("later configuration files override earlier ones, and flags override files", () => {
@@ -173,6 +196,7 @@ describe("configuration", () => {
     );
     expect(unchanged.map(([name]) => name)).toEqual([
       "services",
+      "sites",
       "restartOnTerminate",
       "allowUnencryptedCalls",
       "allowUnencryptedRuns",

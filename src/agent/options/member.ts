@@ -3,6 +3,7 @@
 import { boolean, type OptionDeclarations, type OptionType, pairs, text } from "../../base/options/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { textsOrObjects } from "./events.ts";
+import { siteSettings } from "./sites.ts";
 
 export const memberOptions = {
   nodeName: {
@@ -28,6 +29,13 @@ export const memberOptions = {
     flag: "service",
     valueName: "name:port",
     key: "services",
+    reloads: true,
+  },
+  sites: {
+    type: siteSettings(),
+    default: {},
+    doc: 'Settings for the deploys of each site, which `serf site` writes. Example: `{"shop": {"folder": "/srv/shop", "start_first": true, "health_timeout": "5m"}}`. `start_first` overrides that of the handler. The optional `health_timeout` is the default of `-health-timeout`. Deploys compare the files in `folder` between members. A later file replaces the whole entry of the same name.',
+    key: "sites",
     reloads: true,
   },
   tagsFile: {

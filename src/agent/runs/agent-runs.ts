@@ -108,6 +108,7 @@ function createTargetDeps(
     records,
     serf,
     scripts,
+    sites: () => config().sites,
     instances,
     readSources: async (service) => {
       const { problem, urlProblem } = await readContainers(agent.plugins, service);

@@ -14,6 +14,7 @@ import { messageOf } from "../../base/errors.ts";
 import { parseDuration } from "../../base/go/duration.ts";
 import { nearestWord } from "../../base/text/nearest-word.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
+import { type Sites, siteOf } from "../options/sites.ts";
 import { adviseEvent, type EventFilter, parseEventFilters } from "./event-filter.ts";
 
 /** A script with the events that it runs on. */
@@ -119,9 +120,13 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
   return key ? { problem: `"${key}" works only with "events" like "run:deploy"` } : scripts;
 }
 
-/** Whether the handler's `start_first` lists the service. An entry such as "site-*" matches names by their prefix. */
-export function startsFirst({ startFirst = [] }: Pick<EventScript, "startFirst">, service: string): boolean {
-  return startFirst.some((name) => (name.endsWith("*") ? service.startsWith(name.slice(0, -1)) : name === service));
+/**
+ * Whether the service is deployed start-first. Its entry in `sites` decides that. Without an entry, the handler's
+ * `start_first` must list the service. There, "site-*" matches names by their prefix.
+ */
+export function startsFirst(handler: Pick<EventScript, "startFirst">, service: string, sites: Sites = {}): boolean {
+  const matches = (name: string) => (name.endsWith("*") ? service.startsWith(name.slice(0, -1)) : name === service);
+  return siteOf(sites, service)?.startFirst ?? handler.startFirst?.some(matches) ?? false;
 }
 
 /**

@@ -75,7 +75,9 @@ export class CatchUp {
           node: agent.serf.options.nodeName,
           service,
           release,
-          startsFirst: config.eventScripts.some((one) => one.filter.name === handler && startsFirst(one, service)),
+          startsFirst: config.eventScripts.some(
+            (one) => one.filter.name === handler && startsFirst(one, service, config.sites),
+          ),
           isStillDue: async () => (await this.findDue(service))?.id === release.id,
           onStart: () => wait.attempts === 0 && this.log("INFO", `Catching up with version ${version} of ${service}`),
         }),

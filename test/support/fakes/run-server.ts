@@ -1,6 +1,7 @@
 /** The target's end of runs with the handler "job", without a data directory, checks or real scripts. */
 
 import { setImmediate } from "node:timers/promises";
+import type { Sites } from "../../../src/agent/options/sites.ts";
 import type { ScriptEnding } from "../../../src/agent/runs/adopted-script.ts";
 import type { ReceivedRequest, RunStep, TargetAnswer } from "../../../src/agent/runs/answers.ts";
 import type { Admitted } from "../../../src/agent/runs/request-check.ts";
@@ -63,6 +64,7 @@ export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScr
     ...withoutInstances,
     versions,
     scripts: () => [job],
+    sites: () => ({}),
     health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
     isInMaintenance: () => false,
     ...given,
@@ -116,6 +118,7 @@ export class FakeRecords extends RunRecords {
 /** The target "web-1" in virtual time. A test ends its scripts, and sets the results of its checks. */
 export class TargetBench {
   scripts = [job];
+  sites: Sites = {};
   checks = { passed: true, checks: 1, problem: "api is down" };
   isInMaintenance = false;
   /** How a script ends when it is stopped. Undefined if it has just ended by itself. */
@@ -157,6 +160,7 @@ export class TargetBench {
       },
       instances: { ...withoutInstances.instances, announce: async () => announce() },
       scripts: () => this.scripts,
+      sites: () => this.sites,
       health: {
         checks: async () => Array(this.checks.checks).fill("api"),
         untilPassed: async (signal, allowsMaintenance) => {

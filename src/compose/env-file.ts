@@ -5,23 +5,13 @@ import { join } from "node:path";
 import { describeFileFailure } from "../host/files/file-failure.ts";
 import { followLinks } from "../host/files/follow-links.ts";
 import { removeFile, replaceFile, withFile } from "../host/files/replace-file.ts";
+import { assignment, valueIn } from "../platform/env-text.ts";
 
-/**
- * Matches one assignment in `.env`. Group 1 is the text before the value, and group 2 is the variable's name. A quoted
- * value can span several lines. An unquoted value ends before a comment.
- */
-const assignment =
-  /^((?:\xef\xbb\xbf)?[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:])(?:[ \t]*"(?:\\[\s\S]|[^"\\])*"|[ \t]*'(?:\\[\s\S]|[^'\\])*')?(?:(?! #).)*/gm;
+export { valueIn };
 
 /** Returns the names of the variables that the content of `.env` defines. */
 export function variablesIn(text: string): string[] {
   return [...text.matchAll(assignment)].map(([, , name]) => name!);
-}
-
-/** Returns the value of a variable that is one word, without its quotes. Undefined if `.env` lacks the variable. */
-export function valueIn(text: string, variable: string): string | undefined {
-  const [whole, start = ""] = [...text.matchAll(assignment)].findLast(([, , name]) => name === variable) ?? [];
-  return whole?.slice(start.length).replace(/["'\s]/g, "");
 }
 
 /**

@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { messageOf } from "../base/errors.ts";
 import { isLoopback } from "../host/network/advertised-address.ts";
 import { isOwnAddress } from "../host/network/machine-addresses.ts";
+import { hostAddressVariable } from "../platform/env-text.ts";
 import { EnvFile } from "./env-file.ts";
 
-/** Compose files have this variable in `ports`, so that the same file works on each machine. `.env` has its value. */
-export const hostAddressVariable = "SERF_HOST_ADDRESS";
+export { hostAddressVariable };
+
 /** With ":?", Compose refuses an empty value. It would otherwise publish the port at all addresses of the machine. */
 export const hostAddressInPorts = `\${${hostAddressVariable}:?}`;
 

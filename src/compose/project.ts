@@ -1,4 +1,4 @@
-/** Reads the Compose file, the containers and the deploy's status, and plans the deploy. It changes nothing. */
+/** Reads the Compose file, the containers and the deploy's status, and plans the deploy. It changes no container. */
 
 import { realpathSync, statSync } from "node:fs";
 import { messageOf } from "../base/errors.ts";
@@ -22,6 +22,7 @@ import { readUpstreams } from "./nginx.ts";
 import { planDeploy } from "./plan.ts";
 import { Secrets } from "./secrets.ts";
 import { refuseSharedName } from "./shared-name.ts";
+import { restoreOverrideFile, withSiteLogin } from "./site-folder.ts";
 
 export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
 
@@ -38,7 +39,9 @@ export async function readProject(path: string, version: string, script: DeployS
   const envFile = new EnvFile(folder);
   const secrets = new Secrets([folder, script.service, version]);
   secrets.add(envFile.entries);
-  const docker = new Docker(engine, folder, variables, { say: script.say, hide: (text) => secrets.hide(text) });
+  restoreOverrideFile(folder, script.say);
+  const output = { say: script.say, hide: (text: string) => secrets.hide(text) };
+  const docker = new Docker(engine, folder, withSiteLogin(variables, folder), output);
   const compose = new Compose(docker, { variables: { VERSION: version } });
   const readAs = (VERSION: string, profiles: string[]) => compose.with({ profiles, variables: { VERSION } }).config();
   const readBoth = (...profiles: string[]) => Promise.all([readAs(version, profiles), readAs(`${version}0`, profiles)]);

@@ -1,0 +1,23 @@
+/** The files in a site's folder that belong to one machine or need a variable: the override file and the login. */
+
+import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
+import { join, normalize } from "node:path";
+import { composeFilesIn } from "../platform/env-text.ts";
+import type { Environment } from "./engine.ts";
+
+const overrideName = "compose.override.yaml";
+
+/** Makes Docker use the site's own registry login, if it has one. Compose ignores DOCKER_CONFIG in `.env`. */
+export function withSiteLogin(variables: Environment, folder: string): Environment {
+  const config = join(folder, ".docker");
+  return existsSync(join(config, "config.json")) ? { ...variables, DOCKER_CONFIG: config } : variables;
+}
+
+/** Compose needs each file that COMPOSE_FILE lists. An operator may delete the override file to undo its settings. */
+export function restoreOverrideFile(folder: string, say: (line: string) => void): void {
+  const [envPath, path] = [join(folder, ".env"), join(folder, overrideName)];
+  if (!existsSync(envPath) || lstatSync(path, { throwIfNoEntry: false })) return;
+  if (!composeFilesIn(readFileSync(envPath, "latin1")).some((name) => normalize(name) === overrideName)) return;
+  writeFileSync(path, "services: {}\n", { flag: "wx" });
+  say(`Created an empty ${path}, because COMPOSE_FILE lists it`);
+}

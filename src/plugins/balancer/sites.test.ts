@@ -93,3 +93,15 @@ test.each<[string, ...Partial<Site>[]]>([
 ])("sites are accepted if %s", (_, ...given) => {
   expect(findSitesProblem(given.map((one, at) => site(`p${at}`, one)))).toBeUndefined();
 });
+
+test.each<[string, Partial<Site>, string]>([
+  ["serves HTTP", { host }, "acme"],
+  ["serves a wildcard", { host: ["*.example"] }, "acme"],
+  ["serves /.well-known", { host, path: "/.well-known" }, "acme"],
+  ["redirects", { host, certificate, bind: ["*:443"], redirectFrom: ["*:80"] }, "acme"],
+  ["asks for its own challenges", { host, path: "/.well-known/acme-challenge" }, "shop"],
+])("if a site on port 80 %s, its challenges go to the right pool", (_, given, expected) => {
+  const path = "/.well-known/acme-challenge";
+  const { routes } = buildFrontends([site("shop", given), site("acme", { path })]).find(({ key }) => key === "*:80")!;
+  expect(routes.find((route) => path.startsWith(route.path))!.pool.name).toBe(expected);
+});

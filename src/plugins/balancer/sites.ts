@@ -76,16 +76,16 @@ export function buildFrontends(pools: readonly Site[]): Frontend[] {
 }
 
 /**
- * Keeps certificate renewals working for hosts that redirect to HTTPS. One pool without `host` can serve the path of
- * ACME challenges for all sites. But a route for an exact host takes precedence, so a site's redirect would catch its
- * challenges. This adds a route to the ACME pool for each such host.
+ * Keeps certificate renewals working. One pool without `host` can serve the path of ACME challenges for all sites. But
+ * a route with a host takes precedence, so a site or its redirect would catch the challenges. This adds a route to the
+ * ACME pool for each such host, unless a pool claims that host's challenges by their path.
  */
 function withAcmeChallengeRoutes(routes: readonly SiteRoute[]): SiteRoute[] {
   const own = routes.filter(({ path }) => path === challengePath);
   const general = own.find(({ host, isRedirect }) => host === "" && !isRedirect);
-  const redirected = routes.filter(({ isRedirect, path }) => isRedirect && path === "");
+  const catching = routes.filter(({ path }) => challengePath.startsWith(`${path}/`));
   const hostsWithoutChallenge = new Set(
-    redirected.flatMap(({ host }) => (own.some((one) => one.host === host) ? [] : host)),
+    catching.flatMap(({ host }) => (own.some((one) => one.host === host) ? [] : host)),
   );
   return [...routes, ...(general ? [...hostsWithoutChallenge].map((host) => ({ ...general, host })) : [])];
 }

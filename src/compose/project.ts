@@ -33,9 +33,7 @@ interface Machine {
 }
 
 export async function readProject(path: string, version: string, script: DeployScript, { engine, variables }: Machine) {
-  if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
-    throw new Error(`${path} is not a folder. Check the name of the service, or put its compose.yaml there`);
-  const folder = realpathSync(path);
+  const folder = resolveFolder(path);
   const envFile = new EnvFile(folder);
   const secrets = new Secrets([folder, script.service, version]);
   secrets.add(envFile.entries);
@@ -104,6 +102,11 @@ export async function readProject(path: string, version: string, script: DeployS
     upstreams: await readUpstreams(docker, neighbours),
     plan,
   };
+}
+
+function resolveFolder(path: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return realpathSync(path);
+  throw new Error(`${path} is not a folder. Check the name of the service, or put its compose.yaml there`);
 }
 
 /** A machine that catches up with a rollback may never have run that version. It then pulls, as in a deploy. */

@@ -1,10 +1,14 @@
 import { availableParallelism, cpus } from "node:os";
-import type { JoinStatus } from "../base/cluster/join-state.ts";
+import { type JoinStatus, mayActAlone } from "../base/cluster/join-state.ts";
+import { listAbridged } from "../base/text/abridge.ts";
 import { publicSeed } from "../memberlist/sync/join-address.ts";
 import type { AgentStats } from "../rpc/views.ts";
+import type { Joining } from "../serf/join/joining.ts";
 import type { SerfMember } from "../serf/members/member.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
 import type { EventScript } from "./scripts/event-handler.ts";
+
+const namedMembersMax = 5;
 
 export interface AgentStatsSource {
   readonly self: SerfMember;
@@ -12,9 +16,9 @@ export interface AgentStatsSource {
   readonly join: JoinStatus;
   /** The options that a new member must copy, besides the encryption key. `serf invite` reads them. */
   readonly clusterOptions: Pick<AgentOptions, "label" | "profile">;
-  readonly isOnlySeedSearching: boolean;
-  /** True if the data directory records an earlier deploy, and this agent has never been in a cluster. */
-  readonly hasDeployedAlone: boolean;
+  readonly joining: Pick<Joining, "isOnlySeedSearching" | "loneSeedAgeMs" | "missingFormerMembers">;
+  /** True if the data directory shows that this agent has never been in a cluster. */
+  readonly wasAlwaysAlone: boolean;
   /** The number of user events that wait for the join. */
   readonly heldEvents: number;
   readonly scripts: readonly EventScript[];
@@ -33,8 +37,8 @@ export function collectAgentStats({
   serfStats,
   join,
   clusterOptions: { label, profile },
-  isOnlySeedSearching,
-  hasDeployedAlone,
+  joining,
+  wasAlwaysAlone,
   heldEvents,
   scripts,
   maintenance,
@@ -48,8 +52,7 @@ export function collectAgentStats({
       ...joinStats(join),
       ...(label !== "" && { cluster_label: label }),
       ...(profile !== "lan" && { cluster_profile: profile }),
-      ...(isOnlySeedSearching && { only_seed: "true" }),
-      ...(hasDeployedAlone && join.state === "first" && { only_machine: "true" }),
+      ...loneSeedStats(join, joining, wasAlwaysAlone),
       ...(heldEvents > 0 && { held_events: String(heldEvents) }),
     },
     runtime: runtimeStats(),
@@ -71,6 +74,18 @@ function joinStats({ state, sinceMs, seeds, attempts, lastFailure }: JoinStatus)
     seeds: seeds.map(publicSeed).join(" "),
     attempts: String(attempts),
     last_failure: lastFailure,
+  };
+}
+
+function loneSeedStats({ state }: JoinStatus, joining: AgentStatsSource["joining"], wasAlwaysAlone: boolean) {
+  const { isOnlySeedSearching, loneSeedAgeMs, missingFormerMembers } = joining;
+  if (loneSeedAgeMs === undefined) return {};
+  const missing = missingFormerMembers.map(({ name }) => name);
+  return {
+    alone: mayActAlone(state, loneSeedAgeMs, wasAlwaysAlone) ? "ready" : "waiting",
+    ...(missing.length > 0 && { missing: listAbridged(missing, namedMembersMax) }),
+    ...(isOnlySeedSearching && { only_seed: "true" }),
+    ...(wasAlwaysAlone && state === "first" && { only_machine: "true" }),
   };
 }
 

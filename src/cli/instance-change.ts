@@ -1,8 +1,8 @@
-import { whyNotJoined } from "../base/cluster/join-state.ts";
 import { messageOf } from "../base/errors.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { InstanceChange } from "../client/instances.ts";
 import { rpcErrors } from "../rpc/commands.ts";
+import { awaitStanding } from "./agent-standing.ts";
 import type { Terminal } from "./command.ts";
 
 /** Returns the warning for a change that the agent has made, but could not save. */
@@ -31,7 +31,8 @@ export async function awaitChange(
     terminal.printError("A restart of the agent undoes this. To keep it, start the agent with -data-dir.");
   const [members, failed, left] = ["members", "failed", "left"].map((key) => Number(stats["serf"]?.[key]));
   const isCutOff = failed! > 0 && members === failed! + left! + 1;
-  const why = whyNotJoined(stats) ?? (isCutOff ? "has marked all others as failed" : undefined);
+  const { problem: whyAlone } = await awaitStanding(client, stats, terminal);
+  const why = whyAlone ?? (isCutOff ? "has marked all others as failed" : undefined);
   if (why !== undefined) terminal.printError(`No other member knows this: the agent ${why}.`);
   return why === undefined;
 }

@@ -84,11 +84,13 @@ export function isOnlySeedSearching(stats: Stats): boolean {
   return stats["join"]?.["only_seed"] === "true";
 }
 
+const onlySeedText = "is the only seed, and has met no member";
+
 /** The advice for an agent that is its own only seed. "serf wait -joined" would not wait for its other members. */
-export const waitForMembersAdvice = 'Run "serf wait -members=2" first';
+const waitForMembersAdvice = 'Run "serf wait -members=2" first';
 
 /** Returns the advice to print after a message from `whyNotJoined`: which `serf wait` command to run. */
-export function adviseWait(stats: Stats): string {
+function adviseWait(stats: Stats): string {
   return isOnlySeedSearching(stats) ? waitForMembersAdvice : 'Run "serf wait -joined" first';
 }
 
@@ -101,4 +103,51 @@ export function whyNotJoined(stats: Stats): string | undefined {
   const holder = stats["serf"]?.["name_held_by"];
   if (holder !== undefined) return notJoinedText(`the members list its name at ${holder}`);
   return isSeekingCluster(stats["join"]?.["state"]) ? notJoinedText(stats["join"]?.["last_failure"]) : undefined;
+}
+
+/** The members of a restarted seed find it within this time, if they run. */
+const loneWaitMs = 60_000;
+
+/**
+ * Whether an agent that is its own only seed, and has met no member, may act as the whole cluster. It must first give
+ * its former members time to find it. Otherwise a deploy would miss them, and still look complete.
+ */
+export function mayActAlone(state: JoinState, ageMs: number, wasAlwaysAlone: boolean): boolean {
+  return ageMs >= loneWaitMs || (wasAlwaysAlone && state === "first");
+}
+
+/** Whether an agent may act for its cluster: deploy, restart, roll back, list services and set maintenance. */
+export interface AgentStanding {
+  /** Why it may not, as text to follow "the agent". */
+  readonly problem?: string;
+  /** What the operator can do about the problem. */
+  readonly advice?: string;
+  /** Set if the problem may end by itself. */
+  readonly awaits?: "first attempt" | "first minute";
+  /** If the agent acts alone: a sentence that names the former members that it misses. */
+  readonly note?: string;
+}
+
+export function standingOf(stats: Stats): AgentStanding {
+  const { alone, missing, only_machine: isOnlyMachine, state } = stats["join"] ?? {};
+  const unlisted = whyNotJoined({ serf: stats["serf"] });
+  if (unlisted !== undefined) return { problem: unlisted, advice: adviseWait({}) };
+  if (alone === "ready") return missing ? { note: `Not reached since the agent's start: ${missing}.` } : {};
+  if (alone === "waiting" && state !== "joining") {
+    const problem = `${onlySeedText}. It waits for ${missing ?? "others"} until ${loneWaitMs / 1000}s after its start`;
+    return { problem, advice: waitForMembersAdvice, awaits: "first minute" };
+  }
+  // An agent of 1.1.0 does not report `alone`.
+  if (state === "first") return isOnlyMachine ? {} : { problem: onlySeedText, advice: waitForMembersAdvice };
+  const problem = whyNotJoined(stats);
+  if (problem === undefined) return {};
+  const advice = `If its seeds are gone for good, set others with "serf init -retry-join". ${adviseWait(stats)}`;
+  return { problem, advice, ...(state === "joining" && { awaits: "first attempt" }) };
+}
+
+/** A plain run never acts alone unless it names its node: no release brings the members that it misses up to date. */
+export function standingForRun(stats: Stats): AgentStanding {
+  if (stats["join"]?.["state"] === "first") return { problem: onlySeedText, advice: waitForMembersAdvice };
+  const problem = whyNotJoined(stats);
+  return problem === undefined ? {} : { problem, advice: adviseWait(stats) };
 }

@@ -1,10 +1,10 @@
-import { whyNotJoined } from "../../base/cluster/join-state.ts";
 import { maintenanceTag } from "../../base/cluster/services.ts";
 import { boolean, choice, text } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { adviseOnNodeFlag, fail, runOnThatMemberAdvice } from "../advice.ts";
+import { awaitStanding } from "../agent-standing.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange, describeUnsaved } from "../instance-change.ts";
 import { warnOfUnservedServices } from "../last-instances.ts";
@@ -82,8 +82,8 @@ export const maintCommand = defineCommand({
       else if (stats["maintenance"]?.["saved"] === "false")
         terminal.printError("A restart of the agent ends the maintenance. To keep it, start the agent with -data-dir.");
       if (enable) await warnOfUnservedServices(client, service, terminal);
-      const why = whyNotJoined(stats);
-      if (enable === disable || why === undefined) return 0;
+      const why = enable === disable ? undefined : (await awaitStanding(client, stats, terminal)).problem;
+      if (why === undefined) return 0;
       terminal.printError(`No other member knows this: the agent ${why}.`);
       return 1;
     });

@@ -1,4 +1,3 @@
-import { adviseWait, whyNotJoined } from "../../base/cluster/join-state.ts";
 import type { ListedInstance, ServiceInstance } from "../../base/cluster/service-instance.ts";
 import { versionTag } from "../../base/cluster/services.ts";
 import { boolean } from "../../base/options/options.ts";
@@ -29,6 +28,7 @@ import { describeStatus, type ServiceStatus } from "../../services/status/status
 import { listSiteRemarks, type ReportedSite, reportSites, withAdvice } from "../../services/view/site-remarks.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { adviseOnListWord, fail } from "../advice.ts";
+import { awaitStanding } from "../agent-standing.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { fitReport, formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -68,7 +68,7 @@ export const servicesCommand = defineCommand({
     const name = args[0]?.toLowerCase();
     return withAgent(options, terminal, "Error retrieving services", async (client) => {
       const stats = await client.stats();
-      const why = whyNotJoined(stats);
+      const { advice, problem: why } = await awaitStanding(client, stats, terminal);
       const members = await client.members({ instances: true });
       const all = listServices(members);
       const isNamed = ({ service }: { readonly service: string }) => (name ?? service) === service;
@@ -94,9 +94,7 @@ export const servicesCommand = defineCommand({
       printVersionRemarks(members, name, terminal);
       printMembersBehind(named, terminal);
       await printFailedDeploys(client, shown, terminal);
-      const problem = why
-        ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.`
-        : explainUnavailable(name, all);
+      const problem = why ? `The list is incomplete: the agent ${why}. ${advice}.` : explainUnavailable(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
       return problem === undefined ? 0 : 1;

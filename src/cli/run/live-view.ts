@@ -60,7 +60,8 @@ export class LiveView {
   }
 
   notice(notice: RunNotice): void {
-    this.isSigning = false;
+    // A deploy can wait for its agent before it has targets, and signs only afterwards.
+    if (this.total > 0) this.isSigning = false;
     if (notice.kind === "phase") this.steps?.enter(notice.node, notice.phase);
     if (notice.kind === "waiting") this.note(escapeUnprintable(`Waiting: ${notice.reason}`));
     else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));

@@ -4,6 +4,7 @@ import type { Release } from "../../base/cluster/release.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { RunRecord } from "../../rpc/runs.ts";
 import { listServices } from "../../services/instances.ts";
+import type { StandingWait } from "../agent-standing.ts";
 import type { AgentLink } from "../connection.ts";
 import { fetchMembersWithInstances } from "../instances.ts";
 import { fetchRunLists } from "../runs/past-runs.ts";
@@ -33,8 +34,13 @@ export interface ServiceFacts {
   readonly instances: readonly ListedInstance[];
 }
 
-export async function fetchServiceFacts(link: AgentLink, service: string, targets: RunTargets): Promise<ServiceFacts> {
-  const selected = await findTargets(link, { ...targets, service }, true);
+export async function fetchServiceFacts(
+  link: AgentLink,
+  service: string,
+  targets: RunTargets,
+  wait: StandingWait,
+): Promise<ServiceFacts> {
+  const selected = await findTargets(link, { ...targets, service }, { ...wait, kind: "deploy" });
   // Read the runs of all members with the service, because members outside the selection remember deploys too. If the
   // instances of such a member cannot be fetched, go on with the selected members alone.
   const owners = await selectMembers(link, { service }).catch(() => selected);

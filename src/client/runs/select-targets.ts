@@ -1,11 +1,12 @@
 /** Finds the targets of a run. */
 
-import { adviseWait, waitForMembersAdvice, whyNotJoined } from "../../base/cluster/join-state.ts";
+import { standingForRun, standingOf, whyNotJoined } from "../../base/cluster/join-state.ts";
 import { isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { groupAlternatives } from "../../base/cluster/whole-expression.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
+import { type StandingWait, waitUntilAgentMayAct } from "../agent-standing.ts";
 import type { AgentLink } from "../connection.ts";
 import { fetchMembersWithInstances } from "../instances.ts";
 import type { RunTargets } from "./types.ts";
@@ -53,16 +54,17 @@ export interface FoundTargets extends Selection {
   readonly catchingUp?: readonly string[];
 }
 
+/** "records" reads or cancels runs that exist already. Only a deploy waits for its agent. */
+type Purpose = { readonly kind: "run" | "records" } | ({ readonly kind: "deploy" } & StandingWait);
+
 /**
  * Resolves to the targets of a run. Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know
  * the members yet.
  */
-export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy = false): Promise<FoundTargets> {
-  const [self, selected] = await Promise.all([
-    requireJoinedAgent(link, targets.nodes ?? [], isDeploy),
-    selectMembers(link, targets, isDeploy ? "deploy" : "run"),
-  ]);
-  return { ...selected, self };
+export async function findTargets(link: AgentLink, targets: RunTargets, purpose: Purpose): Promise<FoundTargets> {
+  const { note, self } = await requireJoinedAgent(link, targets.nodes ?? [], purpose);
+  const selected = await selectMembers(link, targets, purpose.kind === "deploy" ? "deploy" : "run");
+  return { ...selected, notes: [...selected.notes, ...(note ? [note] : [])], self };
 }
 
 /**
@@ -212,35 +214,22 @@ function matchesDotted(name: string, dotted: string): boolean {
   return name.length === dotted.length && [...dotted].every((letter, at) => letter === "." || letter === name[at]);
 }
 
-/** Returns the agent's name. Rejects until the agent has joined, because a run on that one node would look complete. */
-async function requireJoinedAgent(
-  link: AgentLink,
-  nodes: readonly string[],
-  isDeploy: boolean,
-): Promise<string | undefined> {
-  const stats = await link.call("stats", undefined);
-  const name = stats["agent"]?.["name"];
+/** Returns the agent's name. Rejects until the agent may act, because a run on that one node would look complete. */
+async function requireJoinedAgent(link: AgentLink, nodes: readonly string[], purpose: Purpose) {
+  const agent = { stats: () => link.call("stats", undefined) };
+  const stats = await agent.stats();
+  const self = stats["agent"]?.["name"];
+  const refuse = (text: string) => new SerfError("AGENT_ERROR", `the agent ${text}`, { refusal: "not-joined" });
   // This first check applies even to a run on this node alone. It fails if the other members list this node's name at
   // another address. The operator may mean the node at that address, and the run would miss it.
   const whyNoMemberList = whyNotJoined({ serf: stats["serf"] });
-  if (whyNoMemberList !== undefined)
-    throw new SerfError("AGENT_ERROR", `the agent ${whyNoMemberList}. Run "serf wait -joined" first`, {
-      refusal: "not-joined",
-    });
-  if (nodes.length === 1 && nodes[0] === name) return name;
-  const alone = `or run on this node alone with -node=${name}`;
-  const why = whyNotJoined(stats);
-  if (why !== undefined)
-    throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`, { refusal: "not-joined" });
-  if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
-  // The join state "first" means that this seed has found no other member, but there may be some. After a restart, a
-  // seed waits only briefly for them. HashiCorp Serf and members behind a partition need longer to find it.
-  if (stats["join"]?.["state"] === "first")
-    throw new SerfError(
-      "AGENT_ERROR",
-      `the agent is the only seed, and has met no member. ${waitForMembersAdvice}, ${alone}`,
-    );
-  return name;
+  if (whyNoMemberList !== undefined) throw refuse(`${whyNoMemberList}. Run "serf wait -joined" first`);
+  if (nodes.length === 1 && nodes[0] === self) return { self };
+  let standing = purpose.kind === "run" ? standingForRun(stats) : standingOf(stats);
+  if (standing.awaits && purpose.kind === "deploy") standing = await waitUntilAgentMayAct(agent, purpose);
+  const { advice, note, problem } = standing;
+  if (problem !== undefined) throw refuse(`${problem}. ${advice}, or run on this node alone with -node=${self}`);
+  return { note, self };
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {

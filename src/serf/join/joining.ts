@@ -156,6 +156,12 @@ export class Joining {
     return this.currentState === "searching" && this.joinFacts.seeds === "itself, which is all";
   }
 
+  /** @internal The time since the start, if the node is its own only seed and has met no member. */
+  get loneSeedAgeMs(): number | undefined {
+    const isLone = !this.hasJoined && this.joinFacts.seeds === "itself, which is all";
+    return isLone ? this.host.clock.monotonicMs() - this.startedMs : undefined;
+  }
+
   /** True if the node has joined, or has tried and may be the only member that runs. */
   get isSettled(): boolean {
     return this.isStopped || (this.gate.isOpen && joinStateOf(this.joinFacts).isSettled);

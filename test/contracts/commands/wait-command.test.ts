@@ -71,11 +71,9 @@ test("serf wait -joined succeeds on an only seed that starts before its members,
   const a = await startBeforeMember((own) => [own]);
   expect(await wait(a, "-timeout=0", "-joined")).toEqual({ code: 0, stdout: "", stderr: "" });
   expect(a.joinStatus.state).toBe("searching");
-  for (const command of ["run", "services"]) {
-    const { code, stdout, stderr } = await commandHere([command, `-rpc-addr=${a.rpcAddress}`, "web"]);
-    expect(code).not.toBe(0);
-    expect(`${stdout}${stderr}`.match(/serf wait [^"]*/g)).toEqual(["serf wait -members=2"]);
-  }
+  const { code, stdout, stderr } = await commandHere(["run", `-rpc-addr=${a.rpcAddress}`, "web"]);
+  expect(code).not.toBe(0);
+  expect(`${stdout}${stderr}`.match(/serf wait [^"]*/g)).toEqual(["serf wait -members=2"]);
 });
 
 test("a seed that its cluster refuses fails a wait for its members, and its doctor names the cause", async () => {

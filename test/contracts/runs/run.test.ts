@@ -2,7 +2,7 @@
 
 import { execSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -117,24 +117,6 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     const advice = expect.stringMatching(/"serf wait -members=2" first, .* -node=web-1\n$/);
     expect(await serf("job")).toMatchObject({ code: 1, stdout: advice });
     expect((await serf("-node=web-1", "job")).code).toBe(0);
-  });
-
-  test("a lone seed deploys without -node after its first deploy, until it has met another machine", async () => {
-    const { port, release } = await leasePort();
-    onTestFinished(release);
-    const address = `127.0.0.1:${port}`;
-    const services = [JSON.stringify({ name: "shop", port: 80, check: { command: "true" } })];
-    const { client, path, serf } = await start("true", [
-      { bind: address, retryJoin: [address], dataDir: "d", services },
-    ]);
-    await expect.poll(async () => (await client.stats())["join"]?.["state"], { timeout: 10_000 }).toBe("first");
-    const deploy = (version: string, nodes?: string[]) =>
-      client.deploy("shop", version, { handler: "job", ...(nodes && { nodes }) });
-    await expect(deploy("1")).rejects.toThrow("is the only seed");
-    expect([(await deploy("1", ["web-1"])).ok, (await deploy("2")).ok]).toEqual([true, true]);
-    expect((await serf("job")).code).toBe(1);
-    writeFileSync(path("d/joined"), '{"version":1}');
-    await expect(deploy("3")).rejects.toThrow("is the only seed");
   });
 
   test("the retry command of serf run selects exactly the failed members, even with unusual names", async () => {

@@ -60,6 +60,9 @@ export interface StateBeforeDeploy {
   readonly isSaved: boolean;
   /** True for a start-first deploy, which needs no drain before its script. */
   readonly startsFirst: boolean;
+  /** Of the service's entry in `sites`: the digest of its files, and its default for `-health-timeout`. */
+  readonly digest?: string | undefined;
+  readonly healthTimeoutMs?: number | undefined;
 }
 
 export type TargetAnswer =
@@ -84,7 +87,16 @@ export type TargetAnswer =
   | { readonly kind: "run"; readonly run: StoredRun; readonly isHeld: boolean; readonly output?: Uint8Array }
   | { readonly kind: "no-record" }
   /** The last answer to the step "list", after one entry for each run. */
-  | { readonly kind: "listed"; readonly restartable: readonly RestartableService[] };
+  | {
+      readonly kind: "listed";
+      readonly restartable: readonly RestartableService[];
+      readonly sites: readonly SiteDigest[];
+    };
+
+export interface SiteDigest {
+  readonly service: string;
+  readonly digest: string;
+}
 
 /** A deployed service, with the handler and version that a restart would use. `version` is empty if it is unknown. */
 export interface RestartableService {

@@ -62,6 +62,9 @@ export function encodeAnswer(answer: TargetAnswer): RunRecord {
           Service: one.service,
           Version: one.version,
         })),
+        ...(answer.sites.length > 0 && {
+          Sites: answer.sites.map(({ digest, service }) => ({ Digest: digest, Service: service })),
+        }),
       });
   }
 }
@@ -85,6 +88,8 @@ function encodeStateBeforeDeploy(former: StateBeforeDeploy | undefined): Partial
   if (former === undefined) return {};
   return {
     Deployed: {
+      ...(former.digest && { Digest: former.digest }),
+      ...(former.healthTimeoutMs && { HealthTimeoutMs: Math.ceil(former.healthTimeoutMs) }),
       ...encodeFormerPools(former.formerPools),
       Saved: former.isSaved,
       ...(former.startsFirst && { StartsFirst: true }),

@@ -1,10 +1,13 @@
 /** Deploys a release on the agent's own member, as `serf deploy -node` would. Few agents ever load this file. */
 
+import type { SiteSettings } from "../../agent/options/sites.ts";
 import type { Release } from "../../base/cluster/release.ts";
+import { versionTag } from "../../base/cluster/services.ts";
 import { toExactExpression } from "../../base/cluster/whole-expression.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { connectSerf } from "../../client/connect.ts";
 import type { ConnectOptions } from "../../client/options.ts";
+import { describeDifferentFiles, digestsIn } from "../../client/runs/site-files.ts";
 import { buildSurveyQuestion } from "../../services/consumers/balancer-states.ts";
 import { formatPoolName, getsRequests, viewPools } from "../../services/consumers/pool-view.ts";
 
@@ -14,6 +17,7 @@ interface DueRelease {
   readonly service: string;
   readonly release: Release;
   readonly startsFirst: boolean;
+  readonly site?: SiteSettings | undefined;
   isStillDue(): Promise<boolean>;
   onStart(): void;
 }
@@ -23,7 +27,7 @@ export async function deployRelease(due: DueRelease): Promise<string | undefined
   const { node, release, service } = due;
   const client = await connectSerf(due.connection);
   try {
-    const obstacle = await findObstacle(client, due);
+    const obstacle = (await findObstacle(client, due)) ?? (await findOtherFiles(client, due));
     if (obstacle !== undefined) return obstacle;
     if (!(await due.isStillDue())) return "the members have changed meanwhile";
     due.onStart();
@@ -35,7 +39,7 @@ export async function deployRelease(due: DueRelease): Promise<string | undefined
       purpose: release.isRollback ? "rollback" : undefined,
       timeoutMs: release.timeoutMs,
       waitHealthy: release.healthTimeoutMs > 0,
-      healthTimeoutMs: release.healthTimeoutMs || undefined,
+      healthTimeoutMs: Math.max(release.healthTimeoutMs, due.site?.healthTimeoutMs ?? 0) || undefined,
     });
     const [result] = results;
     const output = result?.status === "failed" || result?.status === "timeout" ? `. See: serf run -result ${id}` : "";
@@ -59,4 +63,15 @@ async function findObstacle(client: SerfClient, due: DueRelease): Promise<string
     return used.length > 0 && used.every((server) => server.instances.some((one) => one.node === node));
   });
   return emptied && `its deploy would leave no server in ${formatPoolName(emptied)}`;
+}
+
+/** The release's version may need the files that it was deployed with, such as a new secret. */
+async function findOtherFiles(client: SerfClient, { node, release, service, site }: DueRelease) {
+  if (site === undefined) return undefined;
+  const { answers, instances, selected } = await client.runner.fetchServiceFacts(service, {});
+  const current = instances.filter(({ behind, tags }) => !behind && tags[versionTag] === release.version);
+  const compared = selected.nodes.filter((name) => name === node || current.some((one) => one.node === name));
+  const silent = compared.find((name) => !selected.failed?.has(name) && answers.get(name)?.Status !== "ok");
+  if (silent !== undefined) return `its files cannot be compared, because ${silent} does not answer`;
+  return describeDifferentFiles(service, digestsIn(answers, service, compared));
 }

@@ -2,6 +2,7 @@
 
 import type { Agent } from "../../agent/agent.ts";
 import type { AgentConfig } from "../../agent/config/config.ts";
+import { siteOf } from "../../agent/options/sites.ts";
 import { releasePolicyOf } from "../../agent/runs/release-policy.ts";
 import { startsFirst } from "../../agent/scripts/event-handler.ts";
 import type { Release } from "../../base/cluster/release.ts";
@@ -78,6 +79,7 @@ export class CatchUp {
           startsFirst: config.eventScripts.some(
             (one) => one.filter.name === handler && startsFirst(one, service, config.sites),
           ),
+          site: siteOf(config.sites, service),
           isStillDue: async () => (await this.findDue(service))?.id === release.id,
           onStart: () => wait.attempts === 0 && this.log("INFO", `Catching up with version ${version} of ${service}`),
         }),

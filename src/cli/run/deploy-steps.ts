@@ -27,8 +27,8 @@ type FetchFailingCheck = (node: string) => Promise<CheckView | undefined>;
 export class DeploySteps {
   /** Called with a line for each new step, and for each new result of a failing check. */
   onChange: ((line: string) => void) | undefined;
+  healthTimeoutMs: number;
   private readonly fetchFailingCheck: FetchFailingCheck;
-  private readonly healthTimeoutMs: number;
   private readonly steps = new Map<string, Step>();
   private readonly polledSteps = new Set<Step>();
 

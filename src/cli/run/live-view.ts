@@ -54,6 +54,7 @@ export class LiveView {
         this.reportStep(`${node}: ${resultLabel(progress.result)} (${this.done} of ${this.total} done)`);
     } else {
       this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
+      if (this.steps && progress.healthTimeoutMs) this.steps.healthTimeoutMs = progress.healthTimeoutMs;
       this.steps?.enter(progress.node, progress.kind === "checking" ? "checking" : "running");
     }
     this.drawProgress();

@@ -164,7 +164,7 @@ export const deployOptions = {
   },
   healthTimeoutMs: {
     ...runOptions.healthTimeoutMs,
-    doc: "The longest wait for health checks to pass, and for the instances that -min-available requires.",
+    doc: "The longest wait for health checks to pass, and for the instances that -min-available requires. A site's health_timeout replaces the default.",
   },
   minAvailable: {
     ...runOptions.minAvailable,

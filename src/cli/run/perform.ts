@@ -100,7 +100,7 @@ export async function runWithProgress(
       pauseMs,
       timeoutMs,
       waitHealthy,
-      healthTimeoutMs,
+      healthTimeoutMs: "healthTimeoutMs" in given ? healthTimeoutMs : undefined,
       stopSignal: interrupts.stopSignal,
       signal: interrupts.signal,
       onProgress: async (progress) => {

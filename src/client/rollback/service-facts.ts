@@ -17,7 +17,7 @@ import type { PastRun } from "./version-history.ts";
 export interface ServiceFacts {
   readonly service: string;
   /** The members that have the service, and match the operator's selection. */
-  readonly selected: Pick<Selection, "nodes" | "notes" | "problem" | "unreached">;
+  readonly selected: Pick<Selection, "nodes" | "notes" | "problem" | "unreached"> & Partial<Pick<Selection, "failed">>;
   /** Whether the operator has selected members by name. */
   readonly isByName: boolean;
   /** Whether the operator means all members: there is no selection, or it is `-node='.*'`. */
@@ -30,7 +30,7 @@ export interface ServiceFacts {
    * By member: the final record of its list of runs. It shows whether the member has answered, and has its last
    * deploys.
    */
-  readonly answers: ReadonlyMap<string, Pick<RunRecord, "Deploys" | "Reason" | "Status">>;
+  readonly answers: ReadonlyMap<string, Pick<RunRecord, "Deploys" | "Reason" | "Sites" | "Status">>;
   readonly instances: readonly ListedInstance[];
 }
 

@@ -11,6 +11,7 @@ import type { Obstacle } from "./pool-rules.ts";
 import type { RemoteTarget } from "./remote-target.ts";
 import { emptyResult } from "./report.ts";
 import type { RunSession } from "./run-session.ts";
+import { compareSiteFiles } from "./site-files.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 import { watchWork } from "./watch-work.ts";
 
@@ -31,6 +32,8 @@ export class Rollout {
   private readonly failuresMax: number;
   /** The targets without a result. */
   private readonly pending: Set<RemoteTarget>;
+  /** The results of sites that have the version already. They are ok only if the targets have equal files. */
+  private readonly uncompared: RunResult[] = [];
   private failures = 0;
   private undoneDrains = 0;
   /** Set when no batch can be chosen or drained, which stops the run. */
@@ -84,6 +87,7 @@ export class Rollout {
     await forEachTarget([...this.pending], async (target) => {
       if (this.session.stopReason === undefined) this.recordResult(await target.dryRun());
     });
+    await this.compareFiles();
   }
 
   /**
@@ -95,17 +99,33 @@ export class Rollout {
     const reservePending = () => forEachTarget([...this.pending], (target) => this.reserve(target));
     const canStopHalfway = this.failuresMax < Infinity || batch !== undefined;
     if (canStopHalfway || waitRestart || key !== undefined) await reservePending();
+    await this.compareFiles();
+    // This changes the request, so it must come before the signature.
+    this.session.adoptHealthTimeout([...this.targets.values()].flatMap(({ deployInfo }) => deployInfo ?? []));
     if (key === undefined || this.pending.size === 0 || this.isStopped()) return;
     // The signature covers the nonces of the reservations. The second round lets each target verify that signature.
     const reservations = [...this.pending].map(({ reservationProof }) => reservationProof);
     await this.session.sign(reservations, key);
     await reservePending();
+    for (const result of this.uncompared.splice(0)) this.recordResult(result);
+  }
+
+  /** Stops a deploy whose targets have different files for the site. */
+  private async compareFiles(): Promise<void> {
+    const text = await compareSiteFiles(this.session, [...this.targets.values()]);
+    if (text === undefined) {
+      for (const result of this.uncompared.splice(0)) this.recordResult(result);
+      return;
+    }
+    this.session.problem ??= { code: "other", text };
+    this.blockedReason = { code: "blocked", reason: "the members have different files" };
   }
 
   private async reserve(target: RemoteTarget): Promise<void> {
     if (this.session.stopReason !== undefined) return;
     const result = await target.reserve();
     if (result === undefined) return;
+    if (result.status === "ok" && target.deployInfo?.Digest) return void this.uncompared.push(result);
     // A machine that died a moment ago is still listed as alive. It must not stop the deploy to the other members.
     const mayHaveDied = result.status === "unreachable" && this.session.spec.deploy && this.targets.size > 1;
     const hasDied = mayHaveDied && (await target.waitUntilMarkedFailed());

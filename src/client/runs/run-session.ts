@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import { messageOf } from "../../base/errors.ts";
 import { sleepUnlessAborted } from "../../host/sleep.ts";
 import type { RunProblem, RunStop } from "../../platform/run-codes.ts";
-import type { RunRequest } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, runHealthTimeoutMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { describePlainRun } from "./report.ts";
 import { buildRunRequest, type RunSpec } from "./run-spec.ts";
@@ -16,9 +16,11 @@ export class RunSession {
   readonly connection: RpcConnection;
   readonly side: SideLink;
   readonly spec: RunSpec;
-  readonly unsignedRequest: RunRequest;
+  unsignedRequest: RunRequest;
   /** The request for the targets. It equals `unsignedRequest` until `sign` is called. */
   request: RunRequest;
+  /** Set if the targets' sites have replaced the default of `healthTimeoutMs`. */
+  siteHealthTimeoutMs: number | undefined;
   /** The first problem of the whole run. */
   problem: RunProblem | undefined;
   /** The number of targets whose result has changed from ok to failed. */
@@ -72,6 +74,19 @@ export class RunSession {
   /** Resolves to false if the caller has stopped waiting for results before the time was up. */
   sleepUnlessDetached(ms: number): Promise<boolean> {
     return sleepUnlessAborted(ms, this.detached);
+  }
+
+  get healthTimeoutMs(): number {
+    return this.spec.options.healthTimeoutMs ?? this.siteHealthTimeoutMs ?? runHealthTimeoutMsDefault;
+  }
+
+  /** Unless the caller has set a health timeout, takes the longest of the targets. One signature covers all of them. */
+  adoptHealthTimeout(targets: readonly NonNullable<RunRecord["Deployed"]>[]): void {
+    if (this.spec.options.healthTimeoutMs !== undefined || !targets.some((one) => one.HealthTimeoutMs)) return;
+    const longestMs = Math.max(...targets.map((one) => one.HealthTimeoutMs || runHealthTimeoutMsDefault));
+    this.siteHealthTimeoutMs = Math.min(longestMs, runWaitMsMax);
+    if (this.spec.options.waitHealthy) this.request = { ...this.request, HealthTimeoutMs: this.siteHealthTimeoutMs };
+    this.unsignedRequest = this.request;
   }
 
   /** Signs `request` with the SSH key, so that only the targets with these reservations accept it. */

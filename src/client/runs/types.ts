@@ -26,7 +26,7 @@ export interface RunOptions extends RunTargets {
   readonly maxFailures?: number | undefined;
   /** A target is ok only when its checks have passed again after its script. */
   readonly waitHealthy?: boolean | undefined;
-  /** The time limit of `waitHealthy` for each target. Default: one minute. */
+  /** The time limit of `waitHealthy` for each target. Default: one minute, or in a deploy the site's own limit. */
   readonly healthTimeoutMs?: number | undefined;
   /**
    * The number of instances of each service that must stay available. Needs `drainMs`, or `batch` and `waitHealthy`.
@@ -98,7 +98,12 @@ export type RunState = "running" | "ok" | "failed" | "unknown";
  */
 export type RunProgress =
   | { readonly kind: "targets"; readonly id: string; readonly nodes: readonly string[] }
-  | { readonly kind: "started" | "checking"; readonly node: string }
+  | {
+      readonly kind: "started" | "checking";
+      readonly node: string;
+      /** @internal Set if the site's health timeout applies. */
+      readonly healthTimeoutMs?: number;
+    }
   | { readonly kind: "output"; readonly node: string; readonly text: string }
   | { readonly kind: "result"; readonly result: RunResult };
 

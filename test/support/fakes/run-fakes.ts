@@ -10,7 +10,8 @@ import type { WatchedCluster } from "../../../src/client/runs/watched-cluster.ts
 /** A run that is never stopped, and whose pauses take no time. `self` is the name of the local agent. */
 export function fakeSession(options: RunOptions, overrides: Partial<RunSession> = {}, self?: string): RunSession {
   const spec = { options, targets: { self } };
-  return { spec, lateFailures: 0, sleepUnlessStopped: async () => true, ...overrides } as RunSession;
+  const defaults: Partial<RunSession> = { sleepUnlessStopped: async () => true, adoptHealthTimeout: () => undefined };
+  return { spec, lateFailures: 0, ...defaults, ...overrides } as RunSession;
 }
 
 /** A target that has the handler. */

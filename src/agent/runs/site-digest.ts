@@ -4,6 +4,8 @@ import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { assignment, composeFilesIn, hostAddressVariable, valueIn } from "../../platform/env-text.ts";
+import type { Sites } from "../options/sites.ts";
+import type { SiteDigest } from "./answers.ts";
 
 const variablesOfMachine = ["VERSION", hostAddressVariable, "COMPOSE_PROJECT_NAME"];
 const fileBytesMax = 4 * 1024 * 1024;
@@ -20,6 +22,13 @@ export function readSiteDigest(folder: string): string | undefined {
   return createHash("sha256")
     .update(JSON.stringify([withoutVariablesOfMachine(env), compose]))
     .digest("hex");
+}
+
+export function readSiteDigests(sites: Sites): SiteDigest[] {
+  return Object.entries(sites).flatMap(([service, { folder }]) => {
+    const digest = readSiteDigest(folder);
+    return digest === undefined ? [] : { service, digest };
+  });
 }
 
 function withoutVariablesOfMachine(env: string): string {

@@ -63,3 +63,15 @@ test.skipIf(!hasOpenSsh)("a member that has left fails a signed deploy, because 
     ["1", undefined],
   ]);
 });
+
+test.skipIf(!hasOpenSsh)("the signature of a deploy covers the health timeout of its site", async () => {
+  const folder = await sandbox.folder();
+  const [sign, signers] = [`${folder}/key`, `${folder}/signers`];
+  execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", sign]);
+  writeFileSync(signers, `ann ${readFileSync(`${sign}.pub`, "utf8")}`);
+  const services = [JSON.stringify({ name: "shop", port: 80, check: { command: "false" } })];
+  const sites = { shop: { folder, startFirst: false, healthTimeoutMs: 1_000 } };
+  const { client } = await start("true", [{ services, sites }], { signers });
+  const { results } = await client.deploy("shop", "1", { handler: "job", sign });
+  expect(results).toMatchObject([{ code: "unhealthy", reason: expect.stringContaining("after 1s") }]);
+});

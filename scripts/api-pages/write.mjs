@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { alias } from "../build-library.mjs";
 import { explainOption } from "../library-declarations.mjs";
 import { installTools } from "./install.mjs";
 
@@ -115,6 +116,7 @@ async function loadOptions() {
   for (const { type, file, declarations } of optionTypes) {
     const { outputFiles } = await build({
       entryPoints: [join(root, file)],
+      alias,
       bundle: true,
       format: "esm",
       platform: "node",

@@ -84,6 +84,11 @@ test.each<[string, ...Partial<Site>[]]>([
   expect(findSitesProblem(given.map((one, at) => site(`p${at}`, one)))).toContain(problem);
 });
 
+test("strict-sni in one pool is added to the settings of another", () => {
+  const pools = [site("a", { host, bind: ["*:80 strict-sni"] }), site("b", { bind: ["*:80 accept-proxy"] })];
+  expect([findSitesProblem(pools), buildFrontends(pools)[0]!.settings]).toEqual([undefined, "accept-proxy strict-sni"]);
+});
+
 test.each<[string, ...Partial<Site>[]]>([
   ["one host has two paths", { host }, { host, path: "/api" }],
   ["one host has two addresses", { host }, { host, bind: ["*:81"] }],

@@ -66,7 +66,9 @@ export function buildFrontends(pools: readonly Site[]): Frontend[] {
   return [...new Set(all.filter(({ pool }) => isSite(pool)).map(({ key }) => key))].map((key) => {
     const routes = withAcmeChallengeRoutes(all.filter((route) => route.key === key));
     const served = new Set(routes.filter(({ isRedirect }) => !isRedirect).map(({ pool }) => pool));
-    const { address, settings } = routes.find((route) => route.settings !== "") ?? routes[0]!;
+    const { address } = routes.find((route) => route.settings !== "") ?? routes[0]!;
+    const isStrict = routes.some((route) => route.settings !== ownSettingsOf(route));
+    const settings = [routes.map(ownSettingsOf).find(Boolean), isStrict && "strict-sni"].filter(Boolean).join(" ");
     const poolsWithCertificate =
       portOf(address) === "80" ? [] : [...served].filter(({ certificate }) => certificate !== "");
     const ssl = poolsWithCertificate.length > 0 && !hasTls({ settings }) ? "ssl " : "";
@@ -159,9 +161,17 @@ function findSiteProblem(pool: Site, frontends: readonly Frontend[]): string | u
   return undefined;
 }
 
+/** `serf site add` gives strict-sni to each pool. That must not keep one of them from having further settings. */
+function ownSettingsOf({ settings }: SiteRoute): string {
+  return settings
+    .split(" ")
+    .filter((word) => word !== "strict-sni")
+    .join(" ");
+}
+
 function findFrontendProblem(frontend: Frontend): string | undefined {
   const { address, routes } = frontend;
-  if (new Set(routes.map(({ settings }) => settings).filter(Boolean)).size > 1)
+  if (new Set(routes.map(ownSettingsOf).filter(Boolean)).size > 1)
     return `pools have different settings after ${address}. Write them in one pool`;
   if (routes.length > 1 && routes.some(({ pool }) => pool.mode === "tcp"))
     return `a pool with mode=tcp cannot share ${address}`;

@@ -39,7 +39,7 @@ const permitted = {
     "valibot",
   ],
   "serf-catch-up": ["jsonc-parser", "msgpackr", "valibot"],
-  "serf-setup": ["jsonc-parser", "msgpackr", "valibot"],
+  "serf-setup": ["jsonc-parser", "modern-tar", "msgpackr", "valibot"],
   "serf-demo": ["jsonc-parser", "msgpackr", "valibot"],
   "serf-demo-front-door": ["jsonc-parser", "valibot"],
   "serf-demo-shop": ["jsonc-parser", "msgpackr", "valibot"],

@@ -14,6 +14,19 @@ export function variablesIn(text: string): string[] {
   return [...text.matchAll(assignment)].map(([, , name]) => name!);
 }
 
+/** Returns each assignment with its place in the text. `value` is as it is written, with its quotes. */
+export function findAssignments(text: string) {
+  return [...text.matchAll(assignment)].map(({ 0: whole, 1: start, 2: name, index }) => {
+    return { index, length: whole.length, name: name!, value: whole.slice(start!.length).trim() };
+  });
+}
+
+/** Returns the content of `.env` without the lines that set some variables. */
+export function withoutVariables(text: string, isDropped: (variable: string) => boolean): string {
+  const line = new RegExp(`${assignment.source}.*\\r?\\n?`, "gm");
+  return text.replace(line, (whole, _start, name: string) => (isDropped(name) ? "" : whole));
+}
+
 /**
  * Returns the content of `.env` with one variable set, and all other bytes unchanged. `text` is the file decoded as
  * latin1, so it has one character for each byte. `value` must need no quotes.

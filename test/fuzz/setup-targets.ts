@@ -6,11 +6,27 @@ import { assert } from "../../src/base/errors.ts";
 import { parseVariables } from "../../src/cli/setup/config-folder.ts";
 import { formatInvitation, invitationBytesMax, parseInvitation } from "../../src/cli/setup/invite/invitation.ts";
 import { findDeployedService, parsePublicKey } from "../../src/cli/setup/site/allow-ci.ts";
-import { parseSite, renderComposeFile } from "../../src/cli/setup/site/site-spec.ts";
+import { parseManifest } from "../../src/cli/setup/site/archive.ts";
+import { parseSite } from "../../src/cli/setup/site/site-spec.ts";
 import { findObstacle, parseSshdSettings } from "../../src/cli/setup/site/sshd.ts";
+import { prepareVariables } from "../../src/cli/setup/site/variables.ts";
+import { renderOurFile } from "../../src/cli/setup/site-folder/our-compose-file.ts";
+import { readConfig } from "../../src/compose/config.ts";
+import { variablesIn } from "../../src/compose/env-file.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const fields = { key: "AAAAAAAAAAAAAAAAAAAAAA==", seeds: ["10.0.0.1:7946", "[fd00::1]:1"], label: "a" };
+const { services } = readConfig('{ "name": "shop", "services": { "web": {} } }');
+const manifest = {
+  ...{
+    format: 1,
+    service: "shop:8000/health",
+    image: "ann/shop:1.0",
+    domains: ["shop.example"],
+    redirects: ["www.shop.example"],
+  },
+  ...{ start_first: true, logins: {}, has_volumes: true, mounts: [{ compose_service: "db", target: "/data" }] },
+};
 const limits = {
   inputBytesMax: invitationBytesMax,
   isRefusal: (result: unknown) => "problem" in (result as object),
@@ -70,8 +86,33 @@ export const setupTargets: Readonly<Record<string, FuzzTarget>> = {
         !Object.values(read.value).some((value) => /^-|[$\s"]/.test(String(value))),
         "no value is a flag or variable",
       );
-      const { web } = parse(renderComposeFile(read.value, "20000-20099")).services;
+      const { web } = parse(renderOurFile(read.value, "20000-20099", services).text, { logLevel: "error" }).services;
       assert(web.labels["serf.url"] === read.value.url, "the Compose file has the URL as text");
+      return read;
+    },
+  },
+  "site-variables": {
+    ...limits,
+    seeds: ["# a\nexport A=\"x\n$$y\" # b\r\nVERSION=1\nB='$z'\nC=$A$\u007bD:-1}\n"].map(utf8Encode),
+    decode(input) {
+      const read = prepareVariables(utf8Decode(input));
+      if ("value" in read) assert(!variablesIn(read.value).includes("VERSION"), "VERSION is dropped");
+      else assert(/^line \d+ [\w $.,=]+$/.test(read.problem), "a problem has only the number of a line");
+      return read;
+    },
+  },
+  "site-manifest": {
+    ...limits,
+    seeds: [utf8Encode(JSON.stringify(manifest))],
+    decode(input) {
+      const read = parseManifest(utf8Decode(input));
+      if ("value" in read)
+        assert(
+          Object.values(read.value.domains)
+            .flat()
+            .every((name) => /^\w[\w.-]+$/.test(name)),
+          "each domain is a name",
+        );
       return read;
     },
   },

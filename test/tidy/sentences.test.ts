@@ -50,7 +50,7 @@ const mayMatch: Record<string, readonly string[]> = {
     "plugins/built-in/docker/main-process.ts",
     "plugins/built-in/template/engine.ts",
   ],
-  "npm and OpenSSH": ["agent/runs/signers.ts", "cli/setup/allow-ci.ts", "plugin-host/npm.ts", "rpc/ssh-keygen.ts"],
+  "npm and OpenSSH": ["agent/runs/signers.ts", "cli/setup/site/allow-ci.ts", "plugin-host/npm.ts", "rpc/ssh-keygen.ts"],
 };
 
 const src = join(import.meta.dirname, "../../src");

@@ -1,21 +1,36 @@
 import { isServiceName } from "../../base/cluster/services.ts";
-import { boolean, text } from "../../base/options/options.ts";
+import {
+  boolean,
+  type Checked,
+  choice,
+  durationMs,
+  type ResolvedOptions,
+  text,
+  texts,
+} from "../../base/options/options.ts";
+import { orList } from "../../base/text/or-list.ts";
 import { defineCommand, misused } from "../command.ts";
+import { formatOption } from "../output.ts";
 import { SetupError } from "../setup/progress.ts";
 import { onThisMachine } from "../setup/real-server.ts";
-import { beginAsRoot, type Setup } from "../setup/setup.ts";
-import { addSite, type SiteFlags } from "../setup/site/add.ts";
+import { beginAsRoot, type RootSetup, type Setup } from "../setup/setup.ts";
+import { addSite } from "../setup/site/add.ts";
 import { allowCi } from "../setup/site/allow-ci.ts";
-import { parseSite } from "../setup/site/site-spec.ts";
-import { serveFileTask, taskSubcommand } from "../setup/site-folder/site-files.ts";
+import { setDomains } from "../setup/site/domains.ts";
+import { exportSite } from "../setup/site/export.ts";
+import { importSite } from "../setup/site/import.ts";
+import { listSites } from "../setup/site/list.ts";
+import { renewLogin } from "../setup/site/login.ts";
+import { removeSite } from "../setup/site/remove.ts";
+import { healthTimeoutMsMax, parseDomains, parseSite } from "../setup/site/site-spec.ts";
+import { serveFileTask, taskSubcommand } from "../setup/site-folder/tasks.ts";
+
+const toggle = (flag: string, doc: string) => ({ type: boolean(), default: false, doc, flag }) as const;
+const file = (flag: string, doc: string) =>
+  ({ type: text(), default: "", doc, flag, suggests: "files", refusesEmpty: true }) as const;
 
 const options = {
-  agreeTos: {
-    type: boolean(),
-    default: false,
-    doc: "Accept the terms of Let's Encrypt. Only the machine's first certificate needs this.",
-    flag: "agree-tos",
-  },
+  agreeTos: toggle("agree-tos", "Accept the terms of Let's Encrypt. Only the machine's first certificate needs this."),
   login: {
     type: text(),
     default: "",
@@ -24,26 +39,96 @@ const options = {
     valueName: "user",
     refusesEmpty: true,
   },
-  envPath: {
-    type: text(),
-    default: "",
-    doc: "File with the application's variables and secrets, which becomes the site's .env.",
-    flag: "env",
-    suggests: "files",
-    refusesEmpty: true,
+  envPath: file("env", "File with the application's variables and secrets, which becomes the site's .env."),
+  composePath: file("compose", "Your own Compose file, which becomes the site's compose.yaml."),
+  stopFirst: toggle(
+    "stop-first",
+    "In each deploy, stop the old version before the new one starts. The site is then down for a moment.",
+  ),
+  healthTimeoutMs: {
+    type: durationMs(0, healthTimeoutMsMax),
+    default: 0,
+    doc: "How long each deploy waits for the site's health check, in place of one minute.",
+    flag: "health-timeout",
   },
+  format: { ...formatOption("Output format of the list: text or json."), type: choice("text", "json") },
+  redirects: {
+    type: texts(","),
+    default: [],
+    doc: "A domain that redirects to the first HOST.",
+    flag: "redirect",
+    valueName: "host",
+  },
+  deleteData: toggle("delete-data", "Also delete the site's folder and its volumes."),
+  data: toggle("data", "Add the site's data to the archive. The site is down while the data is copied."),
+  stayStopped: toggle("stay-stopped", "With -data: do not start the site again, so that no write is lost in a move."),
+  ownVolumes: toggle("own-volumes", "Accept that this machine gets other volumes than the site's other machines."),
 } as const;
 
-const subcommands = {
+export type SiteFlags = ResolvedOptions<typeof options>;
+type Work = (setup: RootSetup) => Promise<void>;
+
+interface Subcommand {
+  readonly usage: string;
+  readonly description: readonly string[];
+  readonly example: string;
+  readonly flags: readonly (keyof SiteFlags)[];
+  /** The least and the greatest number of arguments. */
+  readonly arity: readonly [number, number];
+  /** Checks the arguments, and returns the work. Throws if one is wrong. */
+  plan(words: readonly [string, string, ...string[]], flags: SiteFlags): Work;
+}
+
+const subcommands: Readonly<Record<string, Subcommand>> = {
   add: {
     usage: "add [options] NAME:PORT/PATH HOST IMAGE:VERSION",
     description: [
       "Get a certificate for HOST, and deploy the image behind HAProxy.",
-      "PORT is the image's HTTP port, and PATH its health check. The first site of a machine must have the NAME web. Begin the names of further sites with site-, as in site-blog. With such a name, a deploy starts the site's new version before it stops the old one.",
-      '"serf site add" exits with 0 only if the site answers by HTTPS. After a failure, repeat the command. Once the site exists, the command changes nothing: use "serf deploy" for new versions.',
+      'PORT is the HTTP port of the image, and PATH its health check. The command exits with 0 only if the site answers by HTTPS. An existing site keeps its files and its version: use "serf deploy" for new versions.',
     ],
-    example: "site add -agree-tos -login ann web:8000/health shop.example ann/shop:1.0",
-    options,
+    example: "site add -agree-tos -login ann shop:8000/health shop.example ann/shop:1.0",
+    flags: ["agreeTos", "login", "envPath", "composePath", "stopFirst", "healthTimeoutMs"],
+    arity: [3, 3],
+    plan([service, host, image = ""], flags) {
+      const site = valueOrThrow(parseSite(service, host, image));
+      return (setup) => addSite(setup, site, flags);
+    },
+  },
+  list: {
+    usage: "list [options]",
+    description: ["Show each site with its domains, its machines and the expiry of its certificate."],
+    example: "site list -format=json",
+    flags: ["format"],
+    arity: [0, 0],
+    plan:
+      (_, { format }) =>
+      (setup) =>
+        listSites(setup, format),
+  },
+  domains: {
+    usage: "domains [options] NAME HOST ...",
+    description: [
+      "Replace the domains of a site, and its certificate.",
+      "Give the complete list of domains. If the first HOST changes, the site restarts on this machine.",
+    ],
+    example: "site domains shop new.example -redirect shop.example",
+    flags: ["redirects"],
+    arity: [2, Infinity],
+    plan([word, ...hosts], { redirects }) {
+      const [name, domains] = [nameIn(word), valueOrThrow(parseDomains(hosts, redirects))];
+      return (setup) => setDomains(setup, name, domains);
+    },
+  },
+  login: {
+    usage: "login NAME USER",
+    description: ["Replace a site's login for its registry. The password comes from a prompt, or from standard input."],
+    example: "site login shop ann",
+    flags: [],
+    arity: [2, 2],
+    plan:
+      ([word, user]) =>
+      (setup) =>
+        renewLogin(setup, nameIn(word), user),
   },
   "allow-ci": {
     usage: "allow-ci NAME FILE|-",
@@ -51,53 +136,116 @@ const subcommands = {
       "Let the SSH key in FILE deploy the site NAME. The key can do nothing else.",
       'After "serf site allow-ci", the CI job runs "ssh root@shop.example 1.1" to deploy version 1.1.',
     ],
-    example: "site allow-ci web ci.pub",
-    options: {},
+    example: "site allow-ci shop ci.pub",
+    flags: [],
+    arity: [2, 2],
+    plan:
+      ([word, path]) =>
+      (setup) =>
+        allowCi(setup, nameIn(word), path),
+  },
+  export: {
+    usage: "export [options] NAME",
+    description: ["Write an archive with a site's files and secrets to standard output."],
+    example: "site export shop | ssh web-2 serf site import -",
+    flags: ["data", "stayStopped"],
+    arity: [1, 1],
+    plan:
+      ([word], flags) =>
+      (setup) =>
+        exportSite(setup, nameIn(word), flags),
+  },
+  import: {
+    usage: "import [options] FILE|-",
+    description: [
+      "Set up the site of an archive on this machine, or bring its files up to date.",
+      "Import only your own archives, because a Compose file can give a container the rights of root.",
+    ],
+    example: "site import -agree-tos shop.tgz",
+    flags: ["agreeTos", "ownVolumes"],
+    arity: [1, 1],
+    plan:
+      ([path], flags) =>
+      (setup) =>
+        importSite(setup, path, flags),
+  },
+  remove: {
+    usage: "remove [options] NAME",
+    description: ["Take a site off this machine, without an alert. Its data stays, unless you give -delete-data."],
+    example: "site remove shop",
+    flags: ["deleteData"],
+    arity: [1, 1],
+    plan:
+      ([word], flags) =>
+      (setup) =>
+        removeSite(setup, nameIn(word), flags),
   },
 };
 
 export const siteCommand = defineCommand({
   name: "site",
   usage: "SUBCOMMAND [options] [word ...]",
-  synopsis: "Set up an HTTPS site in containers, and its CI key",
+  synopsis: "Add, change, copy or remove an HTTPS site in containers",
   description: [
-    "Set up a site with Docker Compose, HAProxy and certbot, as root on a machine with the Debian package.",
+    "Manage sites with Docker Compose, HAProxy and certbot, as root on a machine with the Debian package.",
     Object.values(subcommands)
       .map(({ usage, description }) => `${usage}: ${description[0]}`)
       .join("\n"),
     ...Object.values(subcommands).flatMap(({ description }) => description.slice(1)),
-    "docs/reference/SETUP.md lists the files that these commands write.",
+    "docs/reference/SETUP.md has the rules, and lists the files that these commands write.",
   ],
-  example: subcommands.add.example,
+  example: subcommands["add"]!.example,
   options,
   takesLateFlags: true,
   argument: Object.keys(subcommands),
-  secondArgument: { "allow-ci": "services" },
-  helpFor: (name) => Object.entries(subcommands).find(([known]) => known === name)?.[1],
+  secondArgument: {
+    "allow-ci": "services",
+    domains: "services",
+    login: "services",
+    export: "services",
+    remove: "services",
+    import: "files",
+  },
+  helpFor(name) {
+    if (!Object.hasOwn(subcommands, name)) return undefined;
+    const { usage, description, example, flags } = subcommands[name]!;
+    return { usage, description, example, options: Object.fromEntries(flags.map((flag) => [flag, options[flag]])) };
+  },
   async run(invocation, terminal) {
-    const [subcommand = "", ...words] = invocation.args;
-    if (subcommand === taskSubcommand) return serveFileTask(terminal);
-    if (subcommand === "add") return runSiteAdd(onThisMachine(invocation, terminal), words, invocation.options);
-    if (subcommand === "allow-ci") return runAllowCi(onThisMachine(invocation, terminal), words);
-    return misused("Give a subcommand: add or allow-ci.", invocation, terminal);
+    const [name = "", ...words] = invocation.args;
+    if (name === taskSubcommand) return serveFileTask(terminal);
+    if (!Object.hasOwn(subcommands, name))
+      return misused(`Give a subcommand: ${orList(Object.keys(subcommands))}.`, invocation, terminal);
+    const given = Object.keys(invocation.given) as (keyof SiteFlags)[];
+    const stray = given.find((flag) => !subcommands[name]!.flags.includes(flag));
+    if (stray === undefined)
+      return runSiteCommand(onThisMachine(invocation, terminal), name, words, invocation.options);
+    terminal.printError(`"serf site ${name}" has no flag -${options[stray].flag}. Help: serf site ${name} -h`);
+    return 1;
   },
 });
 
-export function runSiteAdd(setup: Setup, words: readonly string[], flags: SiteFlags): Promise<number> {
+export function runSiteCommand(
+  setup: Setup,
+  name: string,
+  words: readonly string[],
+  flags: SiteFlags,
+): Promise<number> {
+  const { usage, arity, plan } = subcommands[name]!;
   return setup.progress.follow(async () => {
-    const help = "Help: serf site add -h";
-    if (words.length !== 3) throw new SetupError("give three arguments: NAME:PORT/PATH HOST IMAGE:VERSION", help);
-    const site = parseSite(words[0]!, words[1]!, words[2]!);
-    if ("problem" in site) throw new SetupError(site.problem, help);
-    await addSite(await beginAsRoot(setup), site.value, flags);
+    if (words.length < arity[0] || words.length > arity[1])
+      throw new SetupError(`the number of arguments is wrong. Usage: serf site ${usage}`, `Help: serf site ${name} -h`);
+    const work = plan(words as [string, string], flags);
+    await work(await beginAsRoot(setup));
   });
 }
 
-export function runAllowCi(setup: Setup, words: readonly string[]): Promise<number> {
-  return setup.progress.follow(async () => {
-    const service = words[0]?.toLowerCase() ?? "";
-    if (words.length !== 2 || !isServiceName(service))
-      throw new SetupError("give the site's name, and the file of the public key.", "Help: serf site allow-ci -h");
-    await allowCi(await beginAsRoot(setup), service, words[1]!);
-  });
+function nameIn(word: string): string {
+  if (isServiceName(word.toLowerCase())) return word.toLowerCase();
+  throw new SetupError("give the name of a site, such as shop.", '"serf site list" shows the sites.');
+}
+
+function valueOrThrow<T>(checked: Checked<T>): T {
+  if ("problem" in checked) throw new Error(checked.problem);
+  return checked.value;
 }

@@ -18,6 +18,7 @@ export class SetupError extends Error {
 export class Progress {
   private readonly terminal: Terminal;
   private readonly changes = new Set<string>();
+  private lateFailure: unknown;
 
   constructor(terminal: Terminal) {
     this.terminal = terminal;
@@ -42,6 +43,16 @@ export class Progress {
     this.terminal.printError(`Warning: ${escapeUnprintable(warning)}`);
   }
 
+  /** Prints to standard error, for a command whose standard output is data. */
+  printNote(note: string): void {
+    this.terminal.printError(escapeUnprintable(note));
+  }
+
+  /** Lets the command finish its work, and then fail with this error. */
+  failLater(error: unknown): void {
+    this.lateFailure ??= error;
+  }
+
   printResult(...lines: readonly string[]): void {
     for (const line of lines) this.terminal.print(escapeUnprintable(line));
   }
@@ -51,6 +62,7 @@ export class Progress {
     this.terminal.onInterrupt(() => this.exitAsInterrupted());
     try {
       await work();
+      if (this.lateFailure !== undefined) throw this.lateFailure;
       return 0;
     } catch (error) {
       const remedy = error instanceof SetupError ? error.remedy : ["Correct that, and repeat the command."];

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -22,7 +22,7 @@ import { readStandardInput } from "./standard-input.ts";
 /** The PATH of a systemd unit. After a plain `su`, root's own PATH lacks the sbin folders. */
 const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const agentUserEnvironment = { PATH: systemPath, HOME: "/var/lib/serf", NODE_DISABLE_COMPILE_CACHE: "1" };
-const becomeAgentUser = ["setpriv", "--reuid=serf", "--regid=serf", "--init-groups", "--"];
+const becomeAgentUser = ["setpriv", "--reuid=serf", "--regid=serf"];
 /** A plugin that hangs in `serf validate` must not hold up root's command forever. */
 const agentUserMsMax = 120_000;
 
@@ -33,6 +33,7 @@ export function onThisMachine({ runCommandLine }: Pick<Invocation, "runCommandLi
     path: (absolute) => absolute,
     isRoot: process.geteuid?.() === 0,
     patienceMs: 30_000,
+    drainMs: 10_000,
     hasProgram: (name) => searchPath.split(":").some((folder) => existsSync(join(folder, name))),
     run: (command, options = {}) => runProgram(command, options, searchPath, progress),
     runSerfCommand: (words, { rpcAddress, rpcAuthKey }) =>
@@ -51,30 +52,33 @@ export function onThisMachine({ runCommandLine }: Pick<Invocation, "runCommandLi
     acceptsConnections: async (endpoint) => (await probePort(endpoint, 2_000)) === "accepted",
     lookUp: async (host) => (await lookUpName(host).catch(() => [])).map(({ address }) => address),
     readStandardInput,
+    openStandardInput: () => process.stdin,
+    openStandardOutput: () => (process.stdout.isTTY ? undefined : process.stdout),
   };
   return { server, progress };
 }
 
 async function runProgram(
   [name = "", ...words]: readonly string[],
-  { asAgentUser, input = "", showsOutput }: ProgramOptions,
+  { asAgentUser, input = "", variables, timeoutMs = agentUserMsMax, inputPath, outputPath }: ProgramOptions,
   searchPath: string,
   progress: Progress,
 ): Promise<ProgramResult> {
   const [program = "", ...args] = [
-    ...(asAgentUser ? becomeAgentUser : []),
+    ...(asAgentUser ? [...becomeAgentUser, await chooseGroups(searchPath, progress), "--"] : []),
     ...(name === "serf" ? serfProgram : [name]),
     ...words,
   ];
-  const output = showsOutput ? process.stderr : "pipe";
+  const files = [inputPath && openSync(inputPath, "r"), outputPath && openSync(outputPath, "w", 0o600)];
   const child = spawn(program, args, {
     cwd: "/",
-    stdio: ["pipe", output, output],
+    stdio: [files[0] || "pipe", files[1] || "pipe", "pipe"],
     // `detached` starts a new session. Otherwise a plugin could type commands into root's terminal.
     ...(asAgentUser
-      ? { env: agentUserEnvironment, detached: true, timeout: agentUserMsMax, killSignal: "SIGKILL" }
+      ? { env: { ...agentUserEnvironment, ...variables }, detached: true, timeout: timeoutMs, killSignal: "SIGKILL" }
       : { env: { ...process.env, PATH: searchPath } }),
   });
+  for (const file of files) if (file) closeSync(file);
   child.stdin?.on("error", () => undefined).end(input);
   const read = (pipe: Readable | null) => (pipe === null ? "" : text(pipe));
   const [stdout, stderr, [code, signal]] = await Promise.all([
@@ -86,6 +90,16 @@ async function runProgram(
   // this process's own signal, and the interruption would then look like a failure of the program.
   if (signal === "SIGINT") progress.exitAsInterrupted();
   return { code: code ?? 1, stdout, stderr };
+}
+
+/**
+ * The unit gives the agent the group `docker`, so the user `serf` is not in it. Without that group, `docker login` would
+ * not reach the daemon, which knows the machine's insecure registries.
+ */
+async function chooseGroups(searchPath: string, progress: Progress): Promise<string> {
+  const read = async (...command: string[]) => (await runProgram(command, {}, searchPath, progress)).stdout;
+  const [own, docker] = await Promise.all([read("id", "--groups", "serf"), read("getent", "group", "docker")]);
+  return `--groups=${[...own.trim().split(" "), ...docker.split(":").slice(2, 3)].join(",")}`;
 }
 
 /** Connecting a UDP socket makes the kernel choose a route, but sends no packet. */

@@ -1,5 +1,6 @@
 /** All that the set-up commands do outside their own process, apart from files. Tests replace it by a fake. */
 
+import type { Readable, Writable } from "node:stream";
 import type { Endpoint } from "../../base/address.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { Interfaces } from "../../host/network/advertised-address.ts";
@@ -10,8 +11,12 @@ export interface ProgramOptions {
   readonly input?: string;
   /** Runs the program as the user `serf`, with a fixed environment and without a terminal. */
   readonly asAgentUser?: true;
-  /** The program writes to the operator's terminal, and its result has no output. Only for programs of root. */
-  readonly showsOutput?: true;
+  /** Only with `asAgentUser`: further variables, and a longer time limit. */
+  readonly variables?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+  /** Files of root, in place of standard input and standard output. */
+  readonly inputPath?: string;
+  readonly outputPath?: string;
 }
 
 export interface ProgramResult {
@@ -31,7 +36,10 @@ export interface AgentAccess {
   readonly rpcAuthKey: string;
 }
 
-export type Agent = Pick<SerfClient, "close" | "listKeys" | "members" | "plugin" | "services" | "stats">;
+export type Agent = Pick<
+  SerfClient,
+  "close" | "deregister" | "listKeys" | "members" | "plugin" | "services" | "setMaintenance" | "stats"
+>;
 
 export interface Server {
   /** Turns a path such as "/etc/serf" into the path to open. */
@@ -39,6 +47,8 @@ export interface Server {
   readonly isRoot: boolean;
   /** How long to wait for the agent, for a join and for a site's URL. */
   readonly patienceMs: number;
+  /** How long a site stays in maintenance before its containers stop. */
+  readonly drainMs: number;
   hasProgram(name: string): boolean;
   /** Runs a program without a shell. The name "serf" means this program. */
   run(command: readonly string[], options?: ProgramOptions): Promise<ProgramResult>;
@@ -53,6 +63,9 @@ export interface Server {
   lookUp(host: string): Promise<readonly string[]>;
   /** Reads standard input to its end. On a terminal, it shows `prompt`, and reads one entry without echo. */
   readStandardInput(prompt: string, bytesMax: number): Promise<Uint8Array | undefined>;
+  openStandardInput(): Readable;
+  /** Returns undefined if standard output is a terminal. */
+  openStandardOutput(): Writable | undefined;
 }
 
 /** Runs a program, and resolves to its standard output. If it fails, rejects with its messages and `remedy`. */

@@ -342,7 +342,7 @@ describe.skipIf(process.platform === "win32")("serf init on a member", () => {
     server.write("/var/lib/serf/snapshot", text);
     const words = code === 0 ? "added encrypt_key" : "has been in a cluster";
     expect(await server.init()).toEqual({ code, output: expect.stringContaining(words) });
-    expect(server.calls.find(({ input }) => input?.includes("read-agent"))).toMatchObject({ asAgentUser: true });
+    expect(server.calls.find(({ input }) => input?.includes("readAgent"))).toMatchObject({ asAgentUser: true });
   });
 
   test("a stopped agent takes an invitation with the key that serf keys has saved", async () => {

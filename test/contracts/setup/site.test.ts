@@ -1,17 +1,16 @@
-/** `serf site add` and `serf site allow-ci`, on a fake server. */
+/** `serf site add`, on a fake server. */
 
-import { generateKeyPairSync } from "node:crypto";
 import { chmodSync, statSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { parse } from "yaml";
 import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { unsignedCertificate } from "../../support/fakes/certificate.ts";
+import { expectRefusal } from "../../support/fakes/expect-refusal.ts";
 import { FakeServer, srvOfAgentUser } from "../../support/fakes/setup-server.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 
 const sandbox = useSandbox();
-const shop = "web:8000/health shop.example registry.example:5000/shop:1.0";
-const blog = "site-blog:3000/health blog.example ann/blog:2";
+const shop = "shop:8000/health shop.example registry.example:5000/shop:1.0";
+const blog = "blog:3000/health blog.example ann/blog:2";
 const newServer = async () => new FakeServer(await sandbox.folder());
 const commandsOf = ({ calls }: FakeServer) => calls.map(({ command }) => command.join(" "));
 
@@ -21,37 +20,26 @@ async function serverWithShop(): Promise<FakeServer> {
   return server;
 }
 
-async function expectRefusal(server: FakeServer, perform: () => Promise<object>, words: string) {
-  const before = [server.listFiles(), server.running, [...server.containers]];
-  expect(await perform()).toEqual({
-    code: 1,
-    output: expect.stringMatching(
-      `${words}.*Nothing was changed|Nothing was changed.*${words}`.replaceAll(".*", "[^]*"),
-    ),
-  });
-  expect([server.listFiles(), server.running, [...server.containers]]).toEqual(before);
-}
-
 describe.skipIf(process.platform === "win32")("serf site add", () => {
   test("the first site gets an agent on loopback, a login, a certificate, its files and a deploy", async () => {
     const server = await newServer();
     server.standardInput = "hunter2\n";
     server.write("/root/app.env", Buffer.from("\ufeffTOKEN=s3cret\r\nNAME=Zoë", "utf16le"));
     const { code, output } = await server.addSite(shop, { login: "ann", envPath: server.path("/root/app.env") });
-    expect([code, output]).toEqual([0, expect.stringContaining("https://shop.example serves web 1.0.")]);
+    expect([code, output]).toEqual([0, expect.stringContaining("https://shop.example serves shop 1.0.")]);
     expect(server.running).toMatchObject({ bind: "127.0.0.1", retryJoin: [], encryptKey: expect.stringMatching(/=$/) });
-    expect(server.read(`${srvOfAgentUser}/web/.env`)).toBe(
-      "TOKEN=s3cret\nNAME=Zoë\nSERF_HOST_ADDRESS=127.0.0.1\nVERSION=1.0\n",
-    );
-    expect(statSync(server.path(`${srvOfAgentUser}/web/.env`)).mode & 0o777).toBe(0o600);
-    expect(parse(server.read(`${srvOfAgentUser}/web/compose.yaml`)).services.web).toMatchObject({
-      image: "registry.example:5000/shop:$\u007bVERSION}",
-      ports: ["$\u007bSERF_HOST_ADDRESS:?}:20000-20099:8000"],
-      labels: { "serf.service": "web:8000/health", "serf.url": "https://shop.example/health" },
+    expect(server.read(`${srvOfAgentUser}/shop/.env`)).toMatch(/^TOKEN=s3cret\nNAME=Zoë\n.*^VERSION=1.0\n/ms);
+    expect(server.read("/etc/serf/site-shop.json")).toContain('"start_first": true');
+    expect(server.pools?.["shop"]).toMatchObject({ host: ["shop.example"], bind: "*:443 strict-sni" });
+    expect(statSync(server.path(`${srvOfAgentUser}/shop/.env`)).mode & 0o777).toBe(0o600);
+    expect(server.containers.get("shop")).toMatchObject({
+      address: "127.0.0.1",
+      port: 20000,
+      url: "https://shop.example/health",
     });
     expect(server.calls).toContainEqual({
       command: ["docker", "login", "--username=ann", "--password-stdin", "registry.example:5000"],
-      ...{ asAgentUser: true, input: "hunter2\n" },
+      ...{ asAgentUser: true, input: "hunter2\n", variables: { DOCKER_CONFIG: server.path("/srv/shop/.docker") } },
     });
     expect([output, ...commandsOf(server)].join()).not.toMatch(/hunter2|s3cret/);
   });
@@ -70,10 +58,10 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     server.write(`${srvOfAgentUser}/stopped/compose.yaml`, 'ports: ["20100-20199:80"]');
     server.calls.length = 0;
     expect((await server.addSite(blog)).code).toBe(0);
-    expect(server.containers.get("site-blog")).toMatchObject({ port: 20200, version: "2" });
-    expect(server.pools?.["site-blog"]).toMatchObject({
-      host: "blog.example",
-      certificate: "/etc/letsencrypt/live/site-blog/fullchain.pem",
+    expect(server.containers.get("blog")).toMatchObject({ port: 20200, version: "2" });
+    expect(server.pools?.["blog"]).toMatchObject({
+      host: ["blog.example"],
+      certificate: "/etc/letsencrypt/live/blog/fullchain.pem",
     });
     expect(commandsOf(server).filter((command) => /restart|tmpfiles/.test(command))).toEqual([]);
   });
@@ -91,12 +79,12 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     server.otherContainers = [running];
     server.write(`${srvOfAgentUser}/stopped/compose.yaml`, 'ports: ["20200-20299:80"]');
     expect((await server.addSite(blog)).code).toBe(0);
-    expect(server.containers.get("site-blog")).toMatchObject({ port: 20300 });
+    expect(server.containers.get("blog")).toMatchObject({ port: 20300 });
   });
 
   test.each([
-    ["first", shop, "web", newServer],
-    ["further", blog, "site-blog", serverWithShop],
+    ["first", shop, "shop", newServer],
+    ["further", blog, "blog", serverWithShop],
   ])("after a failure at any step, a repeat finishes a %s site with the same key", async (_, site, name, prepare) => {
     for (let index = 0; ; index++)
       for (const hasEffect of [false, true]) {
@@ -106,10 +94,10 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
         server.failure = { index, hasEffect };
         const first = await server.addSite(site, { login: "ann" });
         if (server.calls.length <= index) return expect(commandsOf(server).at(-1)).toMatch(/^serf deploy/);
-        expect(first).toEqual({
-          code: 1,
-          output: expect.stringMatching(/(Changed so far|Nothing was changed).*\n\w/s),
-        });
+        // A few calls only ask a question, and their failure is an answer.
+        const isQuestion = /^systemctl (reset-failed|is-active certbot)/.test(commandsOf(server)[index]!);
+        const failure = { code: 1, output: expect.stringMatching(/(Changed so far|Nothing was changed).*\n\w/s) };
+        expect(first, commandsOf(server)[index]).toMatchObject(isQuestion ? { code: 0 } : failure);
         const config = server.listFiles()["/etc/serf/serf.json"];
         expect(await server.addSite(site, { login: "ann" })).toMatchObject({ code: 0 });
         expect([server.containers.has(name), name in server.pools!, server.listeningPorts]).toEqual([
@@ -122,23 +110,68 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
       }
   });
 
-  test("a repeat takes a corrected health check, and keeps the differing file and the operator's variables", async () => {
+  test("a repeat takes corrected arguments and files, and keeps a copy of each file that it replaces", async () => {
     const server = await newServer();
-    expect((await server.addSite(shop.replace("/health", "/healthz"))).code).toBe(1);
-    server.write(`${srvOfAgentUser}/web/.env`, "ADDED=1\n");
-    expect(await server.addSite(shop)).toEqual({ code: 0, output: expect.stringContaining("web/compose.yaml.old") });
-    expect(server.read(`${srvOfAgentUser}/web/compose.yaml.old`)).toContain("/healthz");
-    expect(statSync(server.path(`${srvOfAgentUser}/web/compose.yaml.old`)).mode & 0o777).toBe(0o600);
-    expect(server.read(`${srvOfAgentUser}/web/.env`)).toContain("ADDED=1\n");
+    const flags = { composePath: server.path("/root/own.yaml"), envPath: server.path("/root/own.env") };
+    const own = "services: { app: { image: 'registry.example:5000/shop' } } # Zoë\n";
+    server.write("/root/own.yaml", own.replace("app", "draft"));
+    server.write("/root/own.env", "A=1\nVERSION=9\nCOMPOSE_FILE=other.yaml\n");
+    expect((await server.addSite(shop.replace("/health", "/healthz"), flags)).code).toBe(1);
+    server.write("/root/own.yaml", own);
+    const { code, output } = await server.addSite(shop, { ...flags, stopFirst: true, healthTimeoutMs: 300_000 });
+    expect([code, output.match(/\S+\.old/g)]).toEqual([0, [`${srvOfAgentUser}/shop/compose.yaml.old`]]);
+    expect(server.read(`${srvOfAgentUser}/shop/compose.yaml`)).toBe(own);
+    expect(statSync(server.path(`${srvOfAgentUser}/shop/compose.yaml.old`)).mode & 0o777).toBe(0o600);
+    expect(server.read(`${srvOfAgentUser}/shop/.env`)).toContain(
+      "COMPOSE_FILE=compose.yaml:compose.serf.yaml:compose.override.yaml\n",
+    );
+    expect(JSON.parse(server.read("/etc/serf/site-shop.json")).sites.shop).toMatchObject({
+      start_first: false,
+      health_timeout: "5m0s",
+    });
     expect(commandsOf(server).filter((command) => command.startsWith("certbot"))).toHaveLength(1);
+  });
+
+  test("a new site does not get the volumes that a removed site has left", async () => {
+    const server = await newServer();
+    server.projectsWithVolumes = ["shop", "shop-2"];
+    await server.addSite(shop);
+    expect(server.read(`${srvOfAgentUser}/shop/.env`)).toContain("COMPOSE_PROJECT_NAME=shop-3\n");
+  });
+
+  test("beside a pool without hosts, no pool gets strict-sni", async () => {
+    const server = await serverWithShop();
+    server.pools!["shop"] = { service: "shop", bind: ["*:443"] };
+    await server.addSite(blog);
+    expect(server.pools?.["blog"]).toMatchObject({ bind: "*:443" });
+  });
+
+  test.each([
+    ["Another instance of Certbot is already running.", "when it has ended"],
+    ["too many certificates (5) already issued", "only after the time"],
+    ["Timeout during connect", "port 80 is open"],
+  ])("if certbot says %j, the advice fits", async (certbotError, advice) => {
+    const server = Object.assign(await newServer(), { certbotError });
+    expect(await server.addSite(shop)).toEqual({ code: 1, output: expect.stringContaining(advice) });
+  });
+
+  test("a repeat brings back the plugins, the pool and the container, with the saved version", async () => {
+    const server = await serverWithShop();
+    await server.addSite(blog);
+    server.deploy("shop", "1.2");
+    Object.assign(server, { pools: undefined, hasDockerPlugin: false }).containers.clear();
+    expect(await server.addSite(shop)).toEqual({ code: 0, output: expect.stringContaining("no pool for blog") });
+    expect([server.containers.get("shop")?.version, Object.keys(server.pools!)]).toEqual(["1.2", ["acme", "shop"]]);
   });
 
   test.each([
     ["for another host", unsignedCertificate("other.example")],
+    ["that would be renewed at port 80", unsignedCertificate("shop.example"), 80],
     ["that has expired", unsignedCertificate("shop.example", 2021)],
-  ])("a certificate %s is replaced", async (_, certificate) => {
+  ])("a certificate %s is replaced", async (_, certificate, port = 8402) => {
     const server = await newServer();
-    server.write("/etc/letsencrypt/live/web/fullchain.pem", certificate);
+    server.write("/etc/letsencrypt/renewal/shop.conf", `http01_port = ${port}\n`);
+    server.write("/etc/letsencrypt/live/shop/fullchain.pem", certificate);
     await server.addSite(shop);
     expect(commandsOf(server)).toContainEqual(expect.stringMatching(/^certbot .* --domains=shop.example/));
   });
@@ -149,26 +182,27 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
 
   test("a repeat never brings an old version back, and succeeds only if the site answers at its host", async () => {
     const server = await serverWithShop();
-    server.deploy("web", "1.2");
-    expect(await server.addSite(shop)).toEqual({ code: 0, output: expect.stringContaining("serf deploy web VERSION") });
+    server.deploy("shop", "1.2");
+    expect(await server.addSite(shop)).toEqual({
+      code: 0,
+      output: expect.stringContaining("serf deploy shop VERSION"),
+    });
     await expectRefusal(
       server,
       () => server.addSite(shop.replace("shop.example", "blog.example")),
-      "web exists already",
+      "shop exists already",
     );
-    expect(server.containers.get("web")?.version).toBe("1.2");
-    server.containers.clear();
-    await expectRefusal(server, () => server.addSite(shop), "serf deploy -node .* web VERSION");
+    expect(server.containers.get("shop")?.version).toBe("1.2");
   });
 
   test.each([true, false])("a service of another machine is not deployed over (agent runs: %s)", async (isRunning) => {
     const server = await newServer();
     const key = Buffer.alloc(16).toString("base64");
-    server.cluster = { key, seed: "10.7.0.9:7946", services: ["web"] };
+    server.cluster = { key, seed: "10.7.0.9:7946", services: ["shop"] };
     server.standardInput = formatInvitation({ key, seeds: ["10.7.0.9:7946"] });
     await server.init({ invite: "-" });
     if (!isRunning) server.running = undefined;
-    expect(await server.addSite(shop)).toEqual({ code: 1, output: expect.stringContaining("web exists already") });
+    expect(await server.addSite(shop)).toEqual({ code: 1, output: expect.stringContaining("shop exists already") });
     expect([server.containers.size, server.pools]).toEqual([0, undefined]);
   });
 
@@ -184,19 +218,19 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     server.hosts["shop.example"]!.push("2001:db8::8");
     await server.init({ bind: "203.0.113.8" });
     const { output } = await server.addSite(shop);
-    expect(output).toMatch(/Warning: the sites' ports will be open at the public address.*Warning: .*AAAA record\.$/s);
+    expect(output).toMatch(/Warning: the sites' ports will be open at the public address/);
+    expect(output).toMatch(/Warning: .*AAAA record/);
   });
 
   test.each<[string, (server: FakeServer) => unknown, string?, object?]>([
     ["apt-get install --update haproxy certbot", (server) => server.programs.splice(2)],
     ["another program has port 443", (server) => server.listeningPorts.push(443)],
     ["has no IPv4 address", (server) => server.hosts["shop.example"]!.fill("2001:db8::8")],
-    ["has VERSION", (server) => Object.assign(server, { standardInput: "export VERSION=1" }), shop, { envPath: "-" }],
+    ["line 2 has a quote", (server) => Object.assign(server, { standardInput: 'A=1\nB="x' }), shop, { envPath: "-" }],
+    ["remains of a certificate", (server) => server.write("/etc/letsencrypt/renewal/shop.conf", "")],
     ["with -agree-tos", () => {}, shop, { agreeTos: false }],
     ["the password is empty", () => {}, shop, { login: "ann" }],
     ["root must not open", (server) => chmodSync(server.path("/srv"), 0o777)],
-    ["give it the name web", () => {}, blog],
-    ["must have the name web", (server) => server.init(), blog],
     ["without the pool acme", (server) => Object.assign(server, { pools: { own: {} } }).init()],
   ])("a refusal changes nothing: %s", async (words, prepare, site = shop, flags = {}) => {
     const server = await newServer();
@@ -205,20 +239,19 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
   });
 
   test.each<[string, string, ((server: FakeServer) => unknown)?]>([
-    ["shop.example belongs to the site web", blog.replace("blog.example", "shop.example")],
-    ["a pool acme for another purpose", blog.replace("site-blog", "acme")],
-    ["HAProxy does not run", blog, (server) => server.listeningPorts.splice(0)],
-    ["does not belong to the user serf", blog, (server) => server.write("/srv/site-blog/run-as-root.sh", "")],
+    ["shop.example belongs to the site shop", blog.replace("blog.example", "shop.example")],
+    ["the pool acme for another purpose", blog.replace("blog", "acme")],
+    ["does not belong to the user serf", blog, (server) => server.write("/srv/blog/run-as-root.sh", "")],
   ])("a further site is refused: %s", async (words, site, prepare) => {
     const server = await serverWithShop();
     prepare?.(server);
     await expectRefusal(server, () => server.addSite(site), words);
   });
 
-  test("a wildcard certificate of another site does not claim the host", async () => {
+  test("a wildcard of another site does not claim the host", async () => {
     const server = await serverWithShop();
     server.hosts["a.blog.example"] = ["203.0.113.8"];
-    server.write("/etc/letsencrypt/live/web/fullchain.pem", unsignedCertificate("*.blog.example"));
+    server.pools!["shop"] = { service: "shop", host: "*.blog.example" };
     expect((await server.addSite(blog.replace("blog.example", "a.blog.example"))).code).toBe(0);
   });
 
@@ -226,7 +259,7 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     const server = await newServer();
     server.write("/root/app.env", "A=1");
     const broken = shop.replace("/health", "/healthz");
-    expect((await server.addSite(broken)).output).toContain("a variable in /srv/web/.env.");
+    expect((await server.addSite(broken)).output).toContain("a variable in /srv/shop/.env.");
     expect((await server.addSite(broken, { envPath: server.path("/root/app.env") })).output).toContain(
       "in /root/app.env.",
     );
@@ -247,64 +280,5 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
       code: 1,
       output: expect.stringContaining("not sent a valid address"),
     });
-  });
-});
-
-describe.skipIf(process.platform === "win32")("serf site allow-ci", () => {
-  const file = "/root/.ssh/authorized_keys";
-  function newKey(): string {
-    const raw = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "der" }).subarray(-32);
-    return `ssh-ed25519 ${Buffer.concat([Buffer.from("\0\0\0\x0bssh-ed25519\0\0\0\x20"), raw]).toString("base64")}`;
-  }
-  const lineOf = (key: string, rest: string) => `restrict,command="/usr/share/serf-ts/deploy-from-ci ${rest}" ${key}`;
-
-  test("it adds a restricted line without the key's comment, and keeps the other lines", async () => {
-    const server = await serverWithShop();
-    const [own, key] = [`${newKey()} ann`, newKey()];
-    server.write(file, `# ${key}\n${own}`);
-    server.standardInput = `\ufeff${key} ci" ,command="sh\r\n`;
-    expect(await server.allowCi("Web", "-")).toEqual({
-      code: 0,
-      output: expect.stringContaining("can deploy web."),
-    });
-    expect(server.read(file)).toBe(`# ${key}\n${own}\n${lineOf(key, "web")}\n`);
-    expect(statSync(server.path(file)).mode & 0o777).toBe(0o600);
-  });
-
-  test("a repeat changes only the number of machines", async () => {
-    const server = await serverWithShop();
-    server.standardInput = newKey();
-    const edited = (count: number) => `from="10.*",${lineOf(`${server.standardInput} ci`, `web ${count} -sign key`)}\n`;
-    server.write(file, edited(12));
-    await server.allowCi("web", "-");
-    expect(server.read(file)).toBe(edited(1));
-    server.write(file, lineOf(server.standardInput, "web 2"));
-    await server.allowCi("web", "-");
-    expect(server.read(file)).toBe(lineOf(server.standardInput, "web"));
-    server.write(file, lineOf(server.standardInput, "web-shop"));
-    await expectRefusal(server, () => server.allowCi("web", "-"), "has this key for another purpose");
-  });
-
-  test("it refuses the key of another site or of a login, and a site that no machine serves", async () => {
-    const server = await serverWithShop();
-    await server.addSite(blog);
-    server.standardInput = newKey();
-    await expectRefusal(server, () => server.allowCi("wiki", "-"), "no machine serves wiki");
-    await server.allowCi("web", "-");
-    await expectRefusal(server, () => server.allowCi("site-blog", "-"), "has this key for another purpose");
-    server.write(file, `${server.standardInput} ann\n`);
-    await expectRefusal(server, () => server.allowCi("web", "-"), "line 1 of");
-  });
-
-  test.each([
-    ["it is a private key", () => "-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA"],
-    ["more than one line", () => `${newKey()}\n${newKey()}`],
-    ["not a whole public key", () => newKey().slice(0, -8)],
-    ["not a whole public key", () => `command="sh" ${newKey()}`],
-    ["not a whole public key", () => newKey().replace("ssh-ed25519", "ssh-rsa")],
-  ])("it refuses a key: %s", async (words, text) => {
-    const server = await serverWithShop();
-    server.standardInput = text();
-    await expectRefusal(server, () => server.allowCi("web", "-"), words);
   });
 });

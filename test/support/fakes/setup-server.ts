@@ -3,22 +3,25 @@
  * certbot. `npm test -- first-server` runs the same commands against the real programs.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { PassThrough, Readable } from "node:stream";
 import { type AgentConfig, loadConfig } from "../../../src/agent/config/config.ts";
 import type { Endpoint } from "../../../src/base/address.ts";
 import { messageOf } from "../../../src/base/errors.ts";
+import { resolveOptions } from "../../../src/base/options/options.ts";
 import type { Terminal } from "../../../src/cli/command.ts";
 import { type InitFlags, runInit } from "../../../src/cli/commands/init.ts";
-import { runAllowCi, runSiteAdd } from "../../../src/cli/commands/site.ts";
+import { runSiteCommand, siteCommand } from "../../../src/cli/commands/site.ts";
 import { parseVariables } from "../../../src/cli/setup/config-folder.ts";
 import { endpointOf } from "../../../src/cli/setup/init/choose-address.ts";
 import { Progress } from "../../../src/cli/setup/progress.ts";
 import type { Agent, ProgramOptions, ProgramResult, Server } from "../../../src/cli/setup/server.ts";
 import type { Setup } from "../../../src/cli/setup/setup.ts";
-import { performFileTask } from "../../../src/cli/setup/site-folder/site-files.ts";
+import { performFileTask } from "../../../src/cli/setup/site-folder/tasks.ts";
 import { valueIn, withVariable } from "../../../src/compose/env-file.ts";
 import { unsignedCertificate } from "./certificate.ts";
+import { composeConfigEngine } from "./compose-config.ts";
 
 interface Container {
   readonly address: string;
@@ -33,6 +36,7 @@ export const srvOfAgentUser = "/srv-as-serf";
 export class FakeServer implements Server {
   isRoot = true;
   readonly patienceMs = 0;
+  readonly drainMs = 0;
   /** The machine's addresses by interface. */
   addresses: Record<string, string[]> = { eth0: ["203.0.113.8"], eth1: ["10.7.0.4"], docker0: ["172.17.0.1"] };
   programs = ["systemctl", "docker", "haproxy", "certbot", "sshd"];
@@ -55,7 +59,14 @@ export class FakeServer implements Server {
   /** The running agent is not the unit's. */
   isStartedByHand = false;
   listeningPorts: number[] = [];
-  pools: Record<string, unknown> | undefined;
+  pools: Record<string, object> | undefined;
+  hasDockerPlugin = false;
+  /** The output of a certbot that fails. */
+  certbotError: string | undefined;
+  /** The Compose projects that have volumes. */
+  projectsWithVolumes: string[] = [];
+  /** What the last command has written to standard output as data. */
+  archive = Buffer.alloc(0);
   urlState = "works";
   readonly containers = new Map<string, Container>();
   /** Running containers that the set-up commands have not started, as `docker inspect` describes them. */
@@ -69,7 +80,15 @@ export class FakeServer implements Server {
 
   constructor(root: string) {
     this.root = root;
-    for (const folder of ["/etc/serf", "/usr/share/serf-ts", "/var/lib/serf", "/srv", srvOfAgentUser, "/root"])
+    for (const folder of [
+      "/etc/serf",
+      "/usr/share/serf-ts",
+      "/var/lib/serf",
+      "/var/tmp",
+      "/srv",
+      srvOfAgentUser,
+      "/root",
+    ])
       mkdirSync(this.path(folder), { recursive: true, mode: 0o755 });
   }
 
@@ -82,9 +101,13 @@ export class FakeServer implements Server {
   }
 
   init = (flags: InitFlags = {}) => this.perform((setup) => runInit(setup, flags));
-  allowCi = (...words: string[]) => this.perform((setup) => runAllowCi(setup, words));
-  addSite = (line: string, flags = {}) =>
-    this.perform((setup) => runSiteAdd(setup, line.split(" "), { agreeTos: true, login: "", envPath: "", ...flags }));
+  site = (line: string, flags = {}) => {
+    const [name, ...words] = line.split(" ");
+    const options = resolveOptions(siteCommand.options, { agreeTos: true, ...flags });
+    return this.perform((setup) => runSiteCommand(setup, name!, words, options as never));
+  };
+  allowCi = (...words: string[]) => this.site(`allow-ci ${words.join(" ")}`);
+  addSite = (line: string, flags = {}) => this.site(`add ${line}`, flags);
 
   read = (path: string) => readFileSync(this.path(path), "utf8");
   readConfig = () => JSON.parse(this.read("/etc/serf/serf.json"));
@@ -116,6 +139,13 @@ export class FakeServer implements Server {
   async readStandardInput(_prompt: string, bytesMax: number) {
     const bytes = Buffer.from(this.standardInput);
     return bytes.length > bytesMax ? undefined : bytes;
+  }
+
+  openStandardInput = () => Readable.from([Buffer.from(this.standardInput)]);
+
+  openStandardOutput() {
+    this.archive = Buffer.alloc(0);
+    return new PassThrough().on("data", (chunk) => (this.archive = Buffer.concat([this.archive, chunk])));
   }
 
   listInterfaces() {
@@ -155,9 +185,18 @@ export class FakeServer implements Server {
     const others = this.hasJoined ? [{ name: "lb-1", address: "10.7.0.9", port, status: "alive", tags: {} }] : [];
     const listed = [
       ...instances.map((one) => ({ ...one, node: self.name })),
-      ...((this.hasJoined && this.cluster?.services) || []).map((service) => ({ service, node: "lb-1", tags: {} })),
+      ...((this.hasJoined && this.cluster?.services) || []).map((service) => ({
+        service,
+        node: "lb-1",
+        tags: { version: "7" },
+      })),
     ];
-    const pools = Object.keys(this.pools ?? {}).map((name) => ({ name, service: name === "acme" ? "" : name }));
+    const pools = Object.entries(this.pools ?? {}).map(([name, pool]) => ({ name, ...pool }));
+    const plugins = [...(this.hasDockerPlugin ? ["docker"] : []), ...(this.pools ? ["haproxy"] : [])];
+    const options = Object.entries({ pools, config: this.path("/etc/serf/web.cfg") }).map(([key, value]) => ({
+      key,
+      value,
+    }));
     const keys = new Map([[this.rotatedKey ?? running.encryptKey, 1]]);
     return {
       close() {},
@@ -170,7 +209,10 @@ export class FakeServer implements Server {
       members: async () => [self, ...others],
       services: async (name: string) =>
         listed.filter(({ service }) => service === name).map((one) => ({ ...one, health: "up", serving: true })),
-      plugin: async () => ({ plugins: [], instance: this.pools, options: [{ key: "pools", value: pools }] }),
+      plugin: async () => ({ plugins: plugins.map((plugin) => ({ plugin })), instance: this.pools, options }),
+      setMaintenance: async (name: string, isOn: boolean) =>
+        void this.calls.push({ command: ["maint", name, String(isOn)] }),
+      deregister: async (name: string) => void this.containers.delete(name),
     } as unknown as Agent;
   }
 
@@ -221,33 +263,47 @@ export class FakeServer implements Server {
       case "serf validate":
         return void loadConfig({ configPaths: args.slice(1).map((one) => one.replace("-config-file=", "")) }, "web-1");
       case "serf site":
-        return performFileTask(input.replace(this.path("/srv"), this.path(srvOfAgentUser)));
+        return performFileTask(input.replace(this.path("/srv"), this.path(srvOfAgentUser)), composeConfigEngine);
       case "install -d":
         mkdirSync(args.at(-1)!, { recursive: true });
         return void mkdirSync(args.at(-1)!.replace(this.path("/srv"), this.path(srvOfAgentUser)), { recursive: true });
       case "systemd-tmpfiles --create":
-        this.pools ??= { web: {}, acme: {} };
-        return;
+        this.hasDockerPlugin = true;
+        if (args.length === 2) return;
+        this.pools ??= { acme: {} };
+        return void mkdirSync(this.path("/etc/haproxy/serf"), { recursive: true });
+      case "docker volume":
+        return this.projectsWithVolumes
+          .filter((one) => args.at(-1)!.endsWith(`=${one}`))
+          .map((one) => `${one}_db`)
+          .join("\n");
       case "certbot certonly":
-        if (this.listeningPorts.includes(80) === (flag("http-01-port") === "80")) throw new Error("wrong port");
-        return void this.write(
-          `/etc/letsencrypt/live/${flag("cert-name")}/fullchain.pem`,
-          unsignedCertificate(flag("domains")!),
-        );
+        if (!this.listeningPorts.includes(80) || this.certbotError)
+          throw new Error(this.certbotError ?? "no challenge");
+        this.write(`/etc/letsencrypt/live/${flag("cert-name")}/fullchain.pem`, unsignedCertificate(flag("domains")!));
+        this.write(`/etc/letsencrypt/renewal/${flag("cert-name")}.conf`, `http01_port = ${flag("http-01-port")}\n`);
+        return this.write("/etc/letsencrypt/accounts/one", "");
+      case "certbot delete":
+        for (const path of [`live/${flag("cert-name")}`, `renewal/${flag("cert-name")}.conf`])
+          rmSync(this.path(`/etc/letsencrypt/${path}`), { recursive: true, force: true });
+        return;
       default:
         return;
     }
   }
 
   private startHaproxy(): undefined {
-    if (!existsSync(this.path("/etc/letsencrypt/live/web/fullchain.pem"))) throw new Error("no certificate");
     this.listeningPorts = [80, 443];
   }
 
   private runCommand([command, ...words]: readonly string[]): undefined {
-    if (command === "plugin") this.pools![words[2]!.split(/[.=]/)[1]!] = JSON.parse(words[2]!.replace(/^.*?=/, ""));
+    for (const option of command === "plugin" ? words.slice(2) : []) {
+      const [, name, json] = /^pools\.(.*?)=(.*)/.exec(option)!;
+      if (json === "") delete this.pools![name];
+      else this.pools![name] = { ...this.pools![name], ...JSON.parse(json) };
+    }
     if (command === "deploy") this.deploy(words.at(-2)!, words.at(-1)!);
-    if (command === "restart") this.deploy(words[1]!, this.containers.get(words[1]!)!.version);
+    if (command === "restart") this.deploy(words.at(-1)!, this.containers.get(words.at(-1)!)!.version);
   }
 
   /** The image answers only at /health. */
@@ -255,7 +311,8 @@ export class FakeServer implements Server {
     const folder = `${srvOfAgentUser}/${service}`;
     const variables = this.read(`${folder}/.env`);
     const address = valueIn(variables, "SERF_HOST_ADDRESS") ?? "";
-    const file = this.read(`${folder}/compose.yaml`).replaceAll(/\$\{SERF_HOST_ADDRESS:\?\}/g, address);
+    const name = existsSync(this.path(`${folder}/compose.serf.yaml`)) ? "compose.serf.yaml" : "compose.yaml";
+    const file = this.read(`${folder}/${name}`).replaceAll(/\$\{SERF_HOST_ADDRESS:\?\}/g, address);
     if (!/serf.service: "?[\w-]+:\d+\/health"?$/m.test(file)) throw new Error("not healthy");
     const [, published = "0.0.0.0", port] = /"(?:([\d.]+):)?(\d+)-\d+:/.exec(file)!;
     const [url] = /https:[^"\s]+/.exec(file)!;

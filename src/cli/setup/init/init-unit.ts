@@ -14,7 +14,7 @@ import { seedsMax } from "../invite/invite.ts";
 import { type AgentState, askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
 import { runOrFail } from "../server.ts";
 import type { RootSetup } from "../setup.ts";
-import { askForStoredState } from "../site-folder/site-files.ts";
+import { runAsAgentUser } from "../site-folder/tasks.ts";
 import { AddressChoice, endpointOf } from "./choose-address.ts";
 import { type AgentFlags, isSameSeed, planEdits } from "./init-edits.ts";
 import { addLiveState, type Membership } from "./membership.ts";
@@ -42,7 +42,7 @@ export async function initUnit(setup: RootSetup, request: InitRequest): Promise<
   const before = await askAgent(server, config.options, readAgentState).catch(() => undefined);
   const hasOtherMachines = before !== undefined && before.otherMachines.length > 0;
   if (before !== undefined) await refuseOtherAgent(setup);
-  const stored = await askForStoredState(server, config.options);
+  const stored = await runAsAgentUser(server, "readAgent", config.options);
   const membership = before === undefined ? stored : await addLiveState(server, config.options, before, stored);
   const wanted = planEdits(config, membership, request, server.path("/var/lib/serf"));
   const planned = { ...wanted, ...(await planAddresses(setup, config, membership, wanted, request)) };

@@ -4,8 +4,8 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { AgentOptions } from "../../../agent/options/agent-options.ts";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
-import { isServiceName } from "../../../base/cluster/services.ts";
 import { toExactExpression } from "../../../base/cluster/whole-expression.ts";
+import { usesVariable } from "../../../compose/env-file.ts";
 import { hostAddressInPorts, hostAddressVariable } from "../../../compose/host-address.ts";
 import { writeFileWhole } from "../../../host/files/replace-file.ts";
 import { isLoopback } from "../../../host/network/advertised-address.ts";
@@ -14,7 +14,8 @@ import { SetupError } from "../progress.ts";
 import { type AgentState, askAgent, readAgentState, waitForAgent } from "../running-agent.ts";
 import type { AgentAccess } from "../server.ts";
 import type { RootSetup } from "../setup.ts";
-import { listSiteFolders, type SiteFolder, saveSiteAddress, usesHostAddress } from "../site-folder/site-files.ts";
+import type { SiteFolder } from "../site-folder/listing.ts";
+import { listSiteFolders, runAsAgentUser } from "../site-folder/tasks.ts";
 import { endpointOf, isPublicAddress } from "./choose-address.ts";
 
 /**
@@ -30,7 +31,7 @@ export async function moveSites(
   const { server, progress } = setup;
   const former = endpointOf(options.bind)?.address;
   if (former === address) return;
-  const folders = (await listSiteFolders(server)).filter(({ name }) => isServiceName(name));
+  const folders = await listSiteFolders(server);
   const leavesLoopback = former !== undefined && isLoopback(former) && !isLoopback(address);
   if (leavesLoopback && agent === undefined && folders.some(({ version }) => version !== undefined))
     throw new SetupError(
@@ -47,7 +48,7 @@ export async function moveSites(
   if (sites.length > 0) prepareSiteAddress(setup, address);
   for (const site of sites) {
     const folder = `/srv/${site.name}`;
-    await saveSiteAddress(server, server.path(folder), address);
+    await runAsAgentUser(server, "saveAddress", { folder: server.path(folder), address });
     progress.noteChange(`set ${hostAddressVariable}=${address} in ${folder}/.env`);
     if (hasOldAddress(site)) progress.warn(`in ${site.composePaths}, replace ${former} by ${hostAddressInPorts}.`);
     if (!leavesLoopback && agent)
@@ -94,6 +95,10 @@ async function findServicesOnLoopback({ server }: RootSetup, access: AgentAccess
   const found = new Set<string>();
   for (const instance of servicesOf(self)) if (await isOnlyOnLoopback(instance)) found.add(instance.service);
   return [...found];
+}
+
+function usesHostAddress({ composeFile }: SiteFolder): boolean {
+  return usesVariable(composeFile, hostAddressVariable);
 }
 
 function expectMovable(service: string, folders: readonly SiteFolder[], address: string): void {

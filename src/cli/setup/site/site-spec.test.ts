@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseSite, registryOf, type Site } from "./site-spec.ts";
+import { parseSite, registryOf } from "./site-spec.ts";
 
 const good = ["Web:8000/up?full=1", "Shop.example", "ghcr.io/ann/shop:v1.0-rc_1"] as const;
 
@@ -34,5 +34,5 @@ test.each([
   ["registry:5000/shop", "registry:5000"],
   ["ghcr.io/ann/shop", "ghcr.io"],
 ])("the registry of %s is %s", (repository, registry) => {
-  expect(registryOf({ repository } as Site)).toBe(registry);
+  expect(registryOf(repository)).toBe(registry);
 });

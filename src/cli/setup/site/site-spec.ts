@@ -1,9 +1,9 @@
-/** Checks the arguments of `serf site add`, and turns them into the site's Compose file and its pool. Pure. */
+/** Checks the names that describe a site, from arguments, Compose files and archives. Pure. */
 
 import { isServiceName, isVersion } from "../../../base/cluster/services.ts";
 import type { Checked } from "../../../base/options/options.ts";
-import { hostAddressInPorts } from "../../../compose/host-address.ts";
 import { readUrl } from "../../../platform/site-url.ts";
+import { runWaitMsMax } from "../../../rpc/runs.ts";
 import { readService } from "../../../services/own/declaration.ts";
 
 export interface Site {
@@ -18,18 +18,30 @@ export interface Site {
   readonly version: string;
 }
 
+export interface Domains {
+  /** The site answers at each of these. The first one is in its URL. */
+  readonly hosts: readonly string[];
+  /** These redirect to the first host. */
+  readonly redirects: readonly string[];
+}
+
+export const healthTimeoutMsMax = runWaitMsMax;
+/** Let's Encrypt puts no more names into one certificate. */
+const domainsMax = 100;
+
 // These values go into commands and files of other programs. So none can begin with a dash, or have a `$` or a space.
 const servicePattern = /^([^:]+):(\d{1,5})(\/[\w./~%?=&+-]*)$/;
 const hostPattern = /^(?=.{1,253}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{1,62}$/;
 const imagePattern = /^((?:[A-Za-z0-9][\w.-]*(?::\d+)?\/)?[a-z0-9][a-z0-9._/-]*):(\w[\w.-]{0,127})$/;
+const hostProblem = "give each domain without https://, such as shop.example.";
 
 export function parseSite(service: string, givenHost: string, image: string): Checked<Site> {
   const [, givenName = "", port = "", healthPath = ""] = servicePattern.exec(service) ?? [];
   const name = givenName.toLowerCase();
   if (!isServiceName(name))
-    return { problem: "give the site's name, its port and the path of its health check, such as web:8000/health." };
+    return { problem: "give the site's name, its port and the path of its health check, such as shop:8000/health." };
   const host = givenHost.toLowerCase();
-  if (!hostPattern.test(host)) return { problem: "give the site's domain without https://, such as shop.example." };
+  if (!isHost(host)) return { problem: hostProblem };
   if (image.includes("@")) return { problem: "give the image by its tag. A digest cannot be a version." };
   const [, repository = "", version = ""] = imagePattern.exec(image) ?? [];
   if (!isVersion(version))
@@ -40,40 +52,35 @@ export function parseSite(service: string, givenHost: string, image: string): Ch
   return { value: { name, port: Number(port), healthPath, host, url, repository, version } };
 }
 
-/** Returns the registry for `docker login`, by Docker's rule. Undefined means Docker Hub. */
-export function registryOf({ repository }: Site): string | undefined {
-  const [first = "", ...others] = repository.split("/");
-  return others.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : undefined;
+export function parseDomains(givenHosts: readonly string[], givenRedirects: readonly string[]): Checked<Domains> {
+  const normalize = (names: readonly string[]) => [...new Set(names.map((name) => name.toLowerCase()))];
+  const domains = { hosts: normalize(givenHosts), redirects: normalize(givenRedirects) };
+  const names = namesOf(domains);
+  if (domains.hosts.length === 0 || !names.every(isHost)) return { problem: hostProblem };
+  if (new Set(names).size < names.length) return { problem: "a domain cannot both serve the site and redirect." };
+  if (names.length > domainsMax) return { problem: `a site can have at most ${domainsMax} domains.` };
+  return { value: domains };
 }
 
-/** Each value is a JSON string, which is valid YAML, and which no character can turn into anything but text. */
-export function renderComposeFile(site: Site, hostPorts: string): string {
-  const quote = JSON.stringify;
-  return `services:
-  web:
-    image: ${quote(`${site.repository}:\${VERSION}`)}
-    restart: always
-    env_file: .env
-    ports: [${quote(`${hostAddressInPorts}:${hostPorts}:${site.port}`)}]
-    logging: { driver: local }
-    labels:
-      serf.service: ${quote(`${site.name}:${site.port}${site.healthPath}`)}
-      serf.url: ${quote(site.url)}
-`;
+export function isHost(text: string): boolean {
+  return hostPattern.test(text);
 }
 
-export function certificatePath(name: string, file: "fullchain.pem" | "privkey.pem"): string {
-  return `/etc/letsencrypt/live/${name}/${file}`;
+export function namesOf({ hosts, redirects }: Domains): string[] {
+  return [...hosts, ...redirects];
 }
 
-/** Returns the pool of a further site. The package has the pool of `web`, which takes the requests for all other hosts. */
-export function describePool(site: Site): object {
-  return {
-    service: site.name,
-    host: site.host,
-    bind: "*:443",
-    redirect_from: "*:80",
-    certificate: certificatePath(site.name, "fullchain.pem"),
-    certificate_key: certificatePath(site.name, "privkey.pem"),
-  };
+export function withHost(site: Site, host: string): Site {
+  return { ...site, host, url: `https://${host}${site.healthPath}` };
+}
+
+/** Returns the value of the label `serf.service`. */
+export function declarationOf({ name, port, healthPath }: Site): string {
+  return `${name}:${port}${healthPath}`;
+}
+
+/** Returns the registry of an image, by Docker's rule. Undefined means Docker Hub. */
+export function registryOf(image: string): string | undefined {
+  const [first = "", ...others] = image.split("/");
+  return others.length > 0 && first !== "docker.io" && /[.:A-Z]|^localhost$/.test(first) ? first : undefined;
 }

@@ -1,0 +1,41 @@
+/** The names in a site's folder. */
+
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { composeFilesIn, hostAddressVariable } from "../../../platform/env-text.ts";
+
+/** The Compose file that the site commands write for each machine. */
+export const ourFile = "compose.serf.yaml";
+/** The owner's Compose file for this machine only. */
+export const machineFile = "compose.override.yaml";
+/** Docker's folder of settings, which has the site's login. */
+export const loginFolder = ".docker";
+
+export const filesVariable = "COMPOSE_FILE";
+export const projectVariable = "COMPOSE_PROJECT_NAME";
+export const idVariable = "SERF_SITE_ID";
+/** The variables of `.env` whose values can differ between the machines of a site. */
+export const machineVariables: readonly string[] = ["VERSION", hostAddressVariable, projectVariable];
+
+/** Without COMPOSE_FILE, Compose reads the first file of each list that exists. */
+const defaultFiles = [
+  ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"],
+  ["compose.override.yml", machineFile, "docker-compose.override.yml", "docker-compose.override.yaml"],
+];
+
+/** Returns a file as latin1, which keeps every byte, or "" if the file does not exist. */
+export function readIfThere(path: string): string {
+  return existsSync(path) ? readFileSync(path, "latin1") : "";
+}
+
+/** Returns the Compose files that Compose reads in this folder. An adopted project keeps the names of its files. */
+export function listComposeFiles(folder: string): string[] {
+  const named = composeFilesIn(readIfThere(join(folder, ".env")));
+  if (named.length > 0) return named;
+  return defaultFiles.flatMap((names) => names.find((name) => existsSync(join(folder, name))) ?? []);
+}
+
+/** Returns the owner's Compose files that are equal on all machines. */
+export function listSharedFiles(folder: string): string[] {
+  return listComposeFiles(folder).filter((name) => name !== ourFile && name !== machineFile);
+}

@@ -1,0 +1,107 @@
+/** Renders `compose.serf.yaml`, which turns the owner's Compose project into a site. Pure. */
+
+import type { ComposeService, Config } from "../../../compose/config.ts";
+import { repositoryOf } from "../../../compose/container.ts";
+import { hostAddressInPorts } from "../../../compose/host-address.ts";
+import { declarationOf, type Site } from "../site/site-spec.ts";
+import { machineFile } from "./layout.ts";
+
+type Services = Config["services"];
+
+/** The owner's file if the owner has given none. It has no argument of `serf site add`, so a repeat can change those. */
+export const firstComposeFile = `# Your Compose file. compose.serf.yaml adds the image, the port and the labels.
+services:
+  web:
+    env_file: .env
+`;
+
+const heading = `# "serf site" writes this file for each machine. Put your own settings into compose.yaml.
+# If you rename or remove a Compose service there, do the same here.
+`;
+
+/** Each value is a JSON string, which is valid YAML, and which no character can turn into anything but text. */
+const quote = JSON.stringify;
+
+/** `services` are those of the owner's shared files. Throws if none of them is the site's application. */
+export function renderOurFile(site: Site, hostPorts: string, services: Services) {
+  const application = findApplication(site, services);
+  // An owner who has written our label has made the file for a server. Its other Compose services stay as they are.
+  const isMadeForServer = findLabelled(site.name, services) !== undefined;
+  const blocks: string[] = [];
+  const warnings: string[] = [];
+  for (const [name, one] of Object.entries(services)) {
+    const lines = name === application ? describeApplication(site, hostPorts, one) : [];
+    if (!isMadeForServer) {
+      if (name !== application) lines.push(...describeCompanion(site, name, services));
+      if (one.build && (name === application || hasImageOf(site, one))) lines.push("build: !reset null");
+      if (name !== application && isOpenToAll(one))
+        warnings.push(
+          `${name} publishes no port, because Docker would open it to the internet. If you need that port, add it to ${machineFile}.`,
+        );
+    }
+    if (lines.length > 0) blocks.push(`  ${quote(name)}:\n${lines.map((line) => `    ${line}\n`).join("")}`);
+  }
+  return { text: `${heading}services:\n${blocks.join("")}`, warnings };
+}
+
+/** Returns the name of the Compose service whose label declares this site. */
+export function findLabelled(siteName: string, services: Services): string | undefined {
+  const declares = ({ labels }: ComposeService) => labels["serf.service"]?.toLowerCase().startsWith(`${siteName}:`);
+  return Object.keys(services).find((name) => declares(services[name]!));
+}
+
+function findApplication(site: Site, services: Services): string {
+  const labelled = findLabelled(site.name, services);
+  if (labelled !== undefined) return labelled;
+  const namesOf = (fits: (one: ComposeService) => boolean) =>
+    Object.keys(services).filter((name) => fits(services[name]!));
+  const withImage = namesOf((one) => hasImageOf(site, one));
+  const candidates = withImage.length > 0 ? withImage : namesOf(({ image }) => image === "");
+  if (candidates.length === 0) throw new Error(`no service of the Compose file has the image ${site.repository}.`);
+  const [only, ...others] =
+    candidates.length === 1 ? candidates : candidates.filter((name) => services[name]!.ports.length > 0);
+  if (only === undefined || others.length > 0)
+    throw new Error(
+      `each of ${candidates.join(", ")} could be the application. Give "ports" to only that Compose service.`,
+    );
+  return only;
+}
+
+function describeApplication(site: Site, hostPorts: string, one: ComposeService): string[] {
+  return [
+    `image: ${quote(`${site.repository}:\${VERSION}`)}`,
+    `ports: !override [${quote(`${hostAddressInPorts}:${hostPorts}:${site.port}`)}]`,
+    "container_name: !reset null",
+    "restart: always",
+    ...(one["logging"] ? [] : ["logging: { driver: local }"]),
+    "labels:",
+    `  serf.service: ${quote(declarationOf(site))}`,
+    `  serf.url: ${quote(site.url)}`,
+    `  serf.check.host: ${quote(site.host)}`,
+  ];
+}
+
+/** Returns the settings for a worker, a migration or a database. */
+function describeCompanion(site: Site, name: string, services: Services): string[] {
+  const one = services[name]!;
+  const isJob = Object.values(services).some(
+    (other) => other.depends_on[name]?.condition === "service_completed_successfully",
+  );
+  // Without a restart policy, a database would be missing after a reboot.
+  const needsPolicy = !one["restart"] && !isJob && !hasImageOf(site, one);
+  return [
+    ...(hasImageOf(site, one) ? [`image: ${quote(`${site.repository}:\${VERSION}`)}`] : []),
+    ...(isOpenToAll(one) ? ["ports: !reset []"] : []),
+    // Another site may use the same name.
+    ...(one.container_name ? ["container_name: !reset null"] : []),
+    ...(needsPolicy ? ["restart: always"] : []),
+  ];
+}
+
+function hasImageOf({ repository }: Site, { image }: ComposeService): boolean {
+  return repositoryOf(image) === repositoryOf(repository);
+}
+
+function isOpenToAll({ ports }: ComposeService): boolean {
+  return ports.some((port) => ["", "0.0.0.0", "::"].includes(String(port["host_ip"] ?? "")));
+}

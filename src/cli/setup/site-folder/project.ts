@@ -1,0 +1,75 @@
+/** Asks Compose about a site's folder. Runs as the user `serf`. */
+
+import { existsSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import * as v from "valibot";
+import { Compose } from "../../../compose/compose.ts";
+import { type Config, readConfig } from "../../../compose/config.ts";
+import { Docker } from "../../../compose/docker.ts";
+import type { Engine } from "../../../compose/engine.ts";
+import { EnvFile } from "../../../compose/env-file.ts";
+import { Secrets } from "../../../compose/secrets.ts";
+import { listSharedFiles, loginFolder } from "./layout.ts";
+import { findLabelled } from "./our-compose-file.ts";
+
+/** Stands in for the version where only the structure of the files matters. */
+const anyVersion = "any-version";
+
+export class SiteProject {
+  /** The folder's path after all links, as a deploy uses it. */
+  readonly folder: string;
+  private readonly docker: Docker;
+  private readonly compose: Compose;
+
+  constructor(folder: string, engine: Engine, version = anyVersion) {
+    this.folder = realpathSync(folder);
+    // Compose quotes the lines of `.env` that it cannot read.
+    const secrets = new Secrets([this.folder, version]);
+    secrets.add(new EnvFile(this.folder).entries);
+    const login = join(this.folder, loginFolder);
+    const variables = { ...process.env, ...(existsSync(join(login, "config.json")) && { DOCKER_CONFIG: login }) };
+    this.docker = new Docker(engine, this.folder, variables, { say: () => {}, hide: (text) => secrets.hide(text) });
+    this.compose = new Compose(this.docker, { variables: { VERSION: version } });
+  }
+
+  /** Reads all Compose files, as a deploy does. */
+  readAll(): Promise<Config> {
+    return this.compose.config();
+  }
+
+  /** Reads only the owner's files that all machines share. Without our file, they may lack the image. */
+  async readShared(): Promise<Config> {
+    const shared = this.compose.with({ files: listSharedFiles(this.folder), profiles: ["*"] });
+    return readConfig((await shared.read("config", "--format=json", "--no-consistency")).stdout);
+  }
+
+  /** Creates the containers without starting them. Throws first if data would land in a place that is in use. */
+  async createContainers(): Promise<void> {
+    const config = await this.readAll();
+    const volumes = (await this.docker.read(["volume", "ls", "--quiet"])).stdout.split("\n");
+    const taken = Object.values(config.volumes).find((one) => volumes.includes(one?.name ?? "-"));
+    if (taken) throw new Error(`the volume ${taken.name} exists already, and the archive would overwrite its data.`);
+    await this.compose.read("create");
+  }
+}
+
+export const applicationSchema = v.object({ declaration: v.string(), url: v.string(), repository: v.string() });
+
+/** Returns what the Compose files say of the site's application. That also works for a site without our file. */
+export async function describeApplication(task: { readonly folder: string; readonly name: string }, engine: Engine) {
+  const { services } = await new SiteProject(task.folder, engine).readAll();
+  const application = services[findLabelled(task.name, services) ?? ""];
+  if (application === undefined)
+    throw new Error(`no Compose service in ${task.folder} has a label serf.service for ${task.name}.`);
+  const { image, labels } = application;
+  if (!image.endsWith(`:${anyVersion}`))
+    throw new Error(`the application's image in ${task.folder} does not end in ":\${VERSION}".`);
+  const repository = image.slice(0, image.lastIndexOf(":"));
+  return { declaration: labels["serf.service"]!, url: labels["serf.url"] ?? "", repository };
+}
+
+/** Returns the sources of the mounts to which containers can write. */
+export function listWritableMounts({ services }: Config): { type: string; source: string }[] {
+  const mounts = Object.values(services).flatMap(({ volumes }) => volumes);
+  return mounts.filter((one) => ["volume", "bind"].includes(one.type) && one["read_only"] !== true);
+}

@@ -1,0 +1,96 @@
+/** Writes the files of a site. Runs as the user `serf`. */
+
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Engine } from "../../../compose/engine.ts";
+import { EnvFile, valueIn, withoutVariables, withVariable } from "../../../compose/env-file.ts";
+import { hostAddressVariable } from "../../../compose/host-address.ts";
+import { replaceFile } from "../../../host/files/replace-file.ts";
+import type { Site } from "../site/site-spec.ts";
+import * as layout from "./layout.ts";
+import { firstComposeFile, renderOurFile } from "./our-compose-file.ts";
+import { SiteProject } from "./project.ts";
+
+/** A file of the owner. `content` is latin1, so that it has one character for each byte. */
+export interface OwnerFile {
+  readonly path: string;
+  readonly content: string;
+  readonly mode: number;
+}
+
+export interface WriteTask {
+  readonly folder: string;
+  readonly site: Site;
+  readonly address: string;
+  readonly hostPorts: string;
+  /** The name of the Compose project, if the folder has no project yet. */
+  readonly freeProject: string;
+  /** These replace the files in the folder. */
+  readonly files: readonly OwnerFile[];
+}
+
+/** Resolves to warnings for the owner. A running site keeps its project, and so its containers and volumes. */
+export async function writeSite(task: WriteTask, engine: Engine): Promise<string[]> {
+  const { folder, files } = task;
+  const warnings: string[] = [];
+  const envPath = join(folder, ".env");
+  if (!existsSync(envPath)) await write(envPath, "", 0o600);
+  const envFile = new EnvFile(folder);
+  const setIfMissing = async (variable: string, findValue: () => string | Promise<string>) => {
+    if (envFile.readVariable(variable) === undefined) await envFile.saveVariable(variable, await findValue());
+  };
+  await setIfMissing(hostAddressVariable, () => task.address);
+  const isNew = layout.listSharedFiles(folder).length === 0;
+  await setIfMissing(layout.projectVariable, async () =>
+    isNew ? task.freeProject : (await new SiteProject(folder, engine).readShared()).name,
+  );
+
+  for (const file of files) {
+    const copy = await replaceKeepingOld(folder, file);
+    if (copy !== undefined) warnings.push(`${file.path} had other content, which is now in ${copy}.`);
+  }
+  if (layout.listSharedFiles(folder).length === 0) await write(join(folder, "compose.yaml"), firstComposeFile, 0o644);
+  const ours = renderOurFile(task.site, task.hostPorts, (await new SiteProject(folder, engine).readShared()).services);
+  await write(join(folder, layout.ourFile), ours.text, 0o644);
+  const machinePath = join(folder, layout.machineFile);
+  if (!existsSync(machinePath)) await write(machinePath, "services: {}\n", 0o644);
+  // Only now do all these files exist.
+  const composeFiles = [...layout.listSharedFiles(folder), layout.ourFile, layout.machineFile];
+  await envFile.saveVariable(layout.filesVariable, composeFiles.join(":"));
+  await setIfMissing(layout.idVariable, () => randomBytes(16).toString("hex"));
+  return [...warnings, ...ours.warnings];
+}
+
+/** Resolves to the path of the copy if the file had other content, which can be an edit of the owner. */
+async function replaceKeepingOld(folder: string, { path: name, content, mode }: OwnerFile) {
+  const path = join(folder, name);
+  const old = layout.readIfThere(path);
+  const isEnv = name === ".env";
+  const comparable = (text: string) => (isEnv ? withoutVariables(text, (one) => ourVariables.includes(one)) : text);
+  const needsCopy = comparable(old) !== "" && comparable(old) !== comparable(content) && old !== firstComposeFile;
+  let copy = `${path}.old`;
+  for (let number = 2; existsSync(copy); number++) copy = `${path}.old${number}`;
+  // The owner may have written a password into the old file.
+  if (needsCopy) await write(copy, old, 0o600);
+  await write(path, isEnv ? keepOurVariables(content, old) : content, isEnv ? 0o600 : mode);
+  return needsCopy ? copy : undefined;
+}
+
+const ourVariables = [...layout.machineVariables, layout.filesVariable, layout.idVariable];
+
+/** Returns the new text of `.env`, with those of our variables that only the old text has. */
+function keepOurVariables(text: string, old: string): string {
+  return ourVariables.reduce((result, variable) => {
+    const value = valueIn(old, variable);
+    return value === undefined || valueIn(result, variable) !== undefined
+      ? result
+      : withVariable(result, variable, value);
+  }, text);
+}
+
+async function write(path: string, content: string, mode: number): Promise<void> {
+  mkdirSync(dirname(path), { recursive: true });
+  // The mode must not depend on the operator's umask, because containers of other users read mounted files.
+  await replaceFile(path, { content: Buffer.from(content, "latin1"), mode, prepare: (handle) => handle.chmod(mode) });
+}

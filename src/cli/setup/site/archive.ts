@@ -1,0 +1,141 @@
+/**
+ * A site's archive is a gzipped tar. It has the owner's files below `files/`, the output of `docker cp` for each mount
+ * as `data/N.tar`, and then `manifest.json`. The manifest comes last, so an archive that is cut short lacks it.
+ */
+
+import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { join, posix } from "node:path";
+import { Readable, type Writable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import { createTarDecoder, type TarHeader } from "modern-tar";
+import { packTar } from "modern-tar/fs";
+import * as v from "valibot";
+import { messageOf } from "../../../base/errors.ts";
+import type { Checked } from "../../../base/options/options.ts";
+import { SetupError } from "../progress.ts";
+import { filesBytesMax, loginsSchema } from "../site-folder/collect.ts";
+import type { OwnerFile } from "../site-folder/write.ts";
+import { type Domains, healthTimeoutMsMax, parseDomains, parseSite, type Site } from "./site-spec.ts";
+
+const manifestName = "manifest.json";
+const filesMax = 10_000;
+const manifestBytesMax = 1 << 20;
+
+const mountSchema = v.object({
+  compose_service: v.string(),
+  /** The path in the container. */
+  target: v.pipe(
+    v.string(),
+    v.check((path) => path.startsWith("/") && path === posix.normalize(path)),
+  ),
+});
+const manifestSchema = v.object({
+  format: v.literal(1),
+  /** NAME:PORT/PATH */
+  service: v.string(),
+  /** With the version as its tag. */
+  image: v.string(),
+  domains: v.array(v.string()),
+  redirects: v.array(v.string()),
+  start_first: v.boolean(),
+  health_timeout_ms: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(healthTimeoutMsMax))),
+  logins: loginsSchema,
+  has_volumes: v.boolean(),
+  /** Only with data. The mount with the index N is in `data/N.tar`. */
+  mounts: v.optional(v.array(mountSchema)),
+});
+export type Manifest = v.InferOutput<typeof manifestSchema>;
+export type DataMount = v.InferOutput<typeof mountSchema>;
+
+export interface Archive {
+  readonly manifest: Manifest;
+  readonly site: Site;
+  readonly domains: Domains;
+  readonly files: readonly OwnerFile[];
+}
+
+/** Data waits in a folder that only root can enter, because it can be larger than the memory. */
+export function dataPath(dataFolder: string, index: number): string {
+  return join(dataFolder, `${index}.tar`);
+}
+
+export function writeArchive(output: Writable, manifest: Manifest, files: readonly OwnerFile[], dataFolder: string) {
+  const tar = packTar([
+    ...files.map(({ path, content, mode }) => ({
+      type: "content" as const,
+      target: `files/${path}`,
+      content: Buffer.from(content, "latin1"),
+      mode,
+    })),
+    ...(manifest.mounts ?? []).map((_, index) => {
+      const path = dataPath(dataFolder, index);
+      return {
+        type: "stream" as const,
+        target: `data/${index}.tar`,
+        content: createReadStream(path),
+        size: statSync(path).size,
+        mode: 0o600,
+      };
+    }),
+    { type: "content", target: manifestName, content: JSON.stringify(manifest, undefined, 2), mode: 0o600 },
+  ]);
+  // The fastest level, because the data of a site can be large.
+  return pipeline(tar, createGzip({ level: 1 }), output);
+}
+
+/** Reads and checks the whole archive. It writes only into `dataFolder`, and under names of its own. */
+export async function readArchive(input: Readable, dataFolder: string): Promise<Archive> {
+  const refuse = (problem: string) =>
+    new SetupError(`cannot use the archive: ${problem}.`, 'Make a new one with "serf site export".');
+  const { manifest, files, dataCount } = await readEntries(input, dataFolder).catch((error) => {
+    throw error?.syscall ? error : refuse(messageOf(error).replace(/\.$/, ""));
+  });
+  if (manifest === undefined) throw refuse("it has no manifest, so it may be cut short");
+  const read = parseManifest(manifest);
+  if ("problem" in read) throw refuse(read.problem);
+  if (dataCount !== (read.value.manifest.mounts?.length ?? 0)) throw refuse("it lacks a part of its data");
+  return { ...read.value, files };
+}
+
+/** A problem quotes nothing of the manifest, which has the login. */
+export function parseManifest(json: string): Checked<Omit<Archive, "files">> {
+  const read = v.safeParse(v.pipe(v.string(), v.parseJson(), manifestSchema), json);
+  if (!read.success) return { problem: "its manifest is damaged, or comes from a later version of serf-ts" };
+  const manifest = read.output;
+  const domains = parseDomains(manifest.domains, manifest.redirects);
+  const site = parseSite(manifest.service, manifest.domains[0] ?? "", manifest.image);
+  if ("problem" in domains || "problem" in site) return { problem: "its manifest does not describe a site" };
+  return { value: { manifest, site: site.value, domains: domains.value } };
+}
+
+async function readEntries(input: Readable, dataFolder: string) {
+  const files: OwnerFile[] = [];
+  let manifest: string | undefined;
+  let [dataCount, bytes] = [0, 0];
+  const tar = Readable.toWeb(input.compose(createGunzip())) as ReadableStream<Uint8Array>;
+  for await (const { header, body } of tar.pipeThrough(createTarDecoder({ strict: true }))) {
+    const { name, size, mode = 0o600 } = header;
+    if (name === `data/${dataCount}.tar` && header.type === "file")
+      await pipeline(body, createWriteStream(dataPath(dataFolder, dataCount++), { mode: 0o600 }));
+    else if (name === manifestName && size <= manifestBytesMax) manifest = String(await buffer(body));
+    else if (header.type === "directory") await body.cancel();
+    else {
+      const path = checkOwnerPath(header);
+      bytes += size;
+      if (bytes > filesBytesMax || files.length >= filesMax)
+        throw new Error(`it has more than ${filesMax} files, or more than ${filesBytesMax >> 20} MiB of them`);
+      files.push({ path, content: (await buffer(body)).toString("latin1"), mode: mode & 0o777 });
+    }
+  }
+  return { manifest, files, dataCount };
+}
+
+function checkOwnerPath({ name, type }: TarHeader): string {
+  if (type !== "file") throw new Error(`${name} is a link or a special file`);
+  const [top, ...parts] = name.split("/");
+  if (top !== "files" || parts.length === 0 || parts.some((part) => ["", ".", ".."].includes(part)))
+    throw new Error(`${name} does not belong in it`);
+  return parts.join("/");
+}

@@ -1,0 +1,76 @@
+/** Copies the writable mounts of a site out of its containers, and into new ones. `docker cp` keeps owners and modes. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { posix } from "node:path";
+import { SetupError } from "../progress.ts";
+import { runOrFail } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
+import type { Collected } from "../site-folder/collect.ts";
+import type { SiteFolder } from "../site-folder/listing.ts";
+import { runAsAgentUser } from "../site-folder/tasks.ts";
+import { type DataMount, dataPath } from "./archive.ts";
+import { listContainers } from "./containers.ts";
+import { expectSiteFolder, listProjectResources } from "./local-site.ts";
+import type { Site } from "./site-spec.ts";
+
+/** Runs `work` with a folder that only root can enter. It is in /var/tmp, because /tmp is often in memory. */
+export async function withDataFolder<T>({ server }: RootSetup, work: (folder: string) => Promise<T>): Promise<T> {
+  const folder = mkdtempSync(server.path("/var/tmp/serf-site-"));
+  const remove = () => rmSync(folder, { recursive: true, force: true });
+  // Ctrl-C ends the process at once.
+  process.once("exit", remove);
+  return work(folder).finally(() => {
+    process.off("exit", remove);
+    remove();
+  });
+}
+
+/** The containers must be stopped. Resolves to the mounts in the order of their files in `dataFolder`. */
+export async function saveData(setup: RootSetup, folder: SiteFolder, { uncopied }: Collected, dataFolder: string) {
+  const { server, progress } = setup;
+  const { own, projects } = await listContainers(setup, folder.name, folder);
+  const mounts: DataMount[] = [];
+  const handled = new Set(uncopied.map(({ source }) => source));
+  for (const { id, composeService, mounts: all } of own.filter(({ isOneOff }) => !isOneOff))
+    for (const { source, target } of all.filter(({ read_only }) => !read_only)) {
+      // The containers of one Compose service can each have an unnamed volume at the same path. Only one can be restored.
+      if (handled.has(source) || mounts.some((one) => one.compose_service === composeService && one.target === target))
+        continue;
+      handled.add(source);
+      progress.begin(`Copying ${target} of ${composeService}`);
+      // With "/." at the end, the copy would lack the owner and the mode of the folder itself.
+      await runOrFail(server, ["docker", "cp", `${id}:${target}`, "-"], {
+        outputPath: dataPath(dataFolder, mounts.length),
+      });
+      mounts.push({ compose_service: composeService, target });
+    }
+  for (const { source } of uncopied.filter(({ isInArchive }) => !isInArchive))
+    progress.warn(`the archive lacks ${source}, because it is outside the site's folder. Copy it yourself.`);
+  for (const project of projects)
+    for (const volume of await listProjectResources(server, "volume", project))
+      if (!handled.has(volume))
+        progress.warn(`the archive lacks the volume ${volume}, because no container can write to it.`);
+  return mounts;
+}
+
+/** The site must have its files, and no containers. */
+export async function restoreData(setup: RootSetup, site: Site, mounts: readonly DataMount[], dataFolder: string) {
+  const { server, progress } = setup;
+  progress.begin(`Creating the containers of ${site.name}`);
+  progress.noteChange(`created containers and volumes of ${site.name}`);
+  await runAsAgentUser(server, "createContainers", { folder: server.path(`/srv/${site.name}`), version: site.version });
+  const { own } = await listContainers(setup, site.name, await expectSiteFolder(setup, site.name));
+  for (const [index, { compose_service: name, target }] of mounts.entries()) {
+    const container = own.find(
+      (one) => one.composeService === name && one.mounts.some((mount) => mount.target === target),
+    );
+    if (container === undefined)
+      throw new SetupError(
+        `the archive has data for ${target} of ${name}, but its Compose files create no such mount.`,
+        "On the old machine, bring the containers in line with the files, and export the site again.",
+      );
+    progress.begin(`Restoring ${target} of ${name}`);
+    const command = ["docker", "cp", "--archive", "-", `${container.id}:${posix.dirname(target)}`];
+    await runOrFail(server, command, { inputPath: dataPath(dataFolder, index) });
+  }
+}

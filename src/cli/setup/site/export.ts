@@ -1,0 +1,142 @@
+/** `serf site export`: writes a site's archive to standard output. All messages go to standard error. */
+
+import { readUnitConfig } from "../agent-unit.ts";
+import { SetupError } from "../progress.ts";
+import { waitForAgent } from "../running-agent.ts";
+import { runOrFail } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
+import type { SiteFolder } from "../site-folder/listing.ts";
+import { runAsAgentUser } from "../site-folder/tasks.ts";
+import { type Manifest, writeArchive } from "./archive.ts";
+import { beginMaintenance, endMaintenance, listContainers } from "./containers.ts";
+import { saveData, withDataFolder } from "./data.ts";
+import { listInstances, listOtherMachines } from "./deploy.ts";
+import {
+  expectSiteFolder,
+  readDeploySettings,
+  readLocalSite,
+  saveDeploySettings,
+  writeLocalSite,
+} from "./local-site.ts";
+import { askOwnAgent, awaitAgent } from "./machine.ts";
+import { Balancer } from "./pools.ts";
+import { declarationOf, isHost } from "./site-spec.ts";
+
+export interface ExportFlags {
+  readonly data: boolean;
+  readonly stayStopped: boolean;
+}
+
+const maintenanceReason = "is being exported";
+
+export async function exportSite(setup: RootSetup, name: string, { data, stayStopped }: ExportFlags): Promise<void> {
+  const { server, progress } = setup;
+  if (stayStopped && !data) throw new Error("-stay-stopped needs -data.");
+  const output = server.openStandardOutput();
+  if (output === undefined)
+    throw new SetupError(
+      "the archive would be written to your terminal.",
+      `Add ">${name}.tgz" to the command. With ssh, leave out -t.`,
+    );
+  const self = await awaitAgent(setup);
+  const folder = await expectSiteFolder(setup, name);
+  if (folder.version === undefined)
+    throw new SetupError(`${name} has never been deployed on this machine.`, 'Finish its "serf site add" first.');
+  const others = listOtherMachines(await listInstances(setup, name, self.name), self.name);
+  if (data && others.length > 0)
+    throw new SetupError(
+      `${name} also runs on ${others.join(", ")}, which would go on without this machine's data.`,
+      `Run "serf site remove ${name}" there first. For a backup without downtime, follow docs/guides/BACKUP.md.`,
+    );
+  const site = await readLocalSite(setup, folder);
+  const settings = readDeploySettings(setup, name);
+  // A site of an older server gets our files now. Its machines need the same ID to compare their files.
+  if (folder.id === undefined) await writeLocalSite(setup, site, self.address);
+  if (!Object.hasOwn(readUnitConfig(setup).options.sites, name)) await saveDeploySettings(setup, name, settings);
+  const balancer = await Balancer.read(setup);
+  const pool = balancer.findPool(name);
+  const { hosts, redirects } = pool ? balancer.domainsOf(pool) : { hosts: [], redirects: [] };
+
+  await withDataFolder(setup, async (dataFolder) => {
+    const collect = () => runAsAgentUser(server, "collect", { folder: server.path(`/srv/${name}`), hasData: data });
+    const copyAll = async () => {
+      // A mounted file may have changed until the stop.
+      const collected = await collect();
+      return { ...collected, mounts: await saveData(setup, folder, collected, dataFolder) };
+    };
+    // A file that cannot be exported must not cause a needless stop.
+    const withoutData = { ...(await collect()), mounts: undefined };
+    const { files, logins, hasVolumes, mounts } = data
+      ? await whileStopped(setup, folder, self.name, stayStopped, copyAll)
+      : withoutData;
+    const manifest: Manifest = {
+      format: 1,
+      service: declarationOf(site),
+      image: `${site.repository}:${site.version}`,
+      domains: [...new Set([site.host, ...hosts.filter(isHost)])],
+      redirects: redirects.filter((host) => isHost(host) && host !== site.host),
+      start_first: settings.startFirst,
+      health_timeout_ms: settings.healthTimeoutMs,
+      logins,
+      has_volumes: hasVolumes,
+      mounts,
+    };
+    await writeArchive(output, manifest, files, dataFolder);
+  });
+  progress.printNote(
+    `Exported ${name} ${site.version} ${data ? "with" : "without"} its data. The archive has the site's secrets.`,
+  );
+  if (stayStopped)
+    progress.printNote(`${name} stays stopped. To start it again, repeat the export without -stay-stopped.`);
+}
+
+/** Stops the site for `work`, because the files of a running database are no backup. Starts it again also after a failure. */
+async function whileStopped<T>(
+  setup: RootSetup,
+  folder: SiteFolder,
+  node: string,
+  stayStopped: boolean,
+  work: () => Promise<T>,
+) {
+  const { server, progress } = setup;
+  const { name } = folder;
+  const [project] = (await listContainers(setup, name, folder)).own.map((one) => one.project);
+  if (project === undefined)
+    throw new SetupError(
+      `${name} has no containers, through which its data could be read.`,
+      "Deploy it, and repeat the command.",
+    );
+  // With a project's name, Compose reads no file. It finds the containers, and their order, by their labels.
+  const compose = (action: string) => runOrFail(server, ["docker", "compose", `--project-name=${project}`, action]);
+  const reason = (await askOwnAgent(setup, (agent) => agent.stats()))["instance_maintenance"]?.[`${name}/*`];
+  const isOwnMaintenance = reason === undefined || reason === maintenanceReason;
+  const start = async () => {
+    progress.begin(`Starting ${name}`);
+    await compose("start");
+    if (isOwnMaintenance) await confirmStart(setup, name, node);
+  };
+  progress.printNote(`${name} is down while its data is copied. No alert is sent.`);
+  if (isOwnMaintenance) await beginMaintenance(setup, name, maintenanceReason);
+  progress.noteChange(`stopped ${name}`);
+  const result = await compose("stop")
+    .then(work)
+    .catch(async (error) => {
+      await start();
+      progress.noteChange(`started ${name} again`);
+      throw error;
+    });
+  // The archive is worth having even if the site does not start.
+  if (!stayStopped) await start().catch((error) => progress.failLater(error));
+  return result;
+}
+
+async function confirmStart(setup: RootSetup, name: string, node: string): Promise<void> {
+  const patienceMs = readDeploySettings(setup, name).healthTimeoutMs ?? 2 * setup.server.patienceMs;
+  await endMaintenance(setup, name);
+  const problem = await waitForAgent({ ...setup.server, patienceMs }, readUnitConfig(setup).options, async (agent) =>
+    (await agent.services(name)).some((one) => one.node === node && one.health === "up")
+      ? undefined
+      : `${name} has not passed its health check after its start.`,
+  );
+  if (problem !== undefined) throw new SetupError(problem, `"serf services -detailed ${name}" shows why.`);
+}

@@ -1,0 +1,151 @@
+/** A site's folder on this machine, and its entry in the agent's configuration. */
+
+import { lstatSync, renameSync } from "node:fs";
+import { siteOf } from "../../../agent/options/sites.ts";
+import { parseEventHandler, startsFirst } from "../../../agent/scripts/event-handler.ts";
+import { formatDuration } from "../../../base/go/duration.ts";
+import { Docker } from "../../../compose/docker.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../../../host/files/replace-file.ts";
+import { findFreeRange, findOverlapping } from "../../../platform/host-ports.ts";
+import { readUnitConfig } from "../agent-unit.ts";
+import { prepareSiteAddress } from "../init/move-sites.ts";
+import { SetupError } from "../progress.ts";
+import { runOrFail, type Server } from "../server.ts";
+import type { RootSetup } from "../setup.ts";
+import { loginFolder } from "../site-folder/layout.ts";
+import type { SiteFolder } from "../site-folder/listing.ts";
+import { findSiteFolder, listSiteFolders, runAsAgentUser } from "../site-folder/tasks.ts";
+import type { OwnerFile } from "../site-folder/write.ts";
+import { parseSite, registryOf, type Site } from "./site-spec.ts";
+
+export const removedFolder = "/srv/.removed";
+
+/** How the agent deploys a site. */
+export interface DeploySettings {
+  readonly startFirst: boolean;
+  readonly healthTimeoutMs?: number | undefined;
+}
+
+/** Root's Docker. It reads no file of a site. */
+export function dockerOf(server: Server): Docker {
+  return new Docker((args) => server.run(["docker", ...args]), "/", {});
+}
+
+export async function listProjectResources(server: Server, kind: "volume" | "network", project: string) {
+  const filter = `--filter=label=com.docker.compose.project=${project}`;
+  return (await dockerOf(server).read([kind, "ls", "--quiet", filter])).stdout.split("\n").filter(Boolean);
+}
+
+export async function expectSiteFolder({ server }: RootSetup, name: string): Promise<SiteFolder> {
+  const folder = await findSiteFolder(server, name);
+  if (folder === undefined)
+    throw new SetupError(`this machine has no files of a site ${name}.`, '"serf site list" shows the sites.');
+  return folder;
+}
+
+/** Reads a site from its Compose files. `host` replaces the host of the site's URL. */
+export async function readLocalSite(
+  { server }: RootSetup,
+  { name, version }: SiteFolder,
+  host?: string,
+): Promise<Site> {
+  const { declaration, url, repository } = await runAsAgentUser(server, "describe", {
+    folder: server.path(`/srv/${name}`),
+    name,
+  });
+  const site = parseSite(declaration, host ?? URL.parse(url)?.hostname ?? "", `${repository}:${version ?? "0"}`);
+  if ("value" in site) return site.value;
+  throw new SetupError(
+    `the labels in the Compose files of /srv/${name} do not describe an HTTPS site.`,
+    `The application needs labels such as "serf.service: ${name}:8000/health" and "serf.url: https://shop.example/health".`,
+  );
+}
+
+/** Creates or updates the site's folder. `files` replace those of the owner. `address` is that of the agent. */
+export async function writeLocalSite(setup: RootSetup, site: Site, address: string, files: readonly OwnerFile[] = []) {
+  const { server, progress } = setup;
+  const folder = server.path(`/srv/${site.name}`);
+  const [hostPorts, freeProject] = [await chooseHostPorts(server, site), await findFreeProject(server, site)];
+  progress.noteChange(`wrote files in ${folder}`);
+  // A link leads to a folder that the operator has prepared.
+  if (!lstatSync(folder, { throwIfNoEntry: false })?.isSymbolicLink())
+    await runOrFail(server, ["install", "-d", "--mode=0750", "--owner=serf", "--group=serf", folder]);
+  prepareSiteAddress(setup, address);
+  const task = { folder, site, address, hostPorts, freeProject, files };
+  for (const warning of await runAsAgentUser(server, "write", task)) progress.warn(warning);
+}
+
+/** A site keeps its range. The others' ranges are those of running containers, and those in the files of stopped sites. */
+async function chooseHostPorts(server: Server, site: Site): Promise<string> {
+  const inFiles = (await listSiteFolders(server)).flatMap(({ name, hostPorts }) =>
+    hostPorts.map((ports) => ({ site: name, address: "", ports })),
+  );
+  const all = [...inFiles, ...(await dockerOf(server).listRunning()).flatMap(({ servicePorts }) => servicePorts)];
+  const own = inFiles.find((one) => one.site === site.name);
+  if (own !== undefined && findOverlapping(all, [own]).length === 0) return own.ports;
+  return findFreeRange(all.filter((one) => one.site !== site.name));
+}
+
+/** A new site must not get the volumes that a removed site of the same name has left. */
+async function findFreeProject(server: Server, { name }: Site): Promise<string> {
+  const others = [
+    ...(await dockerOf(server).listAll()),
+    ...(await listSiteFolders(server)).filter((one) => one.name !== name),
+  ];
+  for (let number = 1; ; number++) {
+    const project = number === 1 ? name : `${name}-${number}`;
+    const isTaken = others.some((one) => one.project === project);
+    if (!isTaken && (await listProjectResources(server, "volume", project)).length === 0) return project;
+  }
+}
+
+/** Logs in as the user `serf`, and saves the login in the site's folder, so that each site has its own. */
+export async function logIn({ server, progress }: RootSetup, site: Site, user: string, password: string) {
+  const registry = registryOf(site.repository);
+  progress.begin(`Logging in to ${registry ?? "Docker Hub"}`);
+  const command = ["docker", "login", `--username=${user}`, "--password-stdin", ...(registry ? [registry] : [])];
+  const variables = { DOCKER_CONFIG: server.path(`/srv/${site.name}/${loginFolder}`) };
+  const remedy = "Check the user, the password and the image's name, and repeat the command.";
+  await runOrFail(server, command, { asAgentUser: true, input: password, variables, remedy });
+  progress.noteChange(`saved the login of ${site.name}`);
+}
+
+/** A site of an older server has no entry of its own, and follows its handler. */
+export function readDeploySettings(setup: RootSetup, name: string): DeploySettings {
+  const { sites, eventHandlers } = readUnitConfig(setup).options;
+  const handlers = eventHandlers.map(parseEventHandler).flatMap((parsed) => ("problem" in parsed ? [] : parsed));
+  return siteOf(sites, name) ?? { startFirst: handlers.some((handler) => startsFirst(handler, name)) };
+}
+
+/** Undefined removes the site from the agent's configuration. */
+export async function saveDeploySettings(
+  { server, progress }: RootSetup,
+  name: string,
+  settings: DeploySettings | undefined,
+) {
+  const path = server.path(`/etc/serf/site-${name}.json`);
+  if (settings === undefined) removeFile(path);
+  else {
+    const { startFirst, healthTimeoutMs } = settings;
+    const entry = {
+      folder: `/srv/${name}`,
+      start_first: startFirst,
+      health_timeout: healthTimeoutMs && formatDuration(healthTimeoutMs),
+    };
+    const problem = writeFileWhole(path, `${JSON.stringify({ sites: { [name]: entry } }, undefined, 2)}\n`, 0o644);
+    if (problem !== undefined) throw new Error(problem);
+    await runOrFail(server, ["chmod", "0644", path]);
+  }
+  progress.noteChange(`${settings === undefined ? "removed" : "wrote"} ${path}`);
+  const remedy = 'Run "serf validate -config-dir=/etc/serf", correct the mistake, and repeat the command.';
+  await runOrFail(server, ["systemctl", "reload", "serf-ts"], { remedy });
+}
+
+/** Moves the site's folder, or its link, to where only root can reach it. Returns the new path. */
+export function moveAway({ server, progress }: RootSetup, name: string): string {
+  makePrivateDirectory(server.path(removedFolder));
+  const target = server.path(`${removedFolder}/${name}.${new Date().toISOString().replaceAll(":", "-")}`);
+  renameSync(server.path(`/srv/${name}`), target);
+  progress.noteChange(`moved /srv/${name} to ${target}`);
+  return target;
+}

@@ -1,0 +1,34 @@
+/** A small model of `docker compose config`: it merges the files, and fills in variables. */
+
+import { readFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { parse } from "yaml";
+import { listComposeFiles } from "../../../src/cli/setup/site-folder/layout.ts";
+import type { Engine } from "../../../src/compose/engine.ts";
+import { valueIn } from "../../../src/compose/env-file.ts";
+
+export const composeConfigEngine: Engine = async (_args, { folder, environment }) => {
+  const variables = readFileSync(join(folder, ".env"), "latin1");
+  const lookUp = (name: string) => environment[name] ?? valueIn(variables, name) ?? "";
+  const services = {};
+  for (const file of environment["COMPOSE_FILE"]?.split(",") ?? listComposeFiles(folder)) {
+    const text = readFileSync(join(folder, file), "utf8").replace(/!override |!reset /g, "");
+    const filled = parse(text.replace(/\$\{(\w+)(:\?)?\}/g, (_, name) => lookUp(name)));
+    for (const [name, one] of Object.entries(filled.services)) services[name] = { ...services[name], ...one };
+  }
+  for (const one of Object.values(services)) {
+    one.ports = one.ports?.map((port) => ({ target: Number(port.split(":").at(-1)) }));
+    one.volumes = one.volumes?.map((volume) => {
+      const [source, target, mode] = volume.split(":");
+      const isBind = /^[./]/.test(source);
+      return {
+        type: isBind ? "bind" : "volume",
+        source: isBind ? resolve(folder, source) : source,
+        target,
+        read_only: mode === "ro",
+      };
+    });
+  }
+  const name = lookUp("COMPOSE_PROJECT_NAME") || basename(folder);
+  return { code: 0, stdout: JSON.stringify({ name, services }), stderr: "" };
+};

@@ -31,7 +31,7 @@ async function countAnsweringInstances(path: string): Promise<number> {
   await run("computer", `for i in 1 2 3 4 5 6; do curl -fsS https://shop.example/?${path}; done`);
   const lines = `${blockBelow("SITES", "Access log").split("\n")[0]!.replace("-n 1", "-n 50")} | grep ${path}`;
   await until("web-1", `[ $(${lines} | wc -l) = 6 ]`);
-  return new Set((await run("web-1", lines)).match(/web-web-\d+/g)).size;
+  return new Set((await run("web-1", lines)).match(/shop-web-\d+/g)).size;
 }
 
 test("the site serves HTTP/2", async () => {
@@ -58,22 +58,22 @@ test("the scripts of the job for GitHub Actions build an image, and deploy it", 
   const variables = `SSH_KEY=$(cat ci) KNOWN_HOSTS=$(ssh-keygen -F shop.example) GITHUB_SHA=${commit}`;
   const asOnRunner = "ssh() { command ssh -F none -o IdentitiesOnly=yes -o BatchMode=yes $@; }";
   const output = await run("computer", `${variables}; ${asOnRunner}; cd $(mktemp -d)\n${deploy}`);
-  expect(output).toContain(`have web ${commit}`);
+  expect(output).toContain(`have shop ${commit}`);
 });
 
 test("a run shows the application's log", async () => {
-  await run("web-1", "cd /srv/web; docker compose exec -T web /busybox sh -c 'echo an order >/proc/1/fd/1'");
+  await run("web-1", "cd /srv/shop; docker compose exec -T web /busybox sh -c 'echo an order >/proc/1/fd/1'");
   expect(await follow(stepsOf(/^Application logs/))).toContain("web-1 | an order");
 });
 
 test("a prune keeps the image for a rollback, which then needs no registry", async () => {
   await job("1.1");
   await job("1.2");
-  expect(await run("web-1", "serf rollback -dry-run web")).toBe("web-1: 1.2 → 1.1");
+  expect(await run("web-1", "serf rollback -dry-run shop")).toBe("web-1: 1.2 → 1.1");
   await run("web-1", blockBelow("DEPLOY", "Remove old images"));
   expect(await run("web-1", "docker images --format {{.Tag}} | sort | xargs")).toContain("1.1 1.2");
   await run("computer", "systemctl kill --signal=STOP registry");
-  await run("web-1", "serf rollback web").finally(() => run("computer", "systemctl kill --signal=CONT registry"));
+  await run("web-1", "serf rollback shop").finally(() => run("computer", "systemctl kill --signal=CONT registry"));
   expect(await site()).toBe("shop 1.1");
 });
 
@@ -90,7 +90,7 @@ test("a request may take longer than Debian's 50 seconds", async () => {
   const slow = "#!/busybox sh\nsleep 53\necho; echo done";
   await run(
     "web-1",
-    `echo ${quote(slow)} | install /dev/stdin report; cd /srv/web; docker compose cp ~/report web:/www/cgi-bin`,
+    `echo ${quote(slow)} | install /dev/stdin report; cd /srv/shop; docker compose cp ~/report web:/www/cgi-bin`,
   );
   await losingNoRequest(() => run("web-1", blockBelow("SITES", "Raise the gateway timeout")));
   expect(await run("computer", "curl -fsS https://shop.example/cgi-bin/report")).toBe("done");
@@ -98,7 +98,7 @@ test("a request may take longer than Debian's 50 seconds", async () => {
 
 test("three containers share the requests, until sessions are sticky", async () => {
   await losingNoRequest(() =>
-    run("web-1", "sed -i 's/^    restart: always/&\\n    scale: 3/' /srv/web/compose.yaml; serf restart web"),
+    run("web-1", "sed -i 's/^    restart: always/&\\n    scale: 3/' /srv/shop/compose.yaml; serf restart shop"),
   );
   expect(await countAnsweringInstances("shared")).toBeGreaterThan(1);
   await run("web-1", blockBelow("SITES", "Sticky sessions"));

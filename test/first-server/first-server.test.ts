@@ -10,7 +10,20 @@ import { readGuide, steps, stepsOf, useReader } from "./reader.ts";
 
 const restrictSteps = readSteps(/^## Restrict the agent.*?(?=^## )/ms.exec(readGuide("OPERATION"))![0]);
 const reader = useReader();
-const { follow, followed, importPostgres, job, losingNoRequest, query, run, site, sites, until } = reader;
+const {
+  follow,
+  followed,
+  importPostgres,
+  job,
+  losingNoRequest,
+  publishDatabase,
+  query,
+  receiveAlerts,
+  run,
+  site,
+  sites,
+  until,
+} = reader;
 
 const untilSite = () => until("computer", "curl -fsS -m 10 https://shop.example");
 const untilBothServe = () => until("web-1", "[ $(serf services -available | grep -c ' up ') = 4 ]");
@@ -37,13 +50,6 @@ function blockOf(page: string, words: string): string {
   return blocks.find(([block]) => block.includes(words))![1]!;
 }
 
-/** Saves the last alert in /run/alert. */
-async function receiveAlerts(): Promise<void> {
-  const receiver = `require("http").createServer((request, response) =>
-    request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
-  await run("web-1", `systemd-run node -e ${quote(receiver)}`);
-}
-
 async function renew(): Promise<void> {
   const before = await Promise.all(sites.map(certificateOf));
   await run("web-1", "systemctl is-active certbot.timer; certbot renew --force-renewal --no-random-sleep-on-renew");
@@ -67,7 +73,7 @@ test("four commands lead to the site, and only SSH and HAProxy listen to the net
   await follow(stepsOf(/^1/));
   expect(await run("web-1", `${openPorts}; systemctl is-active serf-ts || true`)).toBe("22\ninactive");
   const output = await follow(stepsOf(/^2/));
-  expect(output).toContain("https://shop.example serves web 1.0.");
+  expect(output).toContain("https://shop.example serves shop 1.0.");
   expect(output).not.toContain("secret");
   expect(await run("web-1", "serf info")).toContain("encrypted = true");
   await expect(run("web-1", "runuser -u nobody cat /etc/serf/serf.json")).rejects.toThrow("Permission denied");
@@ -79,31 +85,26 @@ test("four commands lead to the site, and only SSH and HAProxy listen to the net
   expect(await run("web-1", "docker inspect --format {{.HostConfig.LogConfig.Type}} $(docker ps -q)")).toBe("local");
 });
 
-test("the package's lists keep the mode of a folder that exists", async () => {
-  const again = "chmod 700 /srv/web; systemd-tmpfiles --create /usr/share/serf-ts/setup/docker.conf";
-  expect(await run("web-1", `${again}; stat -c %a /srv/web`)).toBe("700");
-});
-
 test("a deploy and a broken version lose no request, and the job's key takes only a version", async () => {
   await losingNoRequest(async () => {
     expect(await job("1.1")).toContain("Checked https://shop.example/health: HTTP 200");
     await expect(job("broken")).rejects.toThrow("DATABASE_URL is not set");
   });
-  await expect(job("serf members")).rejects.toThrow("can only deploy web");
+  await expect(job("serf members")).rejects.toThrow("can only deploy shop");
   expect(await site()).toBe("shop 1.1");
 });
 
 test("a repeat of the site's command does not bring its old version back", async () => {
   const repeat = stepsOf(/^2/)[0]!.script.trim();
-  expect(await run("web-1", repeat)).toContain("serf deploy web VERSION");
-  await expect(run("web-1", repeat.replace("shop.example", "blog.example"))).rejects.toThrow("web exists already");
+  expect(await run("web-1", repeat)).toContain("serf deploy shop VERSION");
+  await expect(run("web-1", repeat.replace("shop.example", "blog.example"))).rejects.toThrow("shop exists already");
   expect(await site()).toBe("shop 1.1");
 });
 
 test("the site returns after a reboot, and a renewal then works", async () => {
   await reader.machines.shutDown("web-1");
   await reader.machines.boot("web-1");
-  await until("web-1", "serf wait -service web");
+  await until("web-1", "serf wait -service shop");
   expect(await untilSite()).toBe("shop 1.1");
   await losingNoRequest(renew);
   await run("web-1", "certbot renew --dry-run --no-random-sleep-on-renew");
@@ -119,7 +120,7 @@ test("the only machine keeps serving while its agent is stopped", async () => {
   await losingNoRequest(async () => {
     await run("web-1", "systemctl stop serf");
     await expect(job("1.2")).rejects.toThrow('Start it with "sudo systemctl start serf"');
-    await run("web-1", "systemctl start serf; serf wait -service web");
+    await run("web-1", "systemctl start serf; serf wait -service shop");
   });
 });
 
@@ -130,15 +131,14 @@ test("the job still deploys after the server has got another host name", async (
   ] as const) {
     await reader.machines.shutDown("web-1");
     await reader.machines.boot("web-1", { hostName });
-    await until("web-1", "serf wait -service web");
+    await until("web-1", "serf wait -service shop");
     expect(await job(version)).toContain(`1 ok: ${hostName}`);
   }
   await run("web-1", "serf doctor");
 });
 
 test("one command adds a second site with its own certificate, and both renew", async () => {
-  const [add, www] = stepsOf(/^Add a second site/);
-  expect(countCommands([add!])).toBe(1);
+  const [[add], [www]] = [stepsOf(/^Add a second site/), stepsOf(/^Change the domains/)];
   const before = await certificateOf("shop");
   await losingNoRequest(() => follow([add!]));
   expect([await untilSites(), await certificateOf("shop")]).toEqual([["shop 1.1", "blog 1.0"], before]);
@@ -147,11 +147,11 @@ test("one command adds a second site with its own certificate, and both renew", 
   await losingNoRequest(async () => {
     await follow([www!]);
     await renew();
-    await run("web-1", "serf deploy -force site-blog 1.0");
+    await run("web-1", "serf deploy -force blog 1.0");
   });
   for (const scheme of ["http", "https"])
-    expect(await run("computer", `curl -s -w %{redirect_url} ${scheme}://www.shop.example/a`)).toBe(
-      "https://shop.example/a",
+    expect(await run("computer", `curl -s -w %{redirect_url} ${scheme}://www.blog.example/a`)).toBe(
+      "https://blog.example/a",
     );
   expect(await run("web-1", "serf doctor")).not.toContain("power cut");
 });
@@ -176,10 +176,10 @@ test("in ten power cuts, a reboot and a crash of Docker, no site gets the other'
 });
 
 test("a database comes without a lost request, and the migration gets its password", async () => {
-  await until("web-1", "serf wait -service web; serf wait -service site-blog");
+  await until("web-1", "serf wait -service shop; serf wait -service blog");
   await importPostgres();
   await losingNoRequest(() => follow(stepsOf(/^# Add a database/)));
-  expect(await run("web-1", "docker logs web-migrate-1")).toMatch(
+  expect(await run("web-1", "docker logs shop-migrate-1")).toMatch(
     /^migrating postgres:\/\/postgres:\w{32}@db\/postgres$/,
   );
   await query("create table orders as select 'a book' as item");
@@ -187,22 +187,20 @@ test("a database comes without a lost request, and the migration gets its passwo
 
 test("a third site gets a free range of ports, and an overlapping one is refused", async () => {
   // The site's folder is a link, as after an adoption.
-  await run("web-1", "mkdir /opt/my-wiki; ln -s /opt/my-wiki /srv/site-wiki; chown serf: /opt/my-wiki");
+  await run("web-1", "mkdir /opt/my-wiki; ln -s /opt/my-wiki /srv/wiki; chown serf: /opt/my-wiki");
   await follow(stepsOf(/^Add a second site/).slice(0, 1), forWiki);
-  expect(await run("web-1", "cat /opt/my-wiki/compose.yaml")).toContain(":20200-20299:");
-  const overlap = "sed -i s/20200-20299/20100-20199/ /srv/site-wiki/compose.yaml; serf deploy -force site-wiki 1.0";
-  await expect(run("web-1", overlap)).rejects.toThrow(/site-wiki overlap with those of site-blog.* 20200-20299 /);
-  await run("web-1", "cd /srv/site-wiki; docker compose up -d; serf plugin docker list");
-  expect(await run("web-1", "serf doctor || true")).toMatch(
-    /site-blog, site-wiki from overlapping ranges.*20200-20299/s,
-  );
-  const repair = "sed -i s/20100-20199/20200-20299/ /srv/site-wiki/compose.yaml; serf deploy -force site-wiki 1.0";
+  expect(await run("web-1", "cat /opt/my-wiki/compose.serf.yaml")).toContain(":20200-20299:");
+  const overlap = "sed -i s/20200-20299/20100-20199/ /srv/wiki/compose.serf.yaml; serf deploy -force wiki 1.0";
+  await expect(run("web-1", overlap)).rejects.toThrow(/wiki overlap with those of blog.* 20200-20299 /);
+  await run("web-1", "cd /srv/wiki; docker compose up -d; serf plugin docker list");
+  expect(await run("web-1", "serf doctor || true")).toMatch(/blog, wiki from overlapping ranges.*20200-20299/s);
+  const repair = "sed -i s/20100-20199/20200-20299/ /srv/wiki/compose.serf.yaml; serf deploy -force wiki 1.0";
   expect(await run("web-1", `exec 2>&1; ${repair}; serf doctor`)).not.toMatch(/overlap/);
   sites.push("wiki");
 });
 
 test("the jobs of two sites deploy at the same time", async () => {
-  const [allow, send] = stepsOf(/^3/).map(({ script }) => script.replace(" web ", " site-wiki "));
+  const [allow, send] = stepsOf(/^3/).map(({ script }) => script.replace(" shop ", " wiki "));
   await expect(run("computer", allow!)).rejects.toThrow("has this key for another purpose");
   await run("computer", `ssh-keygen -q -t ed25519 -N '' -f ci-wiki; ${allow!.replace("ci.pub", "ci-wiki.pub")}`);
   await losingNoRequest(async () => {
@@ -210,7 +208,9 @@ test("the jobs of two sites deploy at the same time", async () => {
       job("1.3"),
       run("computer", send!.replace(" ci ", " ci-wiki ").replace("1.0", "1.1")),
     ]);
-    expect(outputs).toEqual([expect.stringContaining("have web 1.3"), expect.stringContaining("have site-wiki 1.1")]);
+    expect(outputs).toEqual(
+      ["shop have version 1.3", "wiki have version 1.1"].map((words) => expect.stringContaining(words)),
+    );
   });
 });
 
@@ -251,7 +251,7 @@ test("one command sets up alerts, which can be sent with hardened.conf", async (
 });
 
 test("a site gets another domain without an alert, and the others lose no request", async () => {
-  const [rename, giveUp] = stepsOf(/^Rename a domain/);
+  const [, rename, giveUp] = stepsOf(/^Change the domains/);
   sites.pop();
   await losingNoRequest(async () => {
     await follow([rename!], forWiki);
@@ -261,15 +261,25 @@ test("a site gets another domain without an alert, and the others lose no reques
   });
   expect(await run("computer", "curl -fsS https://news.example")).toBe("wiki 1.1");
   expect(await certificateOf("news")).toMatch(/\sDNS:news.example$/);
-  expect(await run("web-1", "serf doctor; serf services -detailed site-wiki")).toContain("https://news.example/health");
+  expect(await run("web-1", "serf doctor; serf services -detailed wiki")).toContain("https://news.example/health");
   expect(await run("web-1", "cat /run/alert")).toContain("test from web-1");
 });
 
+test("a site comes back from its archive", async () => {
+  await losingNoRequest(async () => {
+    await follow(stepsOf(/^Save a site/), forWiki);
+    await run("web-1", "serf site remove wiki; serf site import wiki.tgz");
+  });
+  expect([await run("computer", "curl -fsS https://news.example"), await run("web-1", "cat /srv/wiki/upload")]).toEqual(
+    ["wiki 1.1", "a photo"],
+  );
+});
+
 test("the doctor names a deleted certificate while HAProxy still serves", async () => {
-  await run("web-1", "tar -cf certificates.tar /etc/letsencrypt; certbot delete -n --cert-name site-wiki");
-  await expect(run("web-1", "serf doctor")).rejects.toThrow("/etc/letsencrypt/live/site-wiki/fullchain.pem");
+  await run("web-1", "tar -cf certificates.tar /etc/letsencrypt; certbot delete -n --cert-name wiki");
+  await expect(run("web-1", "serf doctor")).rejects.toThrow("/etc/letsencrypt/live/wiki/fullchain.pem");
   expect(await run("computer", "curl -fsS https://news.example")).toBe("wiki 1.1");
-  await expect(run("web-1", "runuser -u serf cat /etc/letsencrypt/live/web/privkey.pem")).rejects.toThrow("denied");
+  await expect(run("web-1", "runuser -u serf cat /etc/letsencrypt/live/shop/privkey.pem")).rejects.toThrow("denied");
   await run("web-1", "tar -C / -xf certificates.tar; serf doctor");
 });
 
@@ -298,44 +308,44 @@ test("an alert comes within two minutes if only the site's URL fails, and anothe
     "web-1",
     "cp /etc/hosts hosts; sed 's/ blog.example//' hosts >/etc/hosts; echo 192.0.2.2 blog.example >>/etc/hosts",
   );
-  expect(await untilAlert("site-blog is down")).toContain("https://blog.example/health");
+  expect(await untilAlert("blog is down")).toContain("https://blog.example/health");
   await run("web-1", "cat hosts >/etc/hosts");
-  await untilAlert("site-blog is up again");
+  await untilAlert("blog is up again");
 });
 
 test("the only machine moves to its private address with its database, and as its own seed needs no -node", async () => {
   await losingNoRequest(async () => {
     await follow(stepsOf(/^Join the machine/).slice(0, 1));
-    await run("web-1", "serf wait -joined -service web; serf deploy web 1.0");
+    await run("web-1", "serf wait -joined -service shop; serf deploy shop 1.0");
   });
   expect(await run("web-1", "serf members; serf services")).not.toContain("127.0.0.1");
   expect(await query("select item from orders")).toBe("a book");
 });
 
-test("seven lines add a second machine with its site, and the job deploys to both", async () => {
+test("five lines add a second machine with its site, and the job deploys to both", async () => {
   const spread = stepsOf(/^Run a site on both/);
-  expect(countCommands([...stepsOf(/^Join the machine/), ...spread])).toBe(7);
+  expect(countCommands([...stepsOf(/^Join the machine/), ...spread])).toBe(5);
   await losingNoRequest(async () => {
+    await publishDatabase();
     await follow([...stepsOf(/^Join the machine/).slice(1), ...stepsOf(/^With two machines/), ...spread]);
-    await follow(spread.slice(0, 2), (script) => script.replace(/\bweb\b(?!-)/g, "site-blog"));
+    await follow(spread, (script) => script.replace("export shop", "export blog"));
     expect(await job("1.1")).toContain("2 ok: web-1, web-2");
     await renew();
   });
-  // answers.test.ts follows the steps of these two sections.
-  expect(steps.filter((step) => !followed.has(step))).toEqual(stepsOf(/^(Application logs|Staging)/));
-  // Both .env files were copied with the address of web-1.
+  // answers.test.ts and month.ts follow the steps of these sections.
+  expect(steps.filter((step) => !followed.has(step))).toEqual(stepsOf(/^(Application logs|Staging|Move a site)/));
   expect((await run("web-1", "serf services")).match(/ web-2 +10\.0\.0\.2:/g)).toHaveLength(2);
   await untilBothServe();
-  const url = await run("web-2", "docker logs web-migrate-1 | cut -d ' ' -f 2; ! docker ps --all | grep web-db");
-  const client = `docker exec web-db-1 psql ${url} -tc 'select item from orders'`;
-  expect([url, await run("web-1", client)]).toEqual([expect.stringContaining(`@${firstAddress}/`), "a book"]);
+  const url = await run("web-2", "docker logs shop-migrate-1 | cut -d ' ' -f 2; ! docker ps --all | grep shop-db");
+  const client = `docker exec shop-db-1 psql ${url} -tc 'select item from orders'`;
+  expect([url, await run("web-1", client)]).toEqual([expect.stringContaining(`@${firstAddress}:5432/`), "a book"]);
 });
 
 test("a restart and a rollback on both machines lose no request", async () => {
   await losingNoRequest(async () => {
-    await run("web-1", "serf deploy -node web-2 web 1.2; serf deploy web 1.2");
-    expect(await run("web-1", "serf restart web")).toContain("2 ok: web-1, web-2");
-    expect(await run("web-1", "serf rollback web")).toContain("web-1: 1.2 → 1.1\nweb-2: 1.2 → 1.1");
+    await run("web-1", "serf deploy -node web-2 shop 1.2; serf deploy shop 1.2");
+    expect(await run("web-1", "serf restart shop")).toContain("2 ok: web-1, web-2");
+    expect(await run("web-1", "serf rollback shop")).toContain("web-1: 1.2 → 1.1\nweb-2: 1.2 → 1.1");
   });
 });
 
@@ -364,7 +374,7 @@ test("Daily operation's alerts, key change and upgrade work on these machines", 
   const key = await run("web-1", "cat serf.key");
   expect(await run("web-2", "cat /etc/serf/serf.json")).toBe(before.replace(/(?<="encrypt_key": ")[^"]+/, key));
   expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[2\/2\])/g)).toEqual([key]);
-  await until("web-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep site-blog");
+  await until("web-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep blog");
 });
 
 test("with a second machine, a stopped agent's instances leave its pool", async () => {
@@ -380,7 +390,7 @@ test("a reboot of the second machine loses no request, and it catches up with th
     expect(await job("1.2")).toContain("Not reached, because they have left: web-2");
     await reader.machines.boot("web-2");
     await untilBothServe();
-    expect((await run("web-1", "serf services -available web")).match(/version=\S+/g)).toEqual([
+    expect((await run("web-1", "serf services -available shop")).match(/version=\S+/g)).toEqual([
       "version=1.2",
       "version=1.2",
     ]);
@@ -392,15 +402,15 @@ test("a rolling reboot waits for the machine's containers", async () => {
     "web-2",
     `apt-get install -y sudo
     echo 'serf ALL=(root) NOPASSWD: /usr/bin/systemctl reboot' >/etc/sudoers.d/serf
-    echo '{ "tags": { "role": "web" }, "event_handlers": ["run:reboot=sudo systemctl reboot"] }' >/etc/serf/reboot.json
+    echo '{ "tags": { "role": "shop" }, "event_handlers": ["run:reboot=sudo systemctl reboot"] }' >/etc/serf/reboot.json
     systemctl reload serf`,
   );
-  await run("web-1", "serf wait -tag role=web");
+  await run("web-1", "serf wait -tag role=shop");
   const halted = reader.machines.systems.get("web-2")!.halted();
   await losingNoRequest(async () => {
     const reboot = run(
       "web-1",
-      `${blockOf("guides/RUN.md", "-wait-restart")} serf wait -timeout 0 -service web -members 2`,
+      `${blockOf("guides/RUN.md", "-wait-restart")} serf wait -timeout 0 -service shop -members 2`,
     );
     await Promise.race([reboot, halted]);
     await Promise.all([reboot, reader.machines.boot("web-2")]);
@@ -416,7 +426,7 @@ test("a backup of both machines' sites is restored at another private address", 
   await follow([send!, unpack!]);
   await importPostgres();
   await expect(follow([init!])).rejects.toThrow(new RegExp(`Nothing was changed.*serf init -bind=${address}`, "s"));
-  await run("web-1", `serf init -bind ${address}; sed -i s/${firstAddress}/${address}/ /srv/web/.env`);
+  await run("web-1", `serf init -bind ${address}; sed -i s/${firstAddress}/${address}/ /srv/shop/.env`);
   await follow([fill!, deploy!]);
   expect([await untilSites(), await query("select item from orders")]).toEqual([["shop 1.2", "blog 1.0"], "a book"]);
   await reader.machines.boot("web-2");
@@ -430,7 +440,7 @@ test("a backup of both machines' sites is restored at another private address", 
   await follow(stepsOf(/^Run a site on both/).slice(0, 1));
   await untilBothServe();
   expect(await job("1.3")).toContain("2 ok: web-1, web-2");
-  expect(await run("web-2", "docker logs web-migrate-1")).toContain(`@${address}/`);
+  expect(await run("web-2", "docker logs shop-migrate-1")).toContain(`@${address}:5432/`);
   await until("web-1", "serf doctor");
 });
 

@@ -16,6 +16,7 @@ const firstAddresses: Readonly<Record<string, readonly string[]>> = {
   "web-2": ["192.0.2.2/24", "10.0.0.2/24"],
 };
 const hosts = `192.0.2.1 shop.example www.shop.example blog.example wiki.example news.example staging.shop.example ann.blog.example
+192.0.2.1 www.blog.example www.wiki.example kiosk.example stall.example ledger.example till.example unknown.example
 192.0.2.2 web-2.example
 192.0.2.9 registry.example acme.example`;
 

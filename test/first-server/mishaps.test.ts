@@ -24,13 +24,12 @@ test("after the installation, neither an upgrade nor a hint starts an agent with
 });
 
 test("a refusal changes no file", async () => {
-  await run("web-1", "echo 2001:db8::1 only6.example >>/etc/hosts; echo VERSION=1 >bad.env");
+  await run("web-1", "echo 2001:db8::1 only6.example >>/etc/hosts; echo 'KEY=k7$Zq9' >bad.env");
   const before = await run("web-1", fingerprint);
   for (const [edited, problem] of [
     [command.replace("shop.example", "only6.example"), "has no IPv4 address"],
-    [command.replace("web:", "site-shop:"), "give it the name web"],
     [command.replace("-agree-tos", ""), "repeat the command with -agree-tos"],
-    [`${command} -env bad.env`, "bad.env has VERSION"],
+    [`${command} -env bad.env`, "line 1 has a . that names no earlier variable"],
   ])
     await expect(add(edited)).rejects.toThrow(
       new RegExp(`Nothing was changed.*${problem}|${problem}.*Nothing was`, "s"),
@@ -47,7 +46,7 @@ test("a wrong password and a wrong domain fail with what was changed", async () 
 
 test("Ctrl-C at each step before the deploy keeps the key, and says how to go on", async () => {
   const key = await run("web-1", "grep encrypt_key /etc/serf/serf.json");
-  for (const step of ["Starting the agent", "Getting a certificate", "Starting HAProxy"])
+  for (const step of ["Logging in", "Getting a certificate"])
     expect(await interruptAt(step)).toMatch(/Interrupted\..*Repeat the command to finish/s);
   expect(await run("web-1", "grep encrypt_key /etc/serf/serf.json")).toBe(key);
 });
@@ -59,20 +58,21 @@ test("after a deploy with a wrong health check, the corrected command finishes, 
     "web-1",
     String.raw`echo 2001:db8::1 shop.example >>/etc/hosts; printf '\xef\xbb\xbfGREETING=h\xc3\xa9\r\n' >app.env`,
   );
-  expect(await add(`${command} -env app.env`)).toMatch(/serves web 1\.0.*Warning: shop.example also has the IPv6/s);
+  expect(await add(`${command} -env app.env`)).toMatch(/serves shop 1\.0.*Warning: shop.example also has the IPv6/s);
   expect(await site()).toBe("shop 1.0");
   expect(await run("web-1", "docker inspect --format {{.Config.Env}} $(docker ps -q)")).toMatch(/[ []GREETING=hé[ \]]/);
-  expect(await run("web-1", "find /srv/web /var/lib/serf ! -user serf; stat -c %a /srv/web/.env")).toBe("600");
+  expect(await run("web-1", "find /srv/shop /var/lib/serf ! -user serf; stat -c %a /srv/shop/.env")).toBe("600");
 });
 
 test("a further site cannot take the first site's host, or the pool of certbot", async () => {
-  const site = (name: string, host: string) => `serf site add ${name}:8000/health ${host} registry.example/blog:1.0`;
-  await expect(add(site("site-blog", "shop.example"))).rejects.toThrow("belongs to the site web");
+  const site = (name: string, host: string) =>
+    `serf site add -login ann ${name}:8000/health ${host} registry.example/blog:1.0`;
+  await expect(add(site("blog", "shop.example"))).rejects.toThrow("belongs to the site shop");
   await expect(add(site("acme", "blog.example"))).rejects.toThrow("pool acme for another purpose");
 });
 
 test("a site without start-first deploys also takes a corrected health check", async () => {
-  const wiki = "serf site add wiki:8000/health wiki.example registry.example/wiki:1.0";
+  const wiki = "serf site add -stop-first -login ann wiki:8000/health wiki.example registry.example/wiki:1.0";
   await losingNoRequest(async () => {
     await expect(add(wiki.replace("/health", "/healthz"))).rejects.toThrow("the deploy has failed");
     expect(await add(wiki)).toContain("https://wiki.example serves wiki 1.0");
@@ -80,7 +80,7 @@ test("a site without start-first deploys also takes a corrected health check", a
 });
 
 test("after Ctrl-C in the deploy, a repeat leads to the site", async () => {
-  const blog = "serf site add -login ann site-blog:8000/health blog.example registry.example/blog:1.0";
+  const blog = "serf site add -login ann blog:8000/health blog.example registry.example/blog:1.0";
   expect(await interruptAt("Deploying", blog)).toContain("Interrupted.");
   expect(await add(blog)).toMatch(/serves https:\/\/blog.example already|blog.example serves/);
   expect(await run("computer", "curl -fsS https://blog.example")).toBe("blog 1.0");
@@ -90,11 +90,11 @@ test("links of the user serf in a site's folder reach no file of root", async ()
   await run(
     "web-1",
     `echo root-only | install -m 0600 /dev/stdin /etc/guarded
-    install -d -o serf -g serf /srv/site-news
-    for name in .env compose.yaml; do runuser -u serf -- ln -s /etc/guarded /srv/site-news/$name; done`,
+    install -d -o serf -g serf /srv/news
+    for name in .env compose.yaml; do runuser -u serf -- ln -s /etc/guarded /srv/news/$name; done`,
   );
-  const news = "serf site add site-news:8000/health news.example registry.example/wiki:1.0";
+  const news = "serf site add news:8000/health news.example registry.example/wiki:1.0";
   await expect(add(news)).rejects.toThrow(/permission denied/i);
-  await expect(add(`${news} -env /srv/site-news/.env`)).rejects.toThrow("root must not open");
+  await expect(add(`${news} -env /srv/news/.env`)).rejects.toThrow("root must not open");
   expect(await run("web-1", "cat /etc/guarded; ! grep -rs root-only /srv")).toBe("root-only");
 });

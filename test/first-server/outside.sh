@@ -5,6 +5,7 @@ key=/var/local/outside.key
 cd /srv
 
 htpasswd -Bbc passwords ann secret
+htpasswd -Bb passwords bob hidden
 cat >registry.yml <<END
 version: 0.1
 storage: { filesystem: { rootdirectory: /srv/registry } }
@@ -53,6 +54,11 @@ sleep 1
 cat /www/index.html
 END
 echo ok >image/www/health
+# A health check that accepts only the hosts in ALLOWED_HOSTS, as that of Django does.
+install /dev/stdin image/www/cgi-bin/host <<'END'
+#!/busybox sh
+case " $ALLOWED_HOSTS " in *" $HTTP_HOST "*) printf '\r\nok' ;; *) printf 'Status: 400 Bad Request\r\n\r\n' ;; esac
+END
 printf '#!/busybox sh\necho "migrating $DATABASE_URL"\n' | install /dev/stdin image/migrate
 # The shop needs a moment to start, and ends at once at SIGTERM.
 server='trap exit TERM; sleep 2; httpd -f -p 8000 -h /www & wait'

@@ -14,6 +14,8 @@ import { firstAddress, Machines } from "./machines.ts";
 const build = "npm run package:deb";
 /** Takes the place of the public server, on web-1. */
 const ntfy = "http://127.0.0.1:8099";
+const alertReceiver = `require("http").createServer((request, response) =>
+  request.pipe(fs.createWriteStream("/run/alert")).on("close", () => response.end())).listen(8099, "127.0.0.1")`;
 
 export const withOwnAddress = (page: string) => page.replaceAll("10.0.0.1", firstAddress);
 export const readGuide = (name: string) => withOwnAddress(readFileSync(`docs/guides/${name}.md`, "utf8"));
@@ -72,16 +74,27 @@ export function useReader() {
     until,
     follow,
     losingNoRequest,
-    /** Runs the CI job of `web`. */
+    /** Runs the CI job of `shop`. */
     job: (version: string) => run("computer", stepsOf(/^3/).at(-1)!.script.replace("1.0", version)),
     site: () => run("computer", "curl -fsS -m 10 https://shop.example"),
-    query: (sql: string) => run("web-1", `docker exec web-db-1 psql -U postgres -tc ${quote(sql)}`),
+    query: (sql: string, project = "shop", machine = "web-1") =>
+      run(machine, `docker exec ${project}-db-1 psql -U postgres -tc ${quote(sql)}`),
+    /** Takes the first two steps of "With two machines", which the guide describes in words. */
+    publishDatabase: (folder = "/srv/shop") =>
+      run(
+        "web-1",
+        `sed -i '/^  db:/a\\    ports: ["\${SERF_HOST_ADDRESS:?}:5432:5432"]' ${folder}/compose.override.yaml
+        sed -i 's#@db/#@${firstAddress}:5432/#' ${folder}/.env`,
+      ),
+    /** Saves the last alert in /run/alert. */
+    receiveAlerts: () => run("web-1", `systemd-run node -e ${quote(alertReceiver)}`),
     /** No public registry can be reached. */
-    importPostgres: () =>
+    importPostgres: (server = "shop.example") =>
       run(
         "computer",
-        `ssh root@shop.example "docker import -c 'CMD [\\"sh\\", \\"/start\\"]' -c 'USER postgres' -c 'STOPSIGNAL INT' \\
+        `ssh root@${server} "docker import -c 'CMD [\\"sh\\", \\"/start\\"]' -c 'USER postgres' -c 'STOPSIGNAL INT' \\
           -c 'ENV PGDATA=/var/lib/postgresql/data' - postgres:17" </srv/postgres.tar`,
       ),
   };
 }
+export type Reader = ReturnType<typeof useReader>;

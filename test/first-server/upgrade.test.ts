@@ -11,7 +11,11 @@ const oldSteps = ["FIRST-SERVER", "DATABASE"].flatMap((name) =>
   readSteps(withOwnAddress(readReleased(release, `docs/guides/${name}.md`))),
 );
 const reader = useReader();
-const { follow, importPostgres, job, losingNoRequest, query, run, site, sites, until } = reader;
+const { importPostgres, job, losingNoRequest, publishDatabase, run, site, sites, until } = reader;
+/** The guides of 1.0.0 name the first site web. */
+const forWeb = (script: string) => script.replace(/(?<=\/srv\/|[^/]\s)shop(?![.\w])/g, "web");
+const follow: typeof reader.follow = (steps, adapt = forWeb) => reader.follow(steps, adapt);
+const query = (sql: string) => reader.query(sql, "web");
 
 test("the guides of 1.0.0 lead to a site with a database, which an upgrade keeps serving", async () => {
   copyFileSync(packageRelease(release), reader.machines.systems.get("web-1")!.pathOf("/root/serf-ts_1.0.0_all.deb"));
@@ -33,7 +37,7 @@ test("the new commands recognize the old site and its CI key, and add a further 
   const look = () => run("web-1", "cat .ssh/authorized_keys /srv/web/compose.yaml /srv/web/.env");
   const before = await look();
   await losingNoRequest(async () => {
-    expect(await run("web-1", stepsOf(/^2/)[0]!.script)).toContain("serves https://shop.example already");
+    expect(await run("web-1", forWeb(stepsOf(/^2/)[0]!.script))).toContain("serves https://shop.example already");
     await follow([stepsOf(/^3/)[0]!, stepsOf(/^Add a second site/)[0]!]);
   });
   expect([await look(), await site()]).toEqual([before, "shop 1.1"]);
@@ -59,13 +63,16 @@ test("invite and init both name the move from loopback, which names the edit of 
 
 test("with the database in its own file, a second machine gets the site and keeps the data", async () => {
   await losingNoRequest(async () => {
+    // The old file has the application's image and labels, which the guide's new file leaves to our own file.
+    await run("web-1", "serf site domains web shop.example");
     await follow(stepsOf(/^# Add a database/).slice(1));
+    await publishDatabase("/srv/web");
     await follow([...stepsOf(/^Join the machine/).slice(1), ...stepsOf(/^With two machines/)]);
     await follow(stepsOf(/^Run a site on both/));
     expect(await job("1.2")).toContain("2 ok: web-1, web-2");
   });
   expect(await run("web-2", "docker logs web-migrate-1; ! docker ps --all | grep web-db")).toContain(
-    `@${firstAddress}/`,
+    `@${firstAddress}:5432/`,
   );
   expect(await query("select item from orders")).toBe("a book");
   await until("web-1", "serf doctor");

@@ -44,9 +44,6 @@ export function workForAMonth(reader: Reader, first: string): void {
     );
 
   test("a site with any name and its own login survives a broken push, and the first site still deploys", async () => {
-    await receiveAlerts();
-    await reader.follow([alertSteps[0]!]);
-    await run("web-1", "echo none >/run/alert");
     await losingNoRequest(async () => {
       await add("kiosk:8000/health kiosk.example registry.example/shop:1.0");
       await expect(run("web-1", "serf deploy kiosk broken")).rejects.toThrow("DATABASE_URL is not set");
@@ -56,15 +53,6 @@ export function workForAMonth(reader: Reader, first: string): void {
     // Only an older server has a site that takes all unknown names.
     const unknown = await run("computer", "curl -ks -m 10 https://unknown.example || echo no handshake");
     expect(unknown).toBe(first === "web" ? "shop 1.1" : "no handshake");
-  });
-
-  test("one command renews a login", async () => {
-    await run("computer", "htpasswd -Bb /srv/passwords bob changed");
-    await expect(run("web-1", "serf deploy kiosk 1.2")).rejects.toThrow(/unauthorized|401/i);
-    await expect(run("web-1", "echo hidden | serf site login kiosk bob")).rejects.toThrow("Check the user");
-    await run("web-1", "echo changed | serf site login kiosk bob; serf deploy kiosk 1.2");
-    await run("computer", "htpasswd -Bb /srv/passwords bob hidden");
-    await run("web-1", "echo hidden | serf site login kiosk bob");
   });
 
   test("two sites have their own Compose file with a database, and one needs over a minute to start", async () => {
@@ -91,6 +79,19 @@ export function workForAMonth(reader: Reader, first: string): void {
     await inApp("web-1", "echo a photo >/www/uploads/photo; echo bound >/bound/note; echo unnamed >/unnamed/note");
     await inApp("web-1", "chown 1234 /www/uploads /bound/note; chmod 710 /www/uploads; chmod 600 /bound/note");
     expect(await site("list")).toMatch(/^ledger +up +ledger\.example +web-1 1\.0 up +20\d\d-/m);
+  });
+
+  test("one command renews a login", async () => {
+    // From here on, no command may cause an alert.
+    await receiveAlerts();
+    await reader.follow([alertSteps[0]!]);
+    await run("web-1", "echo none >/run/alert");
+    await run("computer", "htpasswd -Bb /srv/passwords bob changed");
+    await expect(run("web-1", "serf deploy kiosk 1.2")).rejects.toThrow(/unauthorized|401/i);
+    await expect(run("web-1", "echo hidden | serf site login kiosk bob")).rejects.toThrow("Check the user");
+    await run("web-1", "echo changed | serf site login kiosk bob; serf deploy kiosk 1.2");
+    await run("computer", "htpasswd -Bb /srv/passwords bob hidden");
+    await run("web-1", "echo hidden | serf site login kiosk bob");
   });
 
   test("a site is renamed, but not to a domain that fails, is taken, or that the application refuses", async () => {

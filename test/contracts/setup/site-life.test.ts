@@ -211,6 +211,11 @@ onUnix("serf site export and import", () => {
     expect(server.read("/etc/serf/site-kiosk.json")).toContain('"start_first": true');
   });
 
+  test("a second machine that has not joined is told to", async () => {
+    const second = Object.assign(await newServer(), { programs: ["systemctl", "docker"] });
+    expect((await importInto(second, await exportOf(await serverWithSites()))).output).toContain("serf init -invite");
+  });
+
   test("a link in the folder is not exported", async () => {
     const server = await serverWithSites();
     symlinkSync("../diary/.env", server.path(`${folder}/other.env`));

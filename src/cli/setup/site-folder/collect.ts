@@ -14,6 +14,7 @@ import type { OwnerFile } from "./write.ts";
 
 /** The files of an archive pass through memory. Data has no limit. */
 export const filesBytesMax = 32 << 20;
+export const filesMax = 10_000;
 /** The key of Docker Hub in Docker's file of logins. */
 const dockerHub = "https://index.docker.io/v1/";
 const localNames = [layout.ourFile, layout.loginFolder, ".serf-images", ".git"];
@@ -61,8 +62,10 @@ function readFiles(folder: string, leftOut: readonly string[]): OwnerFile[] {
     }
     if (!entry.isFile()) throw new Error(`${path} is a link or a special file, which an archive cannot have.`);
     bytes += entry.size;
-    if (bytes > filesBytesMax)
-      throw new Error(`${folder} has more than ${filesBytesMax >> 20} MiB of files outside its writable mounts.`);
+    if (bytes > filesBytesMax || files.length >= filesMax)
+      throw new Error(
+        `outside its writable mounts, ${folder} has more than ${filesMax} files, or more than ${filesBytesMax >> 20} MiB.`,
+      );
     const text = readFileSync(path, "latin1");
     const content = name === ".env" ? withoutVariables(text, (one) => layout.machineVariables.includes(one)) : text;
     files.push({ path: name, content, mode: entry.mode & 0o777 });

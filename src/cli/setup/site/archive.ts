@@ -15,12 +15,11 @@ import * as v from "valibot";
 import { messageOf } from "../../../base/errors.ts";
 import type { Checked } from "../../../base/options/options.ts";
 import { SetupError } from "../progress.ts";
-import { filesBytesMax, loginsSchema } from "../site-folder/collect.ts";
+import { filesBytesMax, filesMax, loginsSchema } from "../site-folder/collect.ts";
 import type { OwnerFile } from "../site-folder/write.ts";
 import { type Domains, healthTimeoutMsMax, parseDomains, parseSite, type Site } from "./site-spec.ts";
 
 const manifestName = "manifest.json";
-const filesMax = 10_000;
 const manifestBytesMax = 1 << 20;
 
 const mountSchema = v.object({

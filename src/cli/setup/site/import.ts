@@ -68,6 +68,11 @@ async function importAsNew(
 ): Promise<void> {
   const { site, domains, manifest } = archive;
   const { mounts } = manifest;
+  if (mounts === undefined && !setup.server.hasProgram("haproxy"))
+    throw new SetupError(
+      `no machine of this cluster has ${site.name}, and this machine has no HAProxy for it.`,
+      'For a second machine, join the cluster first with "serf init -invite -". For a server of its own, install haproxy and certbot.',
+    );
   await checkMachine(setup, "balancer");
   if (mounts === undefined) setup.progress.warn("the archive has no data, and no compose.override.yaml.");
   else if (folder !== undefined) {

@@ -1,6 +1,5 @@
-import { copyFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { packageRelease, readReleased, releases } from "../releases/builds.ts";
+import { readReleased, releases } from "../releases/builds.ts";
 import { readSteps } from "../support/pages/production-guide.ts";
 import { workForAMonth } from "./month.ts";
 import { stepsOf, useReader } from "./reader.ts";
@@ -9,7 +8,7 @@ const release = releases.find(({ version }) => version === "1.1.0")!;
 const reader = useReader();
 
 test("a server that 1.1.0 has set up keeps serving in the upgrade, which changes no file of its site", async () => {
-  copyFileSync(packageRelease(release), reader.machines.systems.get("web-1")!.pathOf("/root/serf-ts_1.1.0_all.deb"));
+  await reader.bringRelease(release);
   await reader.follow(stepsOf(/^[12]/, readSteps(readReleased(release, "docs/guides/FIRST-SERVER.md"))).slice(1));
   const look = () => reader.run("web-1", "rm -f serf-ts_1*.deb; cksum /srv/web/.env /srv/web/* /etc/serf/deploy.json");
   const before = await look();

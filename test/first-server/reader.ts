@@ -1,9 +1,10 @@
 /** A reader of the guides: follows their steps on the machines, and watches the sites as a visitor. */
 
 import { execSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { beforeAll, expect } from "vitest";
+import { packageRelease, type Release } from "../releases/builds.ts";
 import { type GuideStep, readSteps } from "../support/pages/production-guide.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { quote, typeAtPrompt } from "../support/system/prompt.ts";
@@ -86,6 +87,17 @@ export function useReader() {
         `sed -i '/^  db:/a\\    ports: ["\${SERF_HOST_ADDRESS:?}:5432:5432"]' ${folder}/compose.override.yaml
         sed -i 's#@db/#@${firstAddress}:5432/#' ${folder}/.env`,
       ),
+    /** Puts the package of a release on web-1. Its unit does not read the machine's authorities, which have Pebble's. */
+    async bringRelease(release: Release): Promise<void> {
+      copyFileSync(
+        packageRelease(release),
+        machines.systems.get("web-1")!.pathOf(`/root/serf-ts_${release.version}_all.deb`),
+      );
+      await run(
+        "web-1",
+        "printf '[Service]\\nEnvironment=NODE_USE_SYSTEM_CA=1' | install -D -m 0644 /dev/stdin /etc/systemd/system/serf-ts.service.d/pebble.conf",
+      );
+    },
     /** Saves the last alert in /run/alert. */
     receiveAlerts: () => run("web-1", `systemd-run node -e ${quote(alertReceiver)}`),
     /** No public registry can be reached. */

@@ -1,8 +1,7 @@
 /** Sets up a server with the package and the guides of 1.0.0, and upgrades it. Each test continues the one before. */
 
-import { copyFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { packageRelease, readReleased, handMadeRelease as release } from "../releases/builds.ts";
+import { readReleased, handMadeRelease as release } from "../releases/builds.ts";
 import { readSteps } from "../support/pages/production-guide.ts";
 import { firstAddress } from "./machines.ts";
 import { stepsOf, useReader, withOwnAddress } from "./reader.ts";
@@ -18,7 +17,7 @@ const follow: typeof reader.follow = (steps, adapt = forWeb) => reader.follow(st
 const query = (sql: string) => reader.query(sql, "web");
 
 test("the guides of 1.0.0 lead to a site with a database, which an upgrade keeps serving", async () => {
-  copyFileSync(packageRelease(release), reader.machines.systems.get("web-1")!.pathOf("/root/serf-ts_1.0.0_all.deb"));
+  await reader.bringRelease(release);
   const key = await run("computer", "cat ci.pub");
   await follow(stepsOf(/^\d/, oldSteps).slice(1), (script) => script.replace("CI_PUBLIC_KEY", key));
   await importPostgres();

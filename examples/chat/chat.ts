@@ -1,11 +1,11 @@
 /** A chat in the terminal, without a server: `./run alice`, then `./run bob 192.0.2.10` elsewhere. What is typed is a user event to all who take part. */
 
-import { createInterface } from "node:readline";
 import { createSerf, type SerfMember } from "serf-ts";
+import { openTerminal } from "../shared/terminal.ts";
 
 const [name = process.env["USER"] ?? "somebody", ...contacts] = process.argv.slice(2);
 const node = await createSerf({ nodeName: name, bind: process.env["BIND"] ?? "0.0.0.0:7946", tags: { role: "chat" } });
-const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: "> " });
+const terminal = openTerminal("> ");
 
 /** What others send must not move the cursor or ring the bell. */
 function show(line: string): void {
@@ -38,8 +38,7 @@ async function obey(line: string): Promise<boolean> {
 // With `replay` a newcomer reads what was said lately.
 if (contacts.length > 0) await node.join(contacts, { replay: true });
 show(`* you are ${name}, at ${node.localMember.address}:${node.localMember.port}; /who lists all, /quit leaves`);
-terminal.on("SIGINT", () => terminal.close());
-for await (const line of terminal) {
+for await (const line of terminal.lines) {
   try {
     if (!(await obey(line.trim()))) break;
     terminal.prompt();
@@ -47,6 +46,6 @@ for await (const line of terminal) {
     show(`* ${error instanceof Error ? error.message : error}`);
   }
 }
-terminal.close();
+terminal.lines.close();
 await node.leave();
 process.exit();

@@ -1,6 +1,6 @@
 /** Starts the hosts, and runs on client1 what is typed. */
 
-import { createInterface } from "node:readline";
+import { openTerminal } from "../shared/terminal.ts";
 import { names, Registry } from "./registry.ts";
 
 const registry = await Registry.create();
@@ -10,10 +10,9 @@ try {
   console.log(
     `configuration of client1: ${registry.folderOf("client1")}; try: serf members, dig +short api.role.serf, stop memcache2`,
   );
-  const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: "client1> " });
-  terminal.on("SIGINT", () => terminal.close());
+  const terminal = openTerminal("client1> ");
   terminal.prompt();
-  for await (const line of terminal) {
+  for await (const line of terminal.lines) {
     const [program = "", ...args] = line.trim().split(/\s+/);
     try {
       if (program === "start") console.log(`at ${(await registry.start(args[0] ?? "")).address}`);

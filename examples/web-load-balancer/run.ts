@@ -1,6 +1,6 @@
 /** Starts `ha`, `s1` and `s2`, and opens a shell: with `docker` and `curl`, or a small one for network namespaces. */
 
-import { createInterface } from "node:readline";
+import { openTerminal } from "../shared/terminal.ts";
 import { Lab } from "./lab.ts";
 
 const lab = await Lab.open();
@@ -25,10 +25,9 @@ try {
 /** Runs `start NAME`, `stop NAME` and `kill NAME`, and all other lines on the load balancer. */
 async function openPrompt(): Promise<void> {
   console.log("  stop s1\n  start s1\n  start s3\n  serf members");
-  const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: "ha> " });
-  terminal.on("SIGINT", () => terminal.close());
+  const terminal = openTerminal("ha> ");
   terminal.prompt();
-  for await (const line of terminal) {
+  for await (const line of terminal.lines) {
     const [word, name = ""] = line.trim().split(/\s+/);
     try {
       if (word === "start" || word === "stop" || word === "kill") await lab[word](name);

@@ -1,7 +1,7 @@
 /** The files in a site's folder that belong to one machine or need a variable: the override file and the login. */
 
 import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { join, normalize } from "node:path";
+import { join, resolve } from "node:path";
 import { composeFilesIn } from "../platform/env-text.ts";
 import type { Environment } from "./engine.ts";
 
@@ -17,7 +17,7 @@ export function withSiteLogin(variables: Environment, folder: string): Environme
 export function restoreOverrideFile(folder: string, say: (line: string) => void): void {
   const [envPath, path] = [join(folder, ".env"), join(folder, overrideName)];
   if (!existsSync(envPath) || lstatSync(path, { throwIfNoEntry: false })) return;
-  if (!composeFilesIn(readFileSync(envPath, "latin1")).some((name) => normalize(name) === overrideName)) return;
+  if (!composeFilesIn(readFileSync(envPath, "latin1")).some((name) => resolve(folder, name) === resolve(path))) return;
   writeFileSync(path, "services: {}\n", { flag: "wx" });
   say(`Created an empty ${path}, because COMPOSE_FILE lists it`);
 }

@@ -123,7 +123,7 @@ describe.skipIf(process.platform === "win32")("serf site add", () => {
     expect(server.read(`${srvOfAgentUser}/shop/compose.yaml`)).toBe(own);
     expect(statSync(server.path(`${srvOfAgentUser}/shop/compose.yaml.old`)).mode & 0o777).toBe(0o600);
     expect(server.read(`${srvOfAgentUser}/shop/.env`)).toContain(
-      "COMPOSE_FILE=compose.yaml:compose.serf.yaml:compose.override.yaml\n",
+      "COMPOSE_FILE=/srv/shop/compose.yaml:/srv/shop/compose.serf.yaml:/srv/shop/compose.override.yaml\n",
     );
     expect(JSON.parse(server.read("/etc/serf/site-shop.json")).sites.shop).toMatchObject({
       start_first: false,

@@ -1,7 +1,7 @@
 /** The names in a site's folder. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, isAbsolute, join } from "node:path";
 import { composeFilesIn, hostAddressVariable } from "../../../platform/env-text.ts";
 
 /** The Compose file that the site commands write for each machine. */
@@ -28,10 +28,16 @@ export function readIfThere(path: string): string {
   return existsSync(path) ? readFileSync(path, "latin1") : "";
 }
 
+/** A site has the same path on all its machines. */
+export function fullPathOf(folder: string, file: string): string {
+  return isAbsolute(file) ? file : `/srv/${basename(folder)}/${file}`;
+}
+
 /** Returns the Compose files that Compose reads in this folder. An adopted project keeps the names of its files. */
 export function listComposeFiles(folder: string): string[] {
   const named = composeFilesIn(readIfThere(join(folder, ".env")));
-  if (named.length > 0) return named;
+  const prefix = fullPathOf(folder, "");
+  if (named.length > 0) return named.map((path) => (path.startsWith(prefix) ? path.slice(prefix.length) : path));
   return defaultFiles.flatMap((names) => names.find((name) => existsSync(join(folder, name))) ?? []);
 }
 

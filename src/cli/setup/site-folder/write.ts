@@ -1,7 +1,7 @@
 /** Writes the files of a site. Runs as the user `serf`. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Engine } from "../../../compose/engine.ts";
 import { EnvFile, valueIn, withoutVariables, withVariable } from "../../../compose/env-file.ts";
@@ -56,10 +56,20 @@ export async function writeSite(task: WriteTask, engine: Engine): Promise<string
   const machinePath = join(folder, layout.machineFile);
   if (!existsSync(machinePath)) await write(machinePath, "services: {}\n", 0o644);
   // Only now do all these files exist.
-  const composeFiles = [...layout.listSharedFiles(folder), layout.ourFile, layout.machineFile];
-  await envFile.saveVariable(layout.filesVariable, composeFiles.join(":"));
+  if (!layout.listComposeFiles(folder).includes(layout.ourFile))
+    await envFile.saveVariable(layout.filesVariable, nameComposeFiles(folder));
   await setIfMissing(layout.idVariable, () => randomBytes(16).toString("hex"));
   return [...warnings, ...ours.warnings];
+}
+
+/**
+ * Compose looks for a relative path in the current folder, so `docker compose --project-directory` needs full paths.
+ * Behind a link, those would change the paths of the project's mounts.
+ */
+function nameComposeFiles(folder: string): string {
+  const files = [...layout.listSharedFiles(folder), layout.ourFile, layout.machineFile];
+  const isLink = lstatSync(folder).isSymbolicLink();
+  return files.map((file) => (isLink ? file : layout.fullPathOf(folder, file))).join(":");
 }
 
 /** Resolves to the path of the copy if the file had other content, which can be an edit of the owner. */

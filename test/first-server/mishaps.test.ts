@@ -58,7 +58,7 @@ test("after a deploy with a wrong health check, the corrected command finishes, 
     "web-1",
     String.raw`echo 2001:db8::1 shop.example >>/etc/hosts; printf '\xef\xbb\xbfGREETING=h\xc3\xa9\r\n' >app.env`,
   );
-  expect(await add(`${command} -env app.env`)).toMatch(/serves shop 1\.0.*Warning: shop.example also has the IPv6/s);
+  expect(await add(`${command} -env app.env`)).toMatch(/Warning: shop.example also has the IPv6.*serves shop 1\.0/s);
   expect(await site()).toBe("shop 1.0");
   expect(await run("web-1", "docker inspect --format {{.Config.Env}} $(docker ps -q)")).toMatch(/[ []GREETING=hé[ \]]/);
   expect(await run("web-1", "find /srv/shop /var/lib/serf ! -user serf; stat -c %a /srv/shop/.env")).toBe("600");

@@ -58,7 +58,7 @@ test("the scripts of the job for GitHub Actions build an image, and deploy it", 
   const variables = `SSH_KEY=$(cat ci) KNOWN_HOSTS=$(ssh-keygen -F shop.example) GITHUB_SHA=${commit}`;
   const asOnRunner = "ssh() { command ssh -F none -o IdentitiesOnly=yes -o BatchMode=yes $@; }";
   const output = await run("computer", `${variables}; ${asOnRunner}; cd $(mktemp -d)\n${deploy}`);
-  expect(output).toContain(`have shop ${commit}`);
+  expect(output).toContain(`shop have version ${commit}`);
 });
 
 test("a run shows the application's log", async () => {

@@ -53,9 +53,9 @@ const options = {
   },
   format: { ...formatOption("Output format of the list: text or json."), type: choice("text", "json") },
   redirects: {
-    type: texts(","),
+    type: texts(),
     default: [],
-    doc: "A domain that redirects to the first HOST.",
+    doc: "A domain that redirects to the first HOST. Repeatable.",
     flag: "redirect",
     valueName: "host",
   },

@@ -11,7 +11,9 @@ const optionalRecord = <S extends v.GenericSchema>(schema: S) => v.nullish(v.rec
 const optionalList = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
 const text = v.nullish(v.string(), "");
 const flag = v.nullish(v.boolean());
-const namedResources = optionalRecord(v.nullish(v.object({ name: v.nullish(v.string()) })));
+const namedResources = optionalRecord(
+  v.nullish(v.object({ name: v.nullish(v.string()), external: v.optional(v.unknown()) })),
+);
 const composeServiceSchema = v.looseObject({
   image: text,
   build: v.nullish(v.looseObject({ context: text, dockerfile: text })),

@@ -98,7 +98,7 @@ test("a request may take longer than Debian's 50 seconds", async () => {
 
 test("three containers share the requests, until sessions are sticky", async () => {
   await losingNoRequest(() =>
-    run("web-1", "sed -i 's/^    restart: always/&\\n    scale: 3/' /srv/shop/compose.yaml; serf restart shop"),
+    run("web-1", "sed -i 's/^    env_file: .env/&\\n    scale: 3/' /srv/shop/compose.yaml; serf restart shop"),
   );
   expect(await countAnsweringInstances("shared")).toBeGreaterThan(1);
   await run("web-1", blockBelow("SITES", "Sticky sessions"));

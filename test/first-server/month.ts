@@ -135,6 +135,26 @@ export function workForAMonth(reader: Reader, first: string): void {
     await run("web-1", 'docker volume inspect ledger_db; [ -z "$(ls /var/tmp | grep serf-site)" ]');
   });
 
+  test("a hang-up during an export starts the site again, and leaves no copy of the data", async () => {
+    const output = await run(
+      "web-1",
+      `serf site export -data -stay-stopped ledger >cut.tgz & until [ -z "$(docker ps -q --filter name=ledger-2-app)" ]; do sleep 0.05; done
+      kill -HUP $!; ! wait $!; ls /var/tmp`,
+    );
+    expect(output).toMatch(/Interrupted.*started ledger again(?!.*serf-site-)/s);
+    expect(await until("computer", "curl -fsS https://ledger.example")).toBe("wiki 1.1");
+  });
+
+  test("a second site does not get the volume that another site has under the same name", async () => {
+    const file = "services: { app: { volumes: ['up:/up'] } }\nvolumes: { up: { name: till_uploads } }";
+    await run("web-1", `echo ${quote(file)} >named.yaml`);
+    await expect(add("-compose named.yaml news:8000/health news.example registry.example/wiki:1.0")).rejects.toThrow(
+      "the volume till_uploads has the data of another",
+    );
+    await site("remove -delete-data news");
+    await run("web-1", "docker volume inspect till_uploads");
+  });
+
   test("a site moves with its data to another server", async () => {
     await run("computer", "scp out/*.deb root@web-2.example:");
     await run("web-2", stepsOf(/^1/)[1]!.script);

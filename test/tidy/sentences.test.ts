@@ -50,6 +50,10 @@ const mayMatch: Record<string, readonly string[]> = {
     "plugins/built-in/docker/main-process.ts",
     "plugins/built-in/template/engine.ts",
   ],
+  "certbot and Docker, which have no code for a failure's cause": [
+    "cli/setup/site/certificates.ts",
+    "cli/setup/site/deploy.ts",
+  ],
   "npm and OpenSSH": ["agent/runs/signers.ts", "cli/setup/site/allow-ci.ts", "plugin-host/npm.ts", "rpc/ssh-keygen.ts"],
 };
 

@@ -19,6 +19,7 @@ export class Progress {
   private readonly terminal: Terminal;
   private readonly changes = new Set<string>();
   private lateFailure: unknown;
+  private postponed: AbortController | undefined;
 
   constructor(terminal: Terminal) {
     this.terminal = terminal;
@@ -59,7 +60,8 @@ export class Progress {
 
   /** Runs a whole command, and resolves to its exit code. */
   async follow(work: () => Promise<void>): Promise<number> {
-    this.terminal.onInterrupt(() => this.exitAsInterrupted());
+    this.terminal.onInterrupt(() => this.interrupt());
+    this.terminal.onTerminate?.(() => this.interrupt());
     try {
       await work();
       if (this.lateFailure !== undefined) throw this.lateFailure;
@@ -71,8 +73,22 @@ export class Progress {
     }
   }
 
-  /** Reports that the operator has pressed Ctrl-C, and ends the process. */
-  exitAsInterrupted(): never {
+  /** Lets `work` come to its end even after Ctrl-C or a hang-up. The process ends only then. */
+  async withoutInterruption<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const postponed = new AbortController();
+    this.postponed = postponed;
+    return work(postponed.signal).finally(() => {
+      this.postponed = undefined;
+      if (postponed.signal.aborted) this.interrupt();
+    });
+  }
+
+  /** Reports that the operator has pressed Ctrl-C or hung up, and ends the process. */
+  interrupt(): void {
+    if (this.postponed !== undefined) {
+      this.postponed.abort();
+      return;
+    }
     this.printFailure("Interrupted.", ["Repeat the command to finish."]);
     process.exit(130);
   }

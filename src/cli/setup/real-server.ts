@@ -88,7 +88,7 @@ async function runProgram(
   ]);
   // Ctrl-C sends SIGINT to both the program and this process. Node.js can report the program's end before it reports
   // this process's own signal, and the interruption would then look like a failure of the program.
-  if (signal === "SIGINT") progress.exitAsInterrupted();
+  if (signal === "SIGINT") progress.interrupt();
   return { code: code ?? 1, stdout, stderr };
 }
 

@@ -42,3 +42,22 @@ test.each(["exit 1", "kill -KILL $$"])("a program that ends with `%s` fails the 
   expect(exitCode).toBe(1);
   expect(lines[0]).toContain('Error: "sh -c" failed');
 });
+
+test("a hang-up ends the command only after work that must not be interrupted", async () => {
+  let hangUp = () => {};
+  const lines: string[] = [];
+  const terminal = {
+    environment: {},
+    printError: (line) => lines.push(line),
+    onInterrupt() {},
+    onTerminate: (one) => (hangUp = one),
+  };
+  const { progress } = onThisMachine({} as never, terminal as never);
+  vi.spyOn(process, "exit").mockImplementation((() => lines.push("exit")) as never);
+  const work = async () => {
+    hangUp();
+    lines.push("started the site");
+  };
+  await progress.follow(() => progress.withoutInterruption(work));
+  expect([lines[0], lines[1], lines.at(-1)]).toEqual(["started the site", "Interrupted.", "exit"]);
+});

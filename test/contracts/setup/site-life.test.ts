@@ -216,6 +216,16 @@ onUnix("serf site export and import", () => {
     expect((await importInto(second, await exportOf(await serverWithSites()))).output).toContain("serf init -invite");
   });
 
+  test("an export warns of a mounted file that it leaves out, and has an owner's file named like a copy", async () => {
+    const server = await serverWithSites();
+    server.write(`${folder}/compose.yaml`, withMounts.replace(":ro", ""));
+    for (const name of ["settings.ini", "prices.old"]) server.write(`${folder}/${name}`, "1");
+    expect(await server.site("export kiosk")).toEqual(success("settings.ini, because a container can write it"));
+    expect((await unpackTar(gunzipSync(server.archive))).map(({ header }) => header.name)).toContain(
+      "files/prices.old",
+    );
+  });
+
   test("a link in the folder is not exported", async () => {
     const server = await serverWithSites();
     symlinkSync("../diary/.env", server.path(`${folder}/other.env`));
@@ -246,6 +256,6 @@ onUnix("serf site export and import", () => {
       Buffer.alloc(0),
       Buffer.from("Error: no site"),
     ])
-      await expectRefusal(server, () => importInto(server, bytes), "cannot use the archive");
+      await expectRefusal(server, () => importInto(server, bytes), "empty, cut short, or no gzip");
   });
 });

@@ -1,6 +1,6 @@
 /** Collects the owner's files for an archive. Runs as the user `serf`. */
 
-import { lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, sep } from "node:path";
 import * as v from "valibot";
@@ -9,7 +9,7 @@ import type { Engine } from "../../../compose/engine.ts";
 import { withoutVariables } from "../../../compose/env-file.ts";
 import { registryOf } from "../site/site-spec.ts";
 import * as layout from "./layout.ts";
-import { listWritableMounts, SiteProject } from "./project.ts";
+import { listVolumes, listWritableMounts, SiteProject } from "./project.ts";
 import type { OwnerFile } from "./write.ts";
 
 /** The files of an archive pass through memory. Data has no limit. */
@@ -25,7 +25,9 @@ export const collectedSchema = v.object({
   logins: loginsSchema,
   /** Whether the shared Compose files have writable mounts. */
   hasVolumes: v.boolean(),
-  /** The writable mounts that `docker cp` cannot restore: single files, and all that is outside the site's folder. */
+  /** The writable mounts that are single files in the site's folder. */
+  mountedFiles: v.array(v.string()),
+  /** The writable mounts that `docker cp` cannot restore: single files, external volumes, and folders outside the site's. */
   uncopied: v.array(v.object({ source: v.string(), isInArchive: v.boolean() })),
 });
 export type Collected = v.InferOutput<typeof collectedSchema>;
@@ -38,14 +40,18 @@ export async function collectFiles(task: { readonly folder: string; readonly has
   const isInside = (source: string) => source.startsWith(folder + sep);
   const isFile = (source: string) => statSync(source, { throwIfNoEntry: false })?.isFile() === true;
   const local = [...localNames, ...(task.hasData ? [] : [layout.machineFile])].map((name) => join(folder, name));
-  const leftOut = [...local, ...bound.filter((source) => !(task.hasData && isInside(source) && isFile(source)))];
+  const mountedFiles = bound.filter((source) => isInside(source) && isFile(source));
+  const outside = bound.filter((source) => !isInside(source) && source !== folder);
+  const leftOut = [...local, ...bound.filter((source) => !(task.hasData && mountedFiles.includes(source)))];
   return {
     files: readFiles(folder, leftOut),
     logins: readLogins(folder, config),
     hasVolumes: listWritableMounts(await project.readShared()).length > 0,
-    uncopied: bound
-      .filter((source) => !isInside(source) || isFile(source))
-      .map((source) => ({ source, isInArchive: isInside(source) || source === folder })),
+    mountedFiles,
+    uncopied: [
+      ...[...mountedFiles, folder].map((source) => ({ source, isInArchive: true })),
+      ...[...outside, ...listVolumes(config, { isExternal: true })].map((source) => ({ source, isInArchive: false })),
+    ],
   };
 }
 
@@ -54,7 +60,7 @@ function readFiles(folder: string, leftOut: readonly string[]): OwnerFile[] {
   let bytes = 0;
   const visit = (name: string): void => {
     const path = join(folder, name);
-    if ((name !== "" && leftOut.includes(path)) || /\.old\d*$/.test(name)) return;
+    if ((name !== "" && leftOut.includes(path)) || isKeptCopy(path)) return;
     const entry = lstatSync(path);
     if (entry.isDirectory()) {
       for (const child of readdirSync(path).sort()) visit(join(name, child));
@@ -72,6 +78,12 @@ function readFiles(folder: string, leftOut: readonly string[]): OwnerFile[] {
   };
   visit("");
   return files;
+}
+
+/** `serf site` keeps a replaced file as FILE.old. */
+function isKeptCopy(path: string): boolean {
+  const original = path.replace(/\.old\d*$/, "");
+  return original !== path && existsSync(original);
 }
 
 /** A site without a login of its own uses that of the user `serf`. Only the logins for the site's images travel. */

@@ -42,6 +42,11 @@ test("a developer's file gets the version everywhere, and opens no port to the i
   });
 });
 
+test("a worker that is built like the application gets its image", () => {
+  const build = { context: "." };
+  expect(render({ app: { build, ports }, worker: { build } }).worker).toEqual({ image, build: "reset" });
+});
+
 test("a file with our label keeps its other Compose services as they are", () => {
   const labelled = { ...project, worker: { ...project.worker, labels: { "serf.service": "shop:8000/up" } } };
   expect(Object.keys(render(labelled))).toEqual(["worker", "warnings"]);

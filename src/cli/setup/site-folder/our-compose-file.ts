@@ -1,5 +1,6 @@
 /** Renders `compose.serf.yaml`, which turns the owner's Compose project into a site. Pure. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { ComposeService, Config } from "../../../compose/config.ts";
 import { repositoryOf } from "../../../compose/container.ts";
 import { hostAddressInPorts } from "../../../compose/host-address.ts";
@@ -19,6 +20,9 @@ const heading = `# "serf site" writes this file for each machine. Put your own s
 # If you rename or remove a Compose service there, do the same here.
 `;
 
+/** The server has no sources, so the image comes from the registry. */
+const noBuild = "build: !reset null";
+
 /** Each value is a JSON string, which is valid YAML, and which no character can turn into anything but text. */
 const quote = JSON.stringify;
 
@@ -27,20 +31,21 @@ export function renderOurFile(site: Site, hostPorts: string, services: Services)
   const application = findApplication(site, services);
   // An owner who has written our label has made the file for a server. Its other Compose services stay as they are.
   const isMadeForServer = findLabelled(site.name, services) !== undefined;
-  const blocks: string[] = [];
-  const warnings: string[] = [];
-  for (const [name, one] of Object.entries(services)) {
-    const lines = name === application ? describeApplication(site, hostPorts, one) : [];
-    if (!isMadeForServer) {
-      if (name !== application) lines.push(...describeCompanion(site, name, services));
-      if (one.build && (name === application || hasImageOf(site, one))) lines.push("build: !reset null");
-      if (name !== application && isOpenToAll(one))
-        warnings.push(
-          `${name} publishes no port, because Docker would open it to the internet. If you need that port, add it to ${machineFile}.`,
-        );
-    }
-    if (lines.length > 0) blocks.push(`  ${quote(name)}:\n${lines.map((line) => `    ${line}\n`).join("")}`);
-  }
+  const companions = isMadeForServer ? [] : Object.keys(services).filter((name) => name !== application);
+  const own = describeApplication(site, hostPorts, services[application]!);
+  const entries: [string, string[]][] = [
+    [application, services[application]!.build && !isMadeForServer ? [...own, noBuild] : own],
+    ...companions.map((name): [string, string[]] => [name, describeCompanion(site, name, application, services)]),
+  ];
+  const blocks = entries
+    .filter(([, lines]) => lines.length > 0)
+    .map(([name, lines]) => `  ${quote(name)}:\n${lines.map((line) => `    ${line}\n`).join("")}`);
+  const warnings = companions
+    .filter((name) => isOpenToAll(services[name]!))
+    .map(
+      (name) =>
+        `${name} publishes no port, because Docker would open it to the internet. If you need that port, add it to ${machineFile}.`,
+    );
   return { text: `${heading}services:\n${blocks.join("")}`, warnings };
 }
 
@@ -82,15 +87,18 @@ function describeApplication(site: Site, hostPorts: string, one: ComposeService)
 }
 
 /** Returns the settings for a worker, a migration or a database. */
-function describeCompanion(site: Site, name: string, services: Services): string[] {
+function describeCompanion(site: Site, name: string, application: string, services: Services): string[] {
   const one = services[name]!;
+  const isBuiltAlike = one.image === "" && isDeepStrictEqual(one.build, services[application]!.build);
+  const hasCode = hasImageOf(site, one) || isBuiltAlike;
   const isJob = Object.values(services).some(
     (other) => other.depends_on[name]?.condition === "service_completed_successfully",
   );
   // Without a restart policy, a database would be missing after a reboot.
-  const needsPolicy = !one["restart"] && !isJob && !hasImageOf(site, one);
+  const needsPolicy = !one["restart"] && !isJob && !hasCode;
   return [
-    ...(hasImageOf(site, one) ? [`image: ${quote(`${site.repository}:\${VERSION}`)}`] : []),
+    ...(hasCode ? [`image: ${quote(`${site.repository}:\${VERSION}`)}`] : []),
+    ...(hasCode && one.build ? [noBuild] : []),
     ...(isOpenToAll(one) ? ["ports: !reset []"] : []),
     // Another site may use the same name.
     ...(one.container_name ? ["container_name: !reset null"] : []),

@@ -43,12 +43,23 @@ export class SiteProject {
     return readConfig((await shared.read("config", "--format=json", "--no-consistency")).stdout);
   }
 
-  /** Creates the containers without starting them. Throws first if data would land in a place that is in use. */
+  /** Throws if the project would use a volume of another project, as two sites with the same `name` for it would. */
+  async refuseForeignVolumes(config: Config): Promise<void> {
+    const list = async (...flags: string[]) =>
+      (await this.docker.read(["volume", "ls", "--quiet", ...flags])).stdout.split("\n");
+    const wanted = listVolumes(config, { isExternal: false });
+    if (wanted.length === 0) return;
+    const [all, own] = [await list(), await list(`--filter=label=com.docker.compose.project=${config.name}`)];
+    const foreign = wanted.find((name) => all.includes(name) && !own.includes(name));
+    if (foreign !== undefined)
+      throw new Error(
+        `the volume ${foreign} has the data of another or a removed site. For a volume of its own, take "name" out of the Compose file. To share that data, add "external: true". If you no longer need the data, run "docker volume rm ${foreign}".`,
+      );
+  }
+
+  /** Creates the containers of a new project, without starting them. */
   async createContainers(): Promise<void> {
-    const config = await this.readAll();
-    const volumes = (await this.docker.read(["volume", "ls", "--quiet"])).stdout.split("\n");
-    const taken = Object.values(config.volumes).find((one) => volumes.includes(one?.name ?? "-"));
-    if (taken) throw new Error(`the volume ${taken.name} exists already, and the archive would overwrite its data.`);
+    await this.refuseForeignVolumes(await this.readAll());
     await this.compose.read("create");
   }
 }
@@ -66,6 +77,11 @@ export async function describeApplication(task: { readonly folder: string; reado
     throw new Error(`the application's image in ${task.folder} does not end in ":\${VERSION}".`);
   const repository = image.slice(0, image.lastIndexOf(":"));
   return { declaration: labels["serf.service"]!, url: labels["serf.url"] ?? "", repository };
+}
+
+/** Returns Docker's names of the volumes that the Compose files declare. */
+export function listVolumes({ volumes }: Config, { isExternal }: { readonly isExternal: boolean }): string[] {
+  return Object.values(volumes).flatMap((one) => (one?.name && Boolean(one.external) === isExternal ? one.name : []));
 }
 
 /** Returns the sources of the mounts to which containers can write. */

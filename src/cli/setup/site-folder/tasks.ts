@@ -77,7 +77,9 @@ export async function serveFileTask(terminal: Terminal): Promise<number> {
     terminal.print(await performFileTask(await readAll(process.stdin), realEngine));
     return 0;
   } catch (error) {
+    const { code, path } = Object(error);
     terminal.printError(messageOf(error));
+    if (code === "EACCES") terminal.printError(`The user serf needs ${path}. "chown -h serf:" gives it that file.`);
     return 1;
   }
 }

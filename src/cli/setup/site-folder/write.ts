@@ -51,7 +51,10 @@ export async function writeSite(task: WriteTask, engine: Engine): Promise<string
     if (copy !== undefined) warnings.push(`${file.path} had other content, which is now in ${copy}.`);
   }
   if (layout.listSharedFiles(folder).length === 0) await write(join(folder, "compose.yaml"), firstComposeFile, 0o644);
-  const ours = renderOurFile(task.site, task.hostPorts, (await new SiteProject(folder, engine).readShared()).services);
+  const project = new SiteProject(folder, engine);
+  const config = await project.readShared();
+  if (envFile.version === undefined) await project.refuseForeignVolumes(config);
+  const ours = renderOurFile(task.site, task.hostPorts, config.services);
   await write(join(folder, layout.ourFile), ours.text, 0o644);
   const machinePath = join(folder, layout.machineFile);
   if (!existsSync(machinePath)) await write(machinePath, "services: {}\n", 0o644);

@@ -14,6 +14,7 @@ import { packTar } from "modern-tar/fs";
 import * as v from "valibot";
 import { messageOf } from "../../../base/errors.ts";
 import type { Checked } from "../../../base/options/options.ts";
+import { describeFileFailure } from "../../../host/files/file-failure.ts";
 import { SetupError } from "../progress.ts";
 import { filesBytesMax, filesMax, loginsSchema } from "../site-folder/collect.ts";
 import type { OwnerFile } from "../site-folder/write.ts";
@@ -89,7 +90,10 @@ export async function readArchive(input: Readable, dataFolder: string): Promise<
   const refuse = (problem: string) =>
     new SetupError(`cannot use the archive: ${problem}.`, 'Make a new one with "serf site export".');
   const { manifest, files, dataCount } = await readEntries(input, dataFolder).catch((error) => {
-    throw error?.syscall ? error : refuse(messageOf(error).replace(/\.$/, ""));
+    if (error?.syscall) throw new Error(`cannot unpack the archive: ${describeFileFailure(error)}.`);
+    throw refuse(
+      /^Z_/.test(error?.code) ? "it is empty, cut short, or no gzip file" : messageOf(error).replace(/\.$/, ""),
+    );
   });
   if (manifest === undefined) throw refuse("it has no manifest, so it may be cut short");
   const read = parseManifest(manifest);

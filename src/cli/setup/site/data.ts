@@ -45,7 +45,7 @@ export async function saveData(setup: RootSetup, folder: SiteFolder, { uncopied 
       mounts.push({ compose_service: composeService, target });
     }
   for (const { source } of uncopied.filter(({ isInArchive }) => !isInArchive))
-    progress.warn(`the archive lacks ${source}, because it is outside the site's folder. Copy it yourself.`);
+    progress.warn(`the archive lacks ${source}, because it does not belong to the site alone. Copy it yourself.`);
   for (const project of projects)
     for (const volume of await listProjectResources(server, "volume", project))
       if (!handled.has(volume))

@@ -27,7 +27,7 @@ export interface ExportFlags {
   readonly stayStopped: boolean;
 }
 
-const maintenanceReason = "is being exported";
+const maintenanceReason = "export";
 
 export async function exportSite(setup: RootSetup, name: string, { data, stayStopped }: ExportFlags): Promise<void> {
   const { server, progress } = setup;
@@ -69,6 +69,10 @@ export async function exportSite(setup: RootSetup, name: string, { data, staySto
     const { files, logins, hasVolumes, mounts } = data
       ? await whileStopped(setup, folder, self.name, stayStopped, copyAll)
       : withoutData;
+    for (const path of data ? [] : withoutData.mountedFiles)
+      progress.warn(
+        `the archive lacks ${path}, because a container can write it. If it has only settings, mount it with :ro.`,
+      );
     const manifest: Manifest = {
       format: 1,
       service: declarationOf(site),
@@ -114,20 +118,24 @@ async function whileStopped<T>(
     progress.begin(`Starting ${name}`);
     await compose("start");
     if (isOwnMaintenance) await confirmStart(setup, name, node);
+    progress.noteChange(`started ${name} again`);
   };
   progress.printNote(`${name} is down while its data is copied. No alert is sent.`);
-  if (isOwnMaintenance) await beginMaintenance(setup, name, maintenanceReason);
-  progress.noteChange(`stopped ${name}`);
-  const result = await compose("stop")
-    .then(work)
-    .catch(async (error) => {
+  // A site that stayed stopped in maintenance would cause no alert.
+  return progress.withoutInterruption(async (signal) => {
+    if (isOwnMaintenance) await beginMaintenance(setup, name, maintenanceReason);
+    progress.noteChange(`stopped ${name}`);
+    try {
+      const result = await compose("stop").then(work);
+      signal.throwIfAborted();
+      // The archive is worth having even if the site does not start.
+      if (!stayStopped) await start().catch((error) => progress.failLater(error));
+      return result;
+    } catch (error) {
       await start();
-      progress.noteChange(`started ${name} again`);
       throw error;
-    });
-  // The archive is worth having even if the site does not start.
-  if (!stayStopped) await start().catch((error) => progress.failLater(error));
-  return result;
+    }
+  });
 }
 
 async function confirmStart(setup: RootSetup, name: string, node: string): Promise<void> {

@@ -1,11 +1,11 @@
 /** A site's folder on this machine, and its entry in the agent's configuration. */
 
-import { lstatSync, renameSync } from "node:fs";
+import { lstatSync } from "node:fs";
 import { siteOf } from "../../../agent/options/sites.ts";
 import { parseEventHandler, startsFirst } from "../../../agent/scripts/event-handler.ts";
 import { formatDuration } from "../../../base/go/duration.ts";
 import { Docker } from "../../../compose/docker.ts";
-import { makePrivateDirectory, removeFile, writeFileWhole } from "../../../host/files/replace-file.ts";
+import { makePrivateDirectory, moveFolder, removeFile, writeFileWhole } from "../../../host/files/replace-file.ts";
 import { findFreeRange, findOverlapping } from "../../../platform/host-ports.ts";
 import { readUnitConfig } from "../agent-unit.ts";
 import { prepareSiteAddress } from "../init/move-sites.ts";
@@ -145,7 +145,7 @@ export async function saveDeploySettings(
 export function moveAway({ server, progress }: RootSetup, name: string): string {
   makePrivateDirectory(server.path(removedFolder));
   const target = server.path(`${removedFolder}/${name}.${new Date().toISOString().replaceAll(":", "-")}`);
-  renameSync(server.path(`/srv/${name}`), target);
+  moveFolder(server.path(`/srv/${name}`), target);
   progress.noteChange(`moved /srv/${name} to ${target}`);
   return target;
 }

@@ -39,8 +39,8 @@ export async function removeSite(setup: RootSetup, name: string, { deleteData }:
   else await deleteCertificate(setup, name);
   if (isConfigured) await saveDeploySettings(setup, name, undefined);
   if (deleteData && volumes.length > 0) {
-    progress.noteChange(`deleted volumes of ${name}`);
     await dockerOf(server).read(["volume", "rm", "--", ...volumes]);
+    progress.noteChange(`deleted the volumes of ${name}`);
   }
   // The folder goes last, because a repeat finds the site's volumes by it.
   const path = server.path(`/srv/${name}`);
@@ -64,7 +64,7 @@ export async function retireContainers(setup: RootSetup, name: string, folder: S
   const { own, holders, projects } = await listContainers(setup, name, folder);
   const listOwn = async () =>
     (await askOwnAgent(setup, (agent) => agent.services(name))).filter((one) => one.node === node);
-  if ((await listOwn()).length > 0) await beginMaintenance(setup, name, "is being removed");
+  if ((await listOwn()).length > 0) await beginMaintenance(setup, name, "removal");
   if (own.length > 0) {
     progress.begin(`Removing the containers of ${name}`);
     progress.noteChange(`removed containers of ${name}`);
@@ -90,7 +90,11 @@ export async function retireContainers(setup: RootSetup, name: string, folder: S
   const unnamed = own
     .flatMap(({ mounts }) => mounts.map(({ source }) => source))
     .filter((one) => /^[0-9a-f]{64}$/.test(one));
-  return [...new Set([...(await listAll("volume")), ...unnamed])];
+  const inUse = new Set((await docker.listAll()).flatMap(({ mounts }) => mounts.map(({ source }) => source)));
+  const volumes = new Set([...(await listAll("volume")), ...unnamed]);
+  for (const volume of volumes.intersection(inUse))
+    progress.warn(`the volume ${volume} stays, because another container uses it.`);
+  return [...volumes.difference(inUse)];
 }
 
 /** A repeat succeeds, but a misspelled name must not look like a removal. */

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { prepareVariables } from "./variables.ts";
 
 test("our own variables are dropped, and all else stays", () => {
-  const kept = "# c\nA=1 # $d\nB='x$y'\nC=\"two\nlines $A $$ \\$x\"\nD=$\u007bE:-1}$\u007bVERSION}\nF=5$\n\nG=\n";
+  const kept =
+    "# c\nA=1 # $d\nB='x$y'\nC=\"two\nlines $A $$ \\$x\"\nD=$\u007bE:-1}$\u007bVERSION}\nF=5$\n\nG=\nCOMPOSE_PROFILES=jobs\n";
   const given = `export VERSION=1 # old\n${kept}COMPOSE_FILE=x\nSERF_SITE_ID=1`;
   expect(prepareVariables(given.replaceAll("\n", "\r\n"))).toEqual({ value: kept });
 });

@@ -32,7 +32,8 @@ export function prepareVariables(given: string): Checked<string> {
   }
   const stray = /^[ \t]*[^#\s]/m.exec(outside + text.slice(outside.length));
   if (stray) return refuse(stray.index, "is neither NAME=value nor a comment");
-  const isOurs = (name: string) => [...machineVariables, idVariable].includes(name) || name.startsWith("COMPOSE_");
+  const isOurs = (name: string) =>
+    [...machineVariables, idVariable].includes(name) || /^COMPOSE_(?!PROFILES$)/.test(name);
   return { value: withoutVariables(text, isOurs) };
 }
 

@@ -84,7 +84,7 @@ export function useReader() {
     publishDatabase: (folder = "/srv/shop") =>
       run(
         "web-1",
-        `sed -i '/^  db:/a\\    ports: ["\${SERF_HOST_ADDRESS:?}:5432:5432"]' ${folder}/compose.override.yaml
+        `sed -i '/image: postgres/a\\    ports: ["\${SERF_HOST_ADDRESS:?}:5432:5432"]' ${folder}/compose.override.yaml
         sed -i 's#@db/#@${firstAddress}:5432/#' ${folder}/.env`,
       ),
     /** Puts the package of a release on web-1. Its unit does not read the machine's authorities, which have Pebble's. */

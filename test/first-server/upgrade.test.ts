@@ -39,7 +39,8 @@ test("the new commands recognize the old site and its CI key, and add a further 
     expect(await run("web-1", forWeb(stepsOf(/^2/)[0]!.script))).toContain("serves https://shop.example already");
     await follow([stepsOf(/^3/)[0]!, stepsOf(/^Add a second site/)[0]!]);
   });
-  expect([await look(), await site()]).toEqual([before, "shop 1.1"]);
+  // Only the number of machines is gone.
+  expect([await look(), await site()]).toEqual([before.replace('web 1"', 'web"'), "shop 1.1"]);
   sites.push("blog");
 });
 

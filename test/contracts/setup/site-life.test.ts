@@ -123,6 +123,12 @@ onUnix("serf site remove", () => {
     }
   });
 
+  test("a site that was never deployed is removed", async () => {
+    const server = Object.assign(await newServer(), { certbotError: "timeout" });
+    expect((await server.addSite("kiosk:8000/health shop.example ann/shop:1")).code).toBe(1);
+    expect(await remove(server)).toEqual(success("Removed kiosk"));
+  });
+
   test("pools without a certificate go together, and a stopped HAProxy is started", async () => {
     const server = await serverWithSites();
     rmSync(server.path("/etc/letsencrypt/live"), { recursive: true });

@@ -76,6 +76,7 @@ export class FakeServer implements Server {
   readonly calls: ({ command: readonly string[] } & ProgramOptions)[] = [];
   /** Lets the call with this index fail, before or after its effect. */
   failure: { index: number; hasEffect: boolean } | undefined;
+  private maintenance: Record<string, string> = {};
   private readonly root: string;
 
   constructor(root: string) {
@@ -203,6 +204,7 @@ export class FakeServer implements Server {
       listKeys: async () => ({ keys, primaryKeys: keys }),
       stats: async () => ({
         agent: { name: self.name },
+        instance_maintenance: this.maintenance,
         join: { state: this.joinStates.shift() ?? "joined" },
         serf: { encrypted: String(running.encryptKey !== "") },
       }),
@@ -210,8 +212,11 @@ export class FakeServer implements Server {
       services: async (name: string) =>
         listed.filter(({ service }) => service === name).map((one) => ({ ...one, health: "up", serving: true })),
       plugin: async () => ({ plugins: plugins.map((plugin) => ({ plugin })), instance: this.pools, options }),
-      setMaintenance: async (name: string, isOn: boolean) =>
-        void this.calls.push({ command: ["maint", name, String(isOn)] }),
+      setMaintenance: async (name: string, isOn: boolean) => {
+        if (!this.containers.has(name) && !(`${name}/*` in this.maintenance)) throw new Error("no such service");
+        this.calls.push({ command: ["maint", name, String(isOn)] });
+        this.maintenance = isOn ? { [`${name}/*`]: "" } : {};
+      },
       deregister: async (name: string) => void this.containers.delete(name),
     } as unknown as Agent;
   }

@@ -31,6 +31,13 @@ export async function beginMaintenance(setup: RootSetup, name: string, reason: s
   await sleep(setup.server.drainMs);
 }
 
+/** Resolves to undefined if the site is not in maintenance. */
+export async function readMaintenanceReason(setup: RootSetup, name: string): Promise<string | undefined> {
+  return (await askOwnAgent(setup, (agent) => agent.stats()))["instance_maintenance"]?.[`${name}/*`];
+}
+
 export async function endMaintenance(setup: RootSetup, name: string): Promise<void> {
+  // The agent refuses a service that it does not know, as that of a site that was never deployed.
+  if ((await readMaintenanceReason(setup, name)) === undefined) return;
   await askOwnAgent(setup, (agent) => agent.setMaintenance(name, false));
 }

@@ -8,7 +8,7 @@ import type { RootSetup } from "../setup.ts";
 import type { SiteFolder } from "../site-folder/listing.ts";
 import { runAsAgentUser } from "../site-folder/tasks.ts";
 import { type Manifest, writeArchive } from "./archive.ts";
-import { beginMaintenance, endMaintenance, listContainers } from "./containers.ts";
+import { beginMaintenance, endMaintenance, listContainers, readMaintenanceReason } from "./containers.ts";
 import { saveData, withDataFolder } from "./data.ts";
 import { listInstances, listOtherMachines } from "./deploy.ts";
 import {
@@ -18,7 +18,7 @@ import {
   saveDeploySettings,
   writeLocalSite,
 } from "./local-site.ts";
-import { askOwnAgent, awaitAgent } from "./machine.ts";
+import { awaitAgent } from "./machine.ts";
 import { Balancer } from "./pools.ts";
 import { declarationOf, isHost } from "./site-spec.ts";
 
@@ -112,7 +112,7 @@ async function whileStopped<T>(
     );
   // With a project's name, Compose reads no file. It finds the containers, and their order, by their labels.
   const compose = (action: string) => runOrFail(server, ["docker", "compose", `--project-name=${project}`, action]);
-  const reason = (await askOwnAgent(setup, (agent) => agent.stats()))["instance_maintenance"]?.[`${name}/*`];
+  const reason = await readMaintenanceReason(setup, name);
   const isOwnMaintenance = reason === undefined || reason === maintenanceReason;
   const start = async () => {
     progress.begin(`Starting ${name}`);

@@ -47,6 +47,11 @@ test("a worker that is built like the application gets its image", () => {
   expect(render({ app: { build, ports }, worker: { build } }).worker).toEqual({ image, build: "reset" });
 });
 
+test("our first file's application stays the application beside a migration with the image", () => {
+  const { web, migrate } = render({ web: {}, migrate: { image } });
+  expect([web.restart, migrate]).toEqual(["always", { image }]);
+});
+
 test("a file with our label keeps its other Compose services as they are", () => {
   const labelled = { ...project, worker: { ...project.worker, labels: { "serf.service": "shop:8000/up" } } };
   expect(Object.keys(render(labelled))).toEqual(["worker", "warnings"]);

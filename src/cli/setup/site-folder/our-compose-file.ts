@@ -60,9 +60,13 @@ function findApplication(site: Site, services: Services): string {
   if (labelled !== undefined) return labelled;
   const namesOf = (fits: (one: ComposeService) => boolean) =>
     Object.keys(services).filter((name) => fits(services[name]!));
-  const withImage = namesOf((one) => hasImageOf(site, one));
-  const candidates = withImage.length > 0 ? withImage : namesOf(({ image }) => image === "");
-  if (candidates.length === 0) throw new Error(`no service of the Compose file has the image ${site.repository}.`);
+  const candidates = [
+    // Such a Compose service works only with our file, as that of `firstComposeFile` does.
+    namesOf(({ build, image }) => image === "" && !build),
+    namesOf((one) => hasImageOf(site, one)),
+    namesOf(({ image }) => image === ""),
+  ].find((names) => names.length > 0);
+  if (candidates === undefined) throw new Error(`no service of the Compose file has the image ${site.repository}.`);
   const [only, ...others] =
     candidates.length === 1 ? candidates : candidates.filter((name) => services[name]!.ports.length > 0);
   if (only === undefined || others.length > 0)

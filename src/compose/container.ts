@@ -4,6 +4,9 @@ import * as v from "valibot";
 import { hostPortsOf } from "../platform/host-ports.ts";
 import { servicesInLabels } from "./config.ts";
 
+/** Marks a container that was created only to hold a site's unnamed volumes until the deploy. */
+export const placeholderLabel = "serf-ts.placeholder";
+
 const text = v.nullish(v.string(), "");
 const optionalList = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
 const bindingSchema = v.object({ HostIp: text, HostPort: text });
@@ -60,6 +63,8 @@ function toContainer(inspected: v.InferOutput<typeof inspectedSchema>) {
     environment: Config.Env,
     status: State.Status,
     isStopped: ["created", "exited", "dead"].includes(State.Status),
+    /** Such a container has the settings of today's files, so it does not show what has run before. */
+    isPlaceholder: State.Status === "created" && placeholderLabel in Config.Labels,
     exitCode: State.ExitCode,
     restarts: inspected.RestartCount,
     health: State.Health.Status,

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { FakeEngine } from "../../test/support/fakes/compose-engine.ts";
 import { ended, needs, shop, unnamedVolume, useProjects, versioned } from "../../test/support/fakes/compose-project.ts";
+import { placeholderLabel } from "./container.ts";
 
 const { root, startProject } = useProjects();
 const rollback = { status: { isRollback: true } };
@@ -246,8 +247,9 @@ describe.concurrent("old code", () => {
 });
 
 describe.concurrent("variables", () => {
-  test("an unset variable stops a deploy and a restart, and a rollback only warns", async () => {
-    const { deploy, engine, said } = await startDeployed({ shop });
+  async function startWithUnsetKey() {
+    const project = await startDeployed({ shop });
+    const { engine } = project;
     const { run } = engine;
     const written = { shop: { ...shop, environment: { KEY: "$KEY" } } };
     engine.answers.push([/--no-interpolate/, { stdout: JSON.stringify({ services: written }) }]);
@@ -261,9 +263,26 @@ describe.concurrent("variables", () => {
         };
       },
     });
-    const refusal = expect.stringMatching(/not set: KEY\..*write KEY=/);
+    return project;
+  }
+  const refusal = expect.stringMatching(/not set: KEY\..*write KEY=/);
+
+  test("an unset variable stops a deploy and a restart, and a rollback only warns", async () => {
+    const { deploy, engine, said } = await startWithUnsetKey();
     expect([await deploy("3"), await deploy("2", restart), engine.steps]).toEqual([refusal, refusal, []]);
     expect([await deploy("1", rollback), said]).toEqual(["ok", expect.arrayContaining([refusal])]);
+  });
+
+  test.each([
+    ["created", {}, "ok"],
+    ["running", { [placeholderLabel]: "true" }, "ok"],
+    ["created", { [placeholderLabel]: "true" }, refusal],
+  ])("a %s container with the labels %j has always lacked the variable", async (Status, labels, result) => {
+    const { deploy, engine } = await startWithUnsetKey();
+    const [{ Config, State }] = engine.containers;
+    Object.assign(Config, { Env: ["KEY="], Labels: { ...Config.Labels, ...labels } });
+    State.Status = Status;
+    expect(await deploy("2")).toEqual(result);
   });
 
   test("no warning, error or log shows a value of .env", async () => {

@@ -47,9 +47,10 @@ async function areMissed({ compose, containers, plan }: Project, blank: Config, 
     if (!(composeService in blank.services && composeService in filled.services)) return true;
     const { environment, volumes, ...rest } = blank.services[composeService]!;
     const { environment: _, volumes: filledVolumes, ...filledRest } = filled.services[composeService]!;
-    const own = containers.findLast((one) => one.composeService === composeService);
+    const former = containers.filter(({ isPlaceholder }) => !isPlaceholder);
+    const own = former.findLast((one) => one.composeService === composeService);
     // The container of a job may have been pruned. The project's other containers then show what it had.
-    const old = own ? [own] : containers;
+    const old = own ? [own] : former;
     const hasSameValue = (key: string) =>
       !differsIn(blank, filled, composeService, key) ||
       old.some((one) => one.environment.includes(lineOf(key, environment[key])));

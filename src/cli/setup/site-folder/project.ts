@@ -4,7 +4,7 @@ import { realpathSync } from "node:fs";
 import * as v from "valibot";
 import { Compose } from "../../../compose/compose.ts";
 import { type Config, readConfig } from "../../../compose/config.ts";
-import type { Container } from "../../../compose/container.ts";
+import { type Container, placeholderLabel } from "../../../compose/container.ts";
 import { Docker } from "../../../compose/docker.ts";
 import type { Engine } from "../../../compose/engine.ts";
 import { EnvFile } from "../../../compose/env-file.ts";
@@ -66,7 +66,8 @@ export class SiteProject {
 
   /** Creates one container of each of these Compose services, with these existing volumes. */
   async createWithVolumes(wanted: readonly { name: string; volumes: readonly { source: string }[] }[]): Promise<void> {
-    const services = Object.fromEntries(wanted.map(({ name, volumes }) => [name, { volumes }]));
+    const labels = { [placeholderLabel]: "true" };
+    const services = Object.fromEntries(wanted.map(({ name, volumes }) => [name, { labels, volumes }]));
     const external = wanted.flatMap(({ volumes }) => volumes).map(({ source }) => [source, { external: true }]);
     const args = wanted.flatMap(({ name }) => [`--scale=${name}=1`, name]);
     const override = { services, volumes: Object.fromEntries(external) };

@@ -85,7 +85,7 @@ onUnix("the volume of an image on a second machine", () => {
 
 onUnix("the volume of an image after a restore", () => {
   /** Runs the first and the last step of a deploy. Resolves to the volumes of the containers that they create. */
-  async function prepareDeploy(server: FakeServer): Promise<string[]> {
+  async function prepareDeploy(server: FakeServer, say = (_line: string) => {}): Promise<string[]> {
     const mounted: string[] = [];
     const engine: Engine = async (args, options) => {
       if (args[1] !== "create") return server.engine(args, options);
@@ -94,7 +94,7 @@ onUnix("the volume of an image after a restore", () => {
         mounted.push(...services[name].volumes.map(({ source, target }) => `${name} ${source}:${target}`));
       return { code: 0, stdout: "", stderr: "" };
     };
-    await refreshOurFile(server.path(folder), engine, () => {});
+    await refreshOurFile(server.path(folder), engine, say);
     await recordDeployedVolumes(server.path(folder), engine);
     return mounted;
   }
@@ -133,6 +133,19 @@ onUnix("the volume of an image after a restore", () => {
     await prepareDeploy(server);
     addContainer(restore(server), "db", `${"c".repeat(64)}:/var/lib/postgresql`);
     expect(await prepareDeploy(server)).toEqual([`web ${unnamed}:/data`]);
+  });
+
+  test("a copy of the folder with a project of its own does not get it", async () => {
+    const server = restore(await serverWithSite(`${unnamed}:/data`));
+    server.write(`${folder}/.env`, server.read(`${folder}/.env`).replace("NAME=kiosk", "NAME=staging"));
+    expect(await prepareDeploy(server)).toEqual([]);
+  });
+
+  test("the deploy says which file brings it back", async () => {
+    const server = restore(await serverWithSite(`${unnamed}:/data`));
+    const said: string[] = [];
+    await prepareDeploy(server, (line) => said.push(line));
+    expect(said).toEqual([expect.stringMatching(/^web gets its former data at \/data .*\.serf-volumes/)]);
   });
 
   test("a volume that was deleted, or that the Compose file replaces, blocks no deploy", async () => {

@@ -18,7 +18,7 @@ export async function refreshOurFile(folder: string, engine: Engine, say: (line:
   const before = readIfThere(join(folder, ourFile));
   restoreOverrideFile(folder, say);
   if (!before.includes(stampOf(folder))) await rewriteOurFile(folder, engine, say);
-  await reattachUnnamedVolumes(folder, engine);
+  await reattachUnnamedVolumes(folder, engine, say);
 }
 
 /** Call it after a failed deploy too, because that may have left new containers. */

@@ -97,6 +97,8 @@ export interface RunningServer {
    * before the first check has ended, and while a check runs.
    */
   readonly ownCheck?: { readonly result: "passed" | "awaited"; readonly intervalMs: number } | undefined;
+  /** Set if the server gets new requests, and has passed the balancer's last check or has no check. Only for HAProxy. */
+  readonly isServing?: boolean;
   /** This field and the next three mean the same as in `PoolRoute` of services/consumers/routes.ts. */
   readonly checkMs?: number;
   readonly isChecking?: boolean;

@@ -71,7 +71,16 @@ export function toPoolRoutes(
 ): PoolRoute[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
   const routes = new Map<string, PoolRoute>();
-  for (const { checkMs, isChecking, isDown, isFixed, oldConnections, ownCheck: _, ...server } of running) {
+  for (const {
+    checkMs,
+    isChecking,
+    isDown,
+    isFixed,
+    oldConnections,
+    ownCheck: _,
+    isServing: __,
+    ...server
+  } of running) {
     routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
       ...server,
       service: services.get(server.pool) ?? "",
@@ -103,8 +112,11 @@ interface RouteTestInput {
 
 /** Returns the servers of HAProxy's pools by tag. On a member without a service, only HAProxy checks the application. */
 export function listCheckedByTag({ pools }: PoolsModel): string[] {
-  const byTag = pools.filter((pool) => pool.service === "" && "check" in pool);
-  return byTag.flatMap(({ servers }) => servers.map(({ endpoint }) => endpoint));
+  return pools.filter(isCheckedByTag).flatMap(({ servers }) => servers.map(({ endpoint }) => endpoint));
+}
+
+function isCheckedByTag(pool: PoolOptions): boolean {
+  return pool.service === "" && "check" in pool;
 }
 
 /** Completes the answer to `reach`: tests connections to the servers, and summarizes the pools. */
@@ -200,14 +212,19 @@ function summarizePools(
   ifHealthy: PoolsModel,
 ): PoolSummary[] {
   const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
-  const down = new Set(running.filter(({ isDown }) => isDown).map(({ endpoint, pool }) => `${pool} ${endpoint}`));
+  const found = new Map(running.map((one) => [`${one.pool} ${one.endpoint}`, one]));
+  const runningPools = new Set(running.map(({ pool }) => pool));
   const membersOf = (servers: readonly PoolServer[]) =>
     new Set(servers.map(({ member }) => member.name.slice(0, textLengthMax)));
-  return wanted.pools.map(({ name, servers, service }, index) => {
+  return wanted.pools.map((pool, index) => {
+    const { name, servers, service } = pool;
     const isUnlisted = ({ endpoint }: PoolServer) => !listed.has(`${name} ${endpoint}`);
-    const isDown = ({ endpoint }: PoolServer) => down.has(`${name} ${endpoint}`);
+    const isDown = ({ endpoint }: PoolServer) => found.get(`${name} ${endpoint}`)?.isDown === true;
+    // A member that has just returned is wanted before HAProxy has it, and HAProxy has it before its first check.
+    const needsProof = isCheckedByTag(pool) && runningPools.has(name);
+    const mayCount = ({ endpoint }: PoolServer) => !needsProof || found.get(`${name} ${endpoint}`)?.isServing === true;
     const all = ifHealthy.pools[index]!.servers;
-    const unlisted = servers.filter((server) => server.weight > 0 && isUnlisted(server) && !isDown(server));
+    const unlisted = servers.filter((server) => server.weight > 0 && isUnlisted(server) && mayCount(server));
     const summary = { name, service, members: membersOf(all).size, unlisted: unlisted.length };
     if (service !== "") return summary;
     const serving = membersOf(unlisted);

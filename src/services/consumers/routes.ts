@@ -94,7 +94,7 @@ export interface PoolSummary {
 export interface UnlistedMembers {
   /** The members whose servers `PoolSummary.unlisted` counts. */
   readonly serving: readonly string[];
-  /** The members that are out of the pool for now, or have the weight 0. */
+  /** The members that are out of the pool for now, have the weight 0, or have not yet passed the balancer's check. */
   readonly idle: readonly string[];
   /** The members whose servers fail the balancer's own check. */
   readonly failing: readonly string[];

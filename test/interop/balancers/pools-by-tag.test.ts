@@ -35,7 +35,7 @@ async function startSite(...options: string[]) {
   expect(await serf("plugin", "install", "haproxy", ...own, ...options)).toMatch(/^0 /);
   return {
     port,
-    run: (...flags: string[]) => serf("run", "-drain=200ms", "-health-timeout=3s", ...flags, "x"),
+    run: (...flags: string[]) => serf("run", "-drain=200ms", "-health-timeout=8s", ...flags, "x"),
     async stopApplication(name: "a" | "b") {
       const { server } = { a, b }[name];
       const endpoint = `127.0.0.1:${server.port}`;
@@ -66,6 +66,12 @@ describe.runIf(program !== undefined)("a run with a drain", { timeout: 60_000 },
     expect(await site.run("-node=b")).toMatch(/^0 /);
     await site.stopApplication("a");
     expect(await site.run("-tag=app=shop", "-batch=1")).toMatch(/^0 /);
+  });
+
+  test("does not count a member that it has just put back, until HAProxy's check has passed", async () => {
+    const site = await startSite("tag=app=shop");
+    await site.stopApplication("b");
+    expect(await site.run("-tag=app=shop", "-batch=1")).toMatch(/^1 .*without a, .*\(not serving: b\)/s);
   });
 
   test.each([

@@ -185,6 +185,7 @@ async function askWorker(
       requests,
       isDown: isDown && !isOld && !isBarred,
       ownCheck: state === "routed" && !isDown ? ownCheckOf(check, written, config) : undefined,
+      isServing: state === "routed" && !isDown && (check === "" || check.includes("OK")),
       checkMs: hasDeepCheck ? checkIntervalMs(written) : 0,
       // HAProxy shows a new server as up before its first check has ended, so that state proves nothing yet.
       isChecking: hasDeepCheck && !isDown && !check.includes("OK"),
@@ -238,6 +239,7 @@ function mergeWorkerAnswers(one: Required<RunningServer>, other: Required<Runnin
     oldConnections: one.oldConnections + other.oldConnections,
     isDown: one.isDown || other.isDown,
     ownCheck: one.isDown || other.isDown ? undefined : (one.ownCheck ?? other.ownCheck),
+    isServing: one.isServing || other.isServing,
     isChecking: one.isChecking || other.isChecking,
   };
 }

@@ -1,6 +1,7 @@
 /** How long a command takes, from its start to its end, as a person at a prompt waits for it. */
 
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { median } from "../../test/support/measuring/median.ts";
@@ -26,10 +27,10 @@ export async function benchStartup(sandbox: Sandbox): Promise<Row[]> {
   ];
   const times: number[][] = commands.map(() => []);
   for (let run = 0; run < runs + 2; run++) {
-    commands.forEach(([command, parameters], index) => {
-      const elapsedMs = timeOf(command, parameters);
+    for (const [index, [command, parameters]] of commands.entries()) {
+      const elapsedMs = await timeOf(command, parameters);
       if (run >= 2) times[index]?.push(elapsedMs);
-    });
+    }
   }
   const [bare = 0, ours = 0, launched = 0, debian = 0, alone] = times.map(median);
   return [
@@ -51,9 +52,10 @@ function standaloneRow(ours: number, reference: number): Row {
   return { what, unit: "ms", ours, reference, aim: atMost(ours, 15, "at most 15 ms") };
 }
 
-function timeOf(command: string, parameters: readonly string[]): number {
+/** Must not block, because this process reads the log of the agent, which stops when that pipe is full. */
+async function timeOf(command: string, parameters: readonly string[]): Promise<number> {
   const startedAt = performance.now();
-  const { status } = spawnSync(command, parameters, { stdio: "ignore" });
+  const [status] = await once(spawn(command, parameters, { stdio: "ignore" }), "exit");
   if (status !== 0) throw new Error(`${command} ${parameters.join(" ")} ended with ${status}`);
   return performance.now() - startedAt;
 }

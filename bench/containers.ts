@@ -93,12 +93,13 @@ function measureMemory(): number {
   for (const id of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
       const command = readFileSync(`/proc/${id}/cmdline`, "utf8");
-      if (!/^(node|serf)[ \0]/.test(command) || !command.includes("-config-dir=/etc/serf")) continue;
+      if (!/^(\S*\/)?(node|serf)[ \0]/.test(command) || !command.includes("-config-dir=/etc/serf")) continue;
       kilobytes += Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${id}/smaps_rollup`, "utf8"))?.[1] ?? 0);
       processes += 1;
     } catch {
       // The process has ended.
     }
   }
-  return kilobytes / 1000 / Math.max(1, processes);
+  if (processes === 0) throw new Error("Found no agent in a container.");
+  return kilobytes / 1000 / processes;
 }

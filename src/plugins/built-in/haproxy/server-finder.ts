@@ -185,7 +185,7 @@ async function askWorker(
       requests,
       isDown: isDown && !isOld && !isBarred,
       ownCheck: state === "routed" && !isDown ? ownCheckOf(check, written, config) : undefined,
-      isServing: state === "routed" && !isDown && (check === "" || check.includes("OK")),
+      isServing: state === "routed" && passesCheck(stats),
       checkMs: hasDeepCheck ? checkIntervalMs(written) : 0,
       // HAProxy shows a new server as up before its first check has ended, so that state proves nothing yet.
       isChecking: hasDeepCheck && !isDown && !check.includes("OK"),
@@ -205,6 +205,11 @@ async function askWorker(
     }
   }
   return servers;
+}
+
+/** A server without a check passes too. */
+function passesCheck({ check, isDown }: ServerStats): boolean {
+  return !isDown && (check === "" || check.includes("OK"));
 }
 
 /**

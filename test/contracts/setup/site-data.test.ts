@@ -8,6 +8,7 @@ import { unpackTar } from "modern-tar";
 import { describe, expect, test } from "vitest";
 import { formatInvitation } from "../../../src/cli/setup/invite/invitation.ts";
 import { recordDeployedVolumes, refreshOurFile } from "../../../src/cli/setup/site-folder/refresh.ts";
+import { placeholderLabel } from "../../../src/compose/container.ts";
 import type { Engine } from "../../../src/compose/engine.ts";
 import { expectRefusal } from "../../support/fakes/expect-refusal.ts";
 import { FakeServer, srvOfAgentUser } from "../../support/fakes/setup-server.ts";
@@ -90,8 +91,10 @@ onUnix("the volume of an image after a restore", () => {
     const engine: Engine = async (args, options) => {
       if (args[1] !== "create") return server.engine(args, options);
       const { services } = JSON.parse(readFileSync(options.environment["COMPOSE_FILE"]!.split(",").at(-1)!, "utf8"));
-      for (const name of args.filter((one) => one in services))
+      for (const name of args.filter((one) => one in services)) {
+        expect(Object.keys(services[name].labels)).toEqual([placeholderLabel]);
         mounted.push(...services[name].volumes.map(({ source, target }) => `${name} ${source}:${target}`));
+      }
       return { code: 0, stdout: "", stderr: "" };
     };
     await refreshOurFile(server.path(folder), engine, say);

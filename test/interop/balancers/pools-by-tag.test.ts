@@ -74,6 +74,11 @@ describe.runIf(program !== undefined)("a run with a drain", { timeout: 60_000 },
     expect(await site.run("-tag=app=shop", "-batch=1")).toMatch(/^1 .*without a, .*\(not serving: b\)/s);
   });
 
+  test("counts the members of a pool without a check", async () => {
+    const site = await startSite("tag=app=shop", "check=false");
+    expect(await site.run("-tag=app=shop", "-batch=1")).toMatch(/^0 /);
+  });
+
   test.each([
     ["one member", ["tag=name=a"]],
     ["all members", []],

@@ -392,7 +392,8 @@ test("a reboot of the second machine loses no request, and it catches up with th
     await reader.machines.boot("web-2");
     await untilBothServe();
     const pages = "serf services -available shop | grep -oE '[0-9.]+:[0-9]{5}' | xargs curl -fsS";
-    expect((await run("web-1", pages)).match(/shop \d\.\d/g)).toEqual(["shop 1.2", "shop 1.2"]);
+    // While the old instance is behind, a remark of the command also has "shop 1.2".
+    expect((await run("web-1", pages)).match(/^shop \d\.\d$/gm)).toEqual(["shop 1.2", "shop 1.2"]);
     // The new instance serves before its deploy has ended, and gets its version only then.
     await until("web-1", '[ "$(serf services -available shop | grep -c version=1.2)" = 2 ]');
   });

@@ -121,9 +121,11 @@ function agentFrozen({ site }: Scene): Fault {
 function reloadFails({ site }: Scene): Fault {
   const hit = site.balancers[0]!;
   const mend = hit.spoil();
-  return ofBalancer(site, () => {
+  return ofBalancer(site, async () => {
     mend();
     site.agent(hit.member).reload();
+    // The plugin's next try can be 30 seconds away, which is longer than the health timeout of these deploys.
+    await site.untilShown(hit.member, ["plugin", "list", "-format=json"], /^(?!.*"problem": "[^"]).*"problem": ""/s);
   });
 }
 
@@ -166,13 +168,13 @@ function callerEnds({ site }: Scene): Fault {
   };
 }
 
-/** After the repair, the operator waits until the balancer's member is back and its plugin reports no mistake. */
+/** After the repair, the operator waits until the balancer's member is back and its plugin runs. */
 function ofBalancer(site: Site, mend: () => unknown): Fault {
   const hit = site.balancers[0]!;
   const repair = async () => {
     await mend();
     await site.untilAllAlive();
-    await site.untilShown(hit.member, ["plugin", "list"], /^(?!.*(mistake|starting|waiting)).*running/s);
+    await site.untilShown(hit.member, ["plugin", "list"], /^(?!.*(starting|waiting)).*running/s);
   };
   return { hinders: hit, hint: new RegExp(hit.member), repair };
 }

@@ -407,8 +407,10 @@ describeBalancer("nginx", ({ version, program }) => {
     const config = join(folder, "serf.conf");
     const withoutRight = process.getuid?.() === 0 ? "setpriv --bounding-set -net_bind_service" : "";
     const options = { program: await wrap(`exec ${withoutRight} ${program} "$@"`), config };
-    await startBench(nginx, { ...options, run: "service", reload: "true", bind: ["127.0.0.1:99"] });
-    expect(await readFile(config, "utf8")).toContain("listen 127.0.0.1:99;");
+    // The plugin may take the nginx of another test for its own. That one does not reload, so the file is then undone.
+    const reload = `cat ${config} >>${folder}/loaded`;
+    await startBench(nginx, { ...options, run: "service", reload, bind: ["127.0.0.1:99"] });
+    expect(await readFile(`${folder}/loaded`, "utf8")).toContain("listen 127.0.0.1:99;");
     const wrong = { ...options, run: "service", reload: "true", bind: ["127.0.0.1:99 fast"] };
     await expect(startBench(nginx, wrong)).rejects.toThrow('invalid parameter "fast"');
   });

@@ -88,11 +88,8 @@ const exclude = [
   ...(canOpenShellSession() ? [] : ["test/interop/**/runnable-pages.test.ts"]),
 ];
 
-/**
- * These starve the files beside them, or need an idle machine. Today's `vitest.config.ts` has the reasons. That for
- * `nginx-routes` also holds for `balancers`.
- */
-const alone = "test/interop/**/{balancers,demo,deploy-faults,nginx-routes}.test.ts";
+/** These starve the files beside them, or need an idle machine. Today's `vitest.config.ts` has the reasons. */
+const alone = "test/interop/**/{demo,deploy-faults,nginx-routes}.test.ts";
 
 /** Titles of tests that say nothing about today's build. */
 const leftOut = [

@@ -9,6 +9,7 @@ import { type AgentOptions, createAgent } from "../../../src/agent/index.ts";
 import { agentOptions } from "../../../src/agent/options/agent-options.ts";
 import { SerfError } from "../../../src/base/errors.ts";
 import { parseFlags } from "../../../src/cli/flags.ts";
+import { leaseQuietAddress } from "../../support/network/quiet-address.ts";
 
 const onLoopback = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", profile: "local" } as const;
 
@@ -28,7 +29,8 @@ test("an agent reads a configuration directory with Windows encodings, empty val
   writeFileSync(join(folder, "agent.json"), Buffer.from(`\ufeff${JSON.stringify(config)}`, "utf16le"));
   writeFileSync(keyring, '\ufeff["T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s="]\r\n');
   writeFileSync(tags, '\ufeff{"city": "München"}\r\n');
-  const agent = await createAgent({ ...onLoopback, configPaths: [folder], startJoin: [""] });
+  const bind = await leaseQuietAddress();
+  const agent = await createAgent({ ...onLoopback, bind, configPaths: [folder], startJoin: [""] });
   onTestFinished(() => agent.shutdown());
   expect(agent.serf.localMember.tags).toEqual({ city: "München" });
   expect(agent.serf.encrypted).toBe(true);

@@ -10,6 +10,7 @@ import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
 import { startBrokenShop, startInstancePair } from "../../support/agents/instance-pair.ts";
 import { askJson, serveDashboardOf } from "../../support/fakes/dashboard.ts";
+import { leaseQuietAddress } from "../../support/network/quiet-address.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { startSites } from "../deploys/deploy-cluster.ts";
 import { start } from "../runs/run-cluster.ts";
@@ -122,7 +123,7 @@ test("the first seed logs no warning, and each failed attempt to join takes one 
     onTestFinished(() => agent.shutdown());
     return lines;
   };
-  const [ofSeed, ofOther] = [await logOf(own, own), await logOf("127.0.0.1:0", closed)];
+  const [ofSeed, ofOther] = [await logOf(own, own), await logOf(await leaseQuietAddress(), closed)];
   const sinceFirstFailure = () =>
     ofOther
       .slice(ofOther.findIndex((line) => line.includes("WARN")))

@@ -8,6 +8,7 @@ import { type Agent, createAgent } from "../../../src/agent/index.ts";
 import { type CreateSerfOptions, createLogger, createSerf } from "../../../src/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
 import { runDoctor } from "../../support/agents/doctor.ts";
+import { leaseQuietAddress } from "../../support/network/quiet-address.ts";
 import { recordWarnings } from "../../support/runner/process-warnings.ts";
 import { useSandbox } from "../../support/sandbox.ts";
 import { gate, start, statuses } from "../runs/run-cluster.ts";
@@ -129,7 +130,8 @@ test("the drain of a program ends when no caller routes to it, even if another s
   const { agents } = await start("true", [{}]);
   const warn = vi.fn();
   const logger = { debug() {}, info() {}, warn, error: warn };
-  const [first, second] = [await attach(agents[0]!, { logger }), await attach(agents[0]!, { logger })];
+  const attachLogged = async () => attach(agents[0]!, { logger, bind: await leaseQuietAddress() });
+  const [first, second] = [await attachLogged(), await attachLogged()];
   for (const node of [first, second]) await node.provide({ name: "api", port: 80 });
   const api = (await attach(agents[0]!)).service("api");
   await expect.poll(() => api.instances().length).toBe(2);

@@ -14,6 +14,7 @@ import { Receiver } from "../../../src/plugins/built-in/webhook/receiver.ts";
 import { commandDeclaration, commands } from "../../../src/rpc/commands.ts";
 import { treatClientsAsStrangers } from "../../support/agents/as-stranger.ts";
 import { serveDashboard } from "../../support/fakes/dashboard.ts";
+import { leaseQuietAddress } from "../../support/network/quiet-address.ts";
 
 const list = (text: string) => text.split(/,\s+/);
 
@@ -94,7 +95,7 @@ test.each([
 
 test("the agent logs a wrong RPC key, but not the key, and only once for many attempts", async () => {
   const log: string[] = [];
-  const options = { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", rpcAuthKey: "right" };
+  const options = { nodeName: "a", bind: await leaseQuietAddress(), rpcAddress: "127.0.0.1:0", rpcAuthKey: "right" };
   const agent = await createAgent(options, { printLine: (line) => log.push(line) });
   onTestFinished(() => agent.shutdown());
   for (const authKey of ["hush-1", "hush-2", "hush-3"])

@@ -7,6 +7,7 @@ import { onTestFinished } from "vitest";
 import { type Agent, type AgentOptions, createAgent } from "../../../src/agent/index.ts";
 import { connectSerf, type RunReport } from "../../../src/client/index.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { leaseQuietAddress } from "../../support/network/quiet-address.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 /** Ends when the test creates the file "go", or is over. */
@@ -32,7 +33,8 @@ export async function start(script: string, members: readonly Partial<AgentOptio
       .filter((_, at) => at !== index)
       .slice(0, 1)
       .map(({ bound }) => `127.0.0.1:${bound.port}`);
-    const common = { nodeName: `web-${index + 1}`, bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", startJoin };
+    const bind = await leaseQuietAddress();
+    const common = { nodeName: `web-${index + 1}`, bind, rpcAddress: "127.0.0.1:0", startJoin };
     const agent = await createAgent(
       {
         ...common,

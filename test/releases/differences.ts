@@ -154,6 +154,13 @@ export const adaptations: readonly Change[] = [
       return cluster;
     });`,
   ],
+  // This test kills its agent, whose nginx goes on running. The plugin of a later test takes that one for its own.
+  [
+    ["1.1.0"],
+    "interop/balancers/missing-certificate.test.ts",
+    "const pool = {",
+    "sandbox.onClose(() => agent.leave()); $&",
+  ],
   // This plugin listens to its own events. Unless they are coalesced, each starts another flood.
   [["1.1.0"], "fixtures/plugins/misbehaves/index.mjs", 'events.send("flood", "x"', "$&, { coalesce: true }"],
 ];

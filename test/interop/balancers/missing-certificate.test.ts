@@ -19,6 +19,8 @@ for (const plugin of ["haproxy", "nginx"] as const) {
     const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site".split(" ");
     execFileSync("openssl", [...request, "-keyout", key, "-out", certificate], { stdio: "ignore" });
     const agent = await sandbox.startAgent({ kind: "ours", name: "lb", args: [`-data-dir=${await sandbox.folder()}`] });
+    // A killed agent leaves its balancer running, and the plugin of a later test could take that one for its own.
+    sandbox.onClose(() => agent.leave());
     const pool = { service: "shop", bind: `127.0.0.1:${await sandbox.port()}`, certificate, certificate_key: key };
     // One plugin gets a list of pools, and the other the options of a single pool.
     const options =

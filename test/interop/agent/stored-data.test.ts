@@ -70,6 +70,8 @@ describe.skipIf(lacksBalancers).each(readdirSync(stored))("with the files of %s"
     const placeAt = (bind: number, rpc: number) => ({ bindPort: portOf(bind), rpcPort: portOf(rpc) });
     await sandbox.startAgent({ kind: "ours", name: "peer", key: firstKey, place: placeAt(17_002, 17_003) });
     agent = await sandbox.startAgent({ kind: "ours", name: "web", args, place: placeAt(17_000, 17_001) });
+    // A killed agent would leave its balancers running.
+    sandbox.onClose(() => agent.leave());
   }, 120_000);
 
   test("the agent rejoins its cluster, and has its keys, tags and maintenance", async () => {

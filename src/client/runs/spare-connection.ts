@@ -1,8 +1,10 @@
+import { untilAborted } from "../../api-helpers/abort.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import type { RpcConnection } from "../connection.ts";
 
-/** After a longer pause, the connection could be dead without a sign. */
 const idleMsMax = 10_000;
+/** After this time, the caller opens a new connection, to which the client's own time limit applies. */
+const answerMsMax = 1_000;
 
 /**
  * Keeps one idle connection for a caller that returns soon. The agent looks up the user of each new TCP client among all
@@ -13,14 +15,16 @@ export class SpareConnection {
   private timer: NodeJS.Timeout | undefined;
 
   /** Resolves to the idle connection, if it still works. The caller must close it, or pass it to `keep`. */
-  async take(): Promise<RpcConnection | undefined> {
+  async take(signal: AbortSignal): Promise<RpcConnection | undefined> {
     const connection = this.release();
+    if (connection === undefined) return undefined;
     try {
-      // A program that was busy has not noticed yet that the agent has restarted.
-      await connection?.call("run-payload", { Append: false, Payload: emptyBytes });
+      // The agent may be frozen, or may have restarted while the program was too busy to notice.
+      const ask = () => connection.call("run-payload", { Append: false, Payload: emptyBytes });
+      await untilAborted(AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]), ask);
       return connection;
     } catch {
-      connection?.close();
+      connection.close();
       return undefined;
     }
   }

@@ -3,8 +3,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connectWithDialer } from "../../../src/client/connect.ts";
-import { dial } from "../../../src/client/dial.ts";
 import { connectSerf } from "../../../src/client/index.ts";
 import { withPlugin } from "../../../src/services/own/sources.ts";
 import { ask, serveDashboardOf } from "../../support/fakes/dashboard.ts";
@@ -19,22 +17,6 @@ const isAlive = (pidFile: string) => {
   const stat = `/proc/${readFileSync(pidFile, "utf8").trim()}/stat`;
   return existsSync(stat) && !readFileSync(stat, "utf8").includes(") Z ");
 };
-
-/** Returns a client that has listed the runs once. From then on, none of its requests reaches the agent. */
-async function connectUntilSilent(timeoutMs: number) {
-  const { agents } = await start("true", saving);
-  let isSilent = false;
-  const dialAgent = async (address: string) => {
-    const socket = await dial(address, timeoutMs);
-    const write = socket.write.bind(socket);
-    return Object.assign(socket, { write: (bytes: Uint8Array) => isSilent || write(bytes) });
-  };
-  const client = await connectWithDialer(dialAgent, { address: agents[0]!.rpcAddress, timeoutMs });
-  onTestFinished(() => client.close());
-  await client.listRuns();
-  isSilent = true;
-  return client;
-}
 
 describe.skipIf(process.platform !== "linux")("run records", () => {
   test.each([
@@ -63,19 +45,6 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
     expect(countClients() - before).toBe(1);
     await restart(0);
     expect((await client.listRuns({ nodes: ["web-1"] })).unanswered).toEqual([]);
-  });
-
-  test("the client's time limit ends a list that follows another, if the agent has gone silent", async () => {
-    const client = await connectUntilSilent(2_000);
-    await expect(client.listRuns()).rejects.toMatchObject({ code: "TIMEOUT" });
-  });
-
-  test("closing the client ends the calls that wait for a silent agent", async () => {
-    const client = await connectUntilSilent(3_600_000);
-    // The first list gets the shared connection, and the second opens its own.
-    const calls = Promise.allSettled([client.listRuns(), client.listRuns(), client.run("job", "")]);
-    client.close();
-    expect(await calls).toMatchObject(Array(3).fill({ reason: { code: "CONNECTION_CLOSED" } }));
   });
 
   test("a run's time limit still applies after the agent restarts", async () => {

@@ -6,8 +6,11 @@ tests:
     input_series:
       - series: 'serf_member_failed{member="web-3"}'
         values: "_ _ 1x10"
+      # A rolling upgrade. A slow restart counts as an event, but not as a recent failure.
       - series: 'serf_member_events_total{event="failed"}'
-        values: "0x30"
+        values: "0+1x30"
+      - series: 'serf_member_recent_failures{member="web-3"}'
+        values: "_ _ 5x28"
       - series: 'serf_agent_up{instance="10.0.0.5:7380"}'
         values: "1x5 0x5"
     alert_rule_test:
@@ -33,15 +36,16 @@ tests:
         alertname: SerfMembersFlapping
   - interval: 1m
     input_series:
-      - series: 'serf_member_events_total{event="failed"}'
-        values: "0+1x30"
+      - { series: 'serf_member_recent_failures{member="web-1",instance="a"}', values: "2x30" }
+      - { series: 'serf_member_recent_failures{member="web-2",instance="a"}', values: "4x30" }
+      - { series: 'serf_member_recent_failures{member="web-2",instance="b"}', values: "4x30" }
     alert_rule_test:
       - eval_time: 25m
         alertname: SerfMembersFlapping
         exp_alerts:
-          - exp_labels: { severity: warning, event: failed }
+          - exp_labels: { severity: warning, instance: a }
             exp_annotations:
-              summary: "15 failures in 15 minutes"
+              summary: "6 failures in 15 minutes"
               description: "Members fail and return. Check the network and the load of their hosts."
   - interval: 1m
     input_series:

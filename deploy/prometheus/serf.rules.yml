@@ -172,7 +172,7 @@ groups:
           summary: "The dashboard cannot save its history"
           description: "Check the space and the permissions of its data directory."
       - alert: SerfMembersFlapping
-        expr: increase(serf_member_events_total{event="failed"}[15m]) > 5
+        expr: sum without (member) (serf_member_recent_failures) > 5
         for: 5m
         labels:
           severity: warning

@@ -124,6 +124,10 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     until("lb-1", `[ "$(tail -n 8 requests | sort -u | xargs)" = "${answers.join(" ")}" ]`);
   const expectNoFailure = async () => expect(await run("lb-1", "cat requests")).not.toContain("failed");
   const alerts = "curl -sf 127.0.0.1:9090/api/v1/alerts";
+  async function expectNoAlert(): Promise<void> {
+    const { data } = JSON.parse(await run("lb-1", alerts));
+    expect(data.alerts, JSON.stringify(data.alerts)).toEqual([]);
+  }
 
   beforeAll(async () => {
     const build = [join(import.meta.dirname, "../../../scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
@@ -225,7 +229,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   test("Prometheus scrapes the dashboard, and alerts while a plugin does not work", async () => {
     await follow(stepsOf(/^Use Prometheus/));
     await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
-    expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
+    await expectNoAlert();
     expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/keys")).toMatch(/401$/);
     const edit = (from: string, to: string) =>
       run("lb-1", `sed -i 's/:${from}"/:${to}"/' /var/lib/serf/plugins/haproxy.json; systemctl reload serf`);
@@ -266,7 +270,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
       await play(step, "web-3", (script) => script.replace("10.0.0.3", "10.0.0.4"));
     await follow([repeatDeploy!]);
     await expectAnswers("web-1 1.1", "web-3 1.1");
-    await until("lb-1", `${alerts} | grep -F '"alerts":[]'`);
+    await waitFor(expectNoAlert, { what: "the alerts to end", deadlineMs: 90_000, intervalMs: 1_000 });
     expect(followed.size).toBe(guideSteps.length);
   });
 

@@ -94,10 +94,13 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
   }
   const locks = () => run("ls /run/lock").match(/^(root|serf)$/gm) ?? [];
   const graceMs = 5_000;
-  function durationMsOf(script: string): number {
-    const startMs = performance.now();
-    run(script);
-    return performance.now() - startMs;
+  /** Returns how long the unit has needed to stop. The start is left out, because a busy machine needs seconds for it. */
+  function measureStopMs(command: "stop" | "restart"): number {
+    run(`systemctl ${command} serf`);
+    const timeMsOf = (change: string) => Number(run(`systemctl show -P ${change}TimestampMonotonic serf`)) / 1_000;
+    const stopMs = timeMsOf("InactiveEnter") - timeMsOf("ActiveExit");
+    expect(stopMs).toBeGreaterThan(0);
+    return stopMs;
   }
 
   test.each([
@@ -106,7 +109,7 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
   ])("a stop lets %s clean up after SIGTERM, and waits no longer than that", async (_, program, held) => {
     await startLocking(program);
     expect(locks()).toEqual(held);
-    expect(durationMsOf("systemctl stop serf")).toBeLessThan(graceMs);
+    expect(measureStopMs("stop")).toBeLessThan(graceMs);
     expect(locks()).toEqual([]);
   });
 
@@ -114,7 +117,7 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     run(`echo 'sudo /bin/sh /srv/lock perl /srv/job.pl & wait' >/srv/sudo`);
     await startLocking("/bin/sh /srv/sudo");
     run("echo >/srv/sudo");
-    expect(durationMsOf("systemctl restart serf")).toBeLessThan(graceMs);
+    expect(measureStopMs("restart")).toBeLessThan(graceMs);
     expect(locks()).toContain("root");
     await expectDaemons("job");
   });
@@ -123,7 +126,7 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     run(`echo '$SIG{TERM} = "IGNORE"; $0 = "daemon deaf"; sleep' >/srv/deaf.pl`);
     startAnew(`ExecStartPost=/usr/bin/setsid -f /bin/sh -c "env -i setsid perl /srv/deaf.pl & wait"`);
     await expectDaemons("deaf");
-    expect(durationMsOf("systemctl stop serf")).toBeGreaterThan(graceMs);
+    expect(measureStopMs("stop")).toBeGreaterThan(graceMs);
     expect(run("systemctl show -P Result serf")).toBe("success\n");
     await expectDaemons();
   });

@@ -22,15 +22,14 @@ const [, snippet = ""] = /```nginx\n(.*?)```/s.exec(
 
 const documented = (path: string, url: string) => snippet.replace("/serf/", path).replace("http://127.0.0.1:7380", url);
 
-/** Starts nginx with the locations for each port. */
-async function startNginx(servers: ReadonlyMap<number, string>): Promise<void> {
+async function startNginx(port: number, locations: string): Promise<void> {
   const folder = await sandbox.folder();
   const kind =
     "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=ops.test -keyout key -out cert";
   execFileSync("openssl", kind.split(" "), { cwd: folder, stdio: "ignore" });
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-  const blocks = [...servers].map(([port, locations]) => `server { listen 127.0.0.1:${port} ssl; ${locations} }`);
-  const http = ["access_log off; ssl_certificate cert; ssl_certificate_key key;", ...temporary, ...blocks].join("\n");
+  const server = `server { listen 127.0.0.1:${port} ssl; ${locations} }`;
+  const http = ["access_log off; ssl_certificate cert; ssl_certificate_key key;", ...temporary, server].join("\n");
   writeFileSync(`${folder}/conf`, `daemon off; master_process off; pid pid; events {} http { ${http} }`);
   const program = new RunningProcess(nginx!, ["-e", "stderr", "-p", folder, "-c", "conf"], { title: "nginx" });
   onTestFinished(async () => void (await program.kill()));
@@ -45,39 +44,44 @@ async function openBrowser() {
   return { context, page: await context.newPage() };
 }
 
+/** Starts a dashboard behind nginx, and logs in by typing the token. Without a token, it follows the login link. */
+async function logIn(path: string, token: string) {
+  const port = await sandbox.port();
+  const publicUrl = `https://ops.test:${port}${path}`;
+  const isPlain = path === "/stripped/";
+  const { url, loginLink } = await serveDashboard({ token, ...(!isPlain && { publicUrl }), pollMs: 2_000 });
+  await startNginx(port, documented(path, isPlain ? `${url}/` : url));
+  const { context, page } = await openBrowser();
+  expect((await page.goto(`${publicUrl}v1/members`))?.status()).toBe(401);
+  if (token === "") {
+    await page.goto(loginLink.replace(`${url}/`, publicUrl), { waitUntil: "commit" });
+    await page.waitForURL(publicUrl);
+  }
+  await page.goto(`${publicUrl}#/events`);
+  if (token !== "") {
+    await page.getByLabel("Token").fill(token);
+    await page.keyboard.press("Enter");
+  }
+  await page.getByLabel("Name", { exact: true }).waitFor();
+  return { context, page };
+}
+
+withPeers.for(["/", "/serf/", "/stripped/"].flatMap((path) => ["s3cret", ""].map((token) => ({ path, token }))))(
+  "the dashboard works behind nginx at $path, with the token '$token'",
+  { timeout: 240_000 },
+  async ({ path, token }) => {
+    const { context, page } = await logIn(path, token);
+    await page.getByLabel("Name", { exact: true }).fill("deploy");
+    await page.keyboard.press("Enter");
+    await page.getByText("Event deploy sent.").waitFor();
+    expect(await context.cookies()).toMatchObject([{ secure: true, httpOnly: true, path: path.slice(0, -1) || "/" }]);
+  },
+);
+
 withPeers(
-  "the dashboard works behind nginx at the root or a subpath, with a typed token or its login link, and in many tabs",
+  "the dashboard works behind nginx in many tabs",
   async () => {
-    const servers = new Map<number, string>();
-    const sites: { publicUrl: string; token: string; link: string }[] = [];
-    for (const token of ["s3cret", ""]) {
-      for (const path of ["/", "/serf/", "/stripped/"]) {
-        const port = await sandbox.port();
-        const site = { publicUrl: `https://ops.test:${port}${path}`, token };
-        const isPlain = path === "/stripped/";
-        const { url, loginLink } = await serveDashboard({ ...(isPlain ? { token } : site), pollMs: 2_000 });
-        servers.set(port, documented(path, isPlain ? `${url}/` : url));
-        sites.push({ ...site, link: loginLink.replace(`${url}/`, site.publicUrl) });
-      }
-    }
-    await startNginx(servers);
-    const { context, page } = await openBrowser();
-    for (const { link, publicUrl, token } of sites) {
-      await page.goto("about:blank"); // without its cookie, the page reloads itself
-      await context.clearCookies();
-      expect((await page.goto(`${publicUrl}v1/members`))?.status()).toBe(401);
-      if (token === "") await page.goto(link, { waitUntil: "commit" }).then(() => page.waitForURL(publicUrl));
-      await page.goto(`${publicUrl}#/events`);
-      if (token !== "") {
-        await page.getByLabel("Token").fill(token);
-        await page.keyboard.press("Enter");
-      }
-      await page.getByLabel("Name", { exact: true }).fill("deploy");
-      await page.keyboard.press("Enter");
-      await page.getByText("Event deploy sent.").waitFor();
-      const path = new URL(publicUrl).pathname.slice(0, -1) || "/";
-      expect(await context.cookies()).toMatchObject([{ secure: true, httpOnly: true, path }]);
-    }
+    const { context, page } = await logIn("/stripped/", "");
     // One more than a browser has connections to a server.
     while (context.pages().length < 7) {
       const [tab] = await Promise.all([context.waitForEvent("page"), page.evaluate("void open(location.href)")]);
@@ -111,7 +115,7 @@ withPeers(
     ];
     const dashboard = sandbox.startCommand("ours", ["dashboard", ...flags]);
     await waitFor(() => dashboard.stdout.includes("http"), { what: "the dashboard", witnesses: [dashboard] });
-    await startNginx(new Map([[port, documented("/serf/", `http://127.0.0.1:${httpPort}`)]]));
+    await startNginx(port, documented("/serf/", `http://127.0.0.1:${httpPort}`));
     const { page } = await openBrowser();
     const see = (text: string | RegExp) => page.getByText(text).first().waitFor();
     const go = (view: string) => page.goto(`${publicUrl}#/${view}`);

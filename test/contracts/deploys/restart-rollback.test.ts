@@ -1,9 +1,11 @@
 /** `serf restart` and `serf rollback` with real agents. */
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { CutoverCoordinator } from "../../../src/client/runs/cutover-coordinator.ts";
+import { Runs } from "../../../src/client/runs/runs.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { sleep } from "../../support/wait-for.ts";
 import { quick, readRollbackMarks, startSites } from "./deploy-cluster.ts";
 
 async function startShop(size = 2) {
@@ -139,6 +141,17 @@ describe("the advice after a failed deploy", () => {
     await deploy("shop", "1");
     expect(offersIn((await deploy("shop", "bad")).stdout)).toEqual({ "To go back": "serf rollback shop" });
     expect([(await rollback()).code, await shown()]).toEqual([0, "up 1, up 1"]);
+  });
+
+  test("is serf rollback too, if busy members need seconds to list their runs", async () => {
+    const { deploy } = await startShop(1);
+    await deploy("shop", "1");
+    const { fetchServiceFacts } = Runs.prototype;
+    vi.spyOn(Runs.prototype, "fetchServiceFacts").mockImplementation(async function (...args) {
+      const [facts] = await Promise.all([fetchServiceFacts.apply(this, args), sleep(3_000)]);
+      return facts;
+    });
+    expect(offersIn((await deploy("shop", "bad")).stdout)).toEqual({ "To go back": "serf rollback shop" });
   });
 
   test("pins no member while one is away, so that the rollback is a release", async () => {

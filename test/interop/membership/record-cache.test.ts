@@ -31,11 +31,14 @@ test.skipIf(requirePeer("serf") === undefined)(
   async () => {
     const args = ["-tag=role=web", `-tag=id=${"7".repeat(300)}`];
     const seed = await sandbox.startAgent({ kind: "debian", name: "seed", args, profile: "lan" });
-    // An agent on loopback sends its address in 4 bytes. So the test adds a member with an address of 16 bytes.
-    const name = "web-i-0123456789abcdef0.eu-west-1.internal";
     const [ofSeed] = await pushPull(seed, []);
-    await pushPull(seed, [{ ...ofSeed!, name, port: await sandbox.port(), incarnation: 300, isAddressLong: true }]);
     const agent = await sandbox.startAgent({ kind: "ours", name: "own", join: [seed], profile: "lan" });
+
+    // An agent on loopback sends its address in 4 bytes. So the test adds a member with an address of 16 bytes.
+    // It tells both agents, because neither would learn of a member that the other one already suspects.
+    const name = "web-i-0123456789abcdef0.eu-west-1.internal";
+    const added = { ...ofSeed!, name, port: await sandbox.port(), incarnation: 300, isAddressLong: true };
+    for (const each of [seed, agent]) await pushPull(each, [added]);
 
     // The added member answers no probe. Its records differ while only one of the agents suspects it.
     await waitFor(

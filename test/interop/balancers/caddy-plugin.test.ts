@@ -47,7 +47,8 @@ describe.skipIf(requirePeer("caddy") === undefined)("a plugin that declares a ba
     web = await sandbox.startAgent({ kind: "ours", name: "web", args });
     await startLb();
     const tarball = await packPlugin(await sandbox.folder());
-    expect(await askAgent(lb, "plugin", "install", tarball, ...caddy.options)).toMatchObject({ code: 0 });
+    const installed = await askAgent(lb, "plugin", "install", tarball, ...caddy.options);
+    expect(installed.code, installed.stdout + installed.stderr).toBe(0);
     await expect.poll(() => ask(caddy.front)).toBe("shop");
     await expect.poll(consumers).toMatch(/caddy/);
     const members = async () => (await askAgent(web, "members", "-detailed", "-format=json")).stdout;

@@ -15,7 +15,7 @@ test("the doctor names a failing instance by service and ID, and only notes it d
   expect((await expectFinding(reader.rpcAddress, "instance-maintenance", ["owner"], "shop/red")).code).toBe(0);
 });
 
-test("the doctor's report of a member with 1,000 failing checks stays small", { timeout: 90_000 }, async () => {
+test("the doctor's report of a member with 1,000 failing checks stays small", async () => {
   const { client, owner, reader } = await startInstancePair(sandbox);
   const { broken } = await startBrokenShop(sandbox, "1m");
   await client.register(...Array.from({ length: 1_000 }, (_, i) => ({ ...broken, id: `i${i}` })));

@@ -53,7 +53,7 @@ async function startProxy(port: number): Promise<string> {
   return `127.0.0.1:${own}`;
 }
 
-describe("serf doctor", { timeout: 60_000 }, () => {
+describe("serf doctor", () => {
   test("serf doctor finds no problem in a healthy cluster", async () => {
     const eventHandlers = ["echo hi", "user=if true; then :; fi", "user=A=1 exec '/bin/sh' -c :", "user=cd / && ./x"];
     const { rpc } = await startPair({ eventHandlers });
@@ -245,7 +245,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
   });
 });
 
-describe("serf doctor diagnoses", { timeout: 60_000 }, () => {
+describe("serf doctor diagnoses", () => {
   const quick = { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 };
   const patient = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer", fastFailure: false } as const;
   const statusOf = (agent: Agent, name: string) => agent.members().find((member) => member.name === name)?.status;

@@ -191,5 +191,5 @@ describe("dashboard limits", () => {
     );
     expect(missed).toBeGreaterThan(1_000);
     expect(received + missed).toBe(6_000);
-  }, 60_000);
+  });
 });

@@ -28,7 +28,7 @@ async function start(script: string) {
   };
 }
 
-test("a deploy that the members refuse is listed with their reason", { timeout: 60_000 }, async () => {
+test("a deploy that the members refuse is listed with their reason", async () => {
   const { client, openGate, post, texts, untilFile } = await start(gate);
   const first = client.deploy("shop", "1", quick);
   // If the first deploy ends before its script begins, the failure shows its report.
@@ -39,7 +39,7 @@ test("a deploy that the members refuse is listed with their reason", { timeout: 
   await first;
 });
 
-test("a deploy that waits says why, and stays listed after it was stopped", { timeout: 60_000 }, async () => {
+test("a deploy that waits says why, and stays listed after it was stopped", async () => {
   const { post, texts, url } = await start("true");
   const { id } = await post("1", "wait=false&minAvailable=2");
   await expect.poll(texts, soon).toEqual([expect.stringMatching(/^Deploying 1: 0 of 2 members done. Waiting: .*shop/)]);
@@ -47,7 +47,7 @@ test("a deploy that waits says why, and stays listed after it was stopped", { ti
   await expect.poll(texts, soon).toEqual(["The deploy of 1 was stopped."]);
 });
 
-test("each failed deploy keeps the last line of its script", { timeout: 60_000 }, async () => {
+test("each failed deploy keeps the last line of its script", async () => {
   const { client, post, texts, url } = await start('echo one; echo "no database for $v"; false');
   await client.deploy("shop", "1", quick);
   await post("2", "", 502);
@@ -96,7 +96,7 @@ test("a rollback has the command's plan, is refused if outdated, and ends when i
   expect(await shown()).toBe("up 2, up 3");
 }, 120_000);
 
-test("a deploy stays listed after its only member has failed", { timeout: 60_000 }, async () => {
+test("a deploy stays listed after its only member has failed", async () => {
   const { agents, client, deploys, url } = await start("true");
   await client.deploy("shop", "1.7", { ...quick, nodes: ["web-2"] });
   await expect.poll(async () => (await askJson(`${url}/v1/history?text=ended`)).entries.length, soon).toBe(1);
@@ -138,4 +138,4 @@ test("a dashboard that starts while a member is down names the missing result of
   for (const path of ["runs", "deploys", "deploys/shop"])
     expect(await askJson(`${url}/v1/${path}`)).toMatchObject({ runs: [entry] });
   expect(await askJson(`${url}/v1/runs/${id}`)).toMatchObject({ state: "ok", problem: "", notes: [note] });
-}, 60_000);
+});

@@ -89,7 +89,7 @@ test("a machine catches up only with the files of the machines that have the rel
   expect([await catchUp(), order().length]).toEqual([expect.stringContaining(exportLine), 3]);
   changeSecret(2);
   expect([await catchUp(), order().at(-1)]).toEqual([undefined, "web-2 shop 2"]);
-}, 30_000);
+});
 
 test("the site's health timeout replaces the default, but not the flag", async () => {
   const { client, deploy } = await startWithSite("touch down-shop-$SERF_SELF_NAME", 2_000);
@@ -102,7 +102,7 @@ test("the site's health timeout replaces the default, but not the flag", async (
   expect((await deploy("-node=web-1", "-health-timeout=1s", "shop", "1")).stdout).toContain("after 1s");
   const { results } = await client.deploy("shop", "1", { handler: "job", nodes: ["web-2"] });
   expect(results).toMatchObject([{ code: "below-minimum", reason: expect.stringContaining("waiting 2s") }]);
-}, 30_000);
+});
 
 test("the doctor reports machines whose files differ, as after a change that one of them has missed", async () => {
   const { changeSecret, command } = await startWithSite();

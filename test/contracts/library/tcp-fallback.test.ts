@@ -21,7 +21,7 @@ async function startWithoutUdp(nodeName: string, probeIntervalMs: number) {
 }
 
 // The simulator cannot show this: its streams have no kernel that sends the last bytes of a closed socket.
-test("without UDP, a user event sent just before a shutdown still arrives", { timeout: 60_000 }, async () => {
+test("without UDP, a user event sent just before a shutdown still arrives", async () => {
   const [a, b] = [await startWithoutUdp("a", 1_000), await startWithoutUdp("b", 0)];
   b.serf.join([a.address], true, () => undefined);
   await vi.waitUntil(() => [a, b].every(({ serf }) => serf.memberlist.tcpFallback.members().length > 0), 45_000);

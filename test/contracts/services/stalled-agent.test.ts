@@ -78,7 +78,7 @@ test("a starved agent reads the answer of HAProxy's socket", async () => {
   expect(await starved(() => askSocket(path, "show info", timeoutMs))).toBe("done");
 });
 
-test("a starved agent reads the answer of the container engine", { timeout: 30_000 }, async () => {
+test("a starved agent reads the answer of the container engine", async () => {
   const path = await listenOnPath(createServer((_, response) => response.end('[{"Id": "a"}]')));
   const engine = new Engine(path, new AbortController().signal);
   expect(await starved(() => engine.list(), 5_000)).toMatchObject([{ Id: "a" }]);

@@ -84,7 +84,7 @@ describe.skipIf(skip).concurrent.each(passes)(
         expect(log).not.toMatch(/Unrecognized snapshot line|Failed to (parse|convert)/);
       }
       expect(third.log).not.toContain("user-event: second");
-    }, 60_000);
+    });
 
     test("an agent whose snapshot records a leave starts alone unless it has -rejoin", async () => {
       const { seed, node, args, path } = await startPair(sandbox, writer);
@@ -102,7 +102,7 @@ describe.skipIf(skip).concurrent.each(passes)(
       await sleep(3_000);
       expect(await alone.view()).toBe("node=alive");
       expect(alone.log).not.toContain("Attempting re-join");
-    }, 60_000);
+    });
 
     test("only serf-ts records failed members in its snapshot, and each implementation reads the other's file", async () => {
       const { seed, node, args, path } = await startPair(sandbox, writer);
@@ -116,6 +116,6 @@ describe.skipIf(skip).concurrent.each(passes)(
       const second = await restart(sandbox, node, reader, args);
       expect(second.log).not.toContain("Unrecognized snapshot line");
       expect(await second.view()).toBe("node=alive");
-    }, 60_000);
+    });
   },
 );

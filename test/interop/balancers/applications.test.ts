@@ -103,7 +103,7 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     await machine.until("the pools", async () => (await visit(ports.plain, "/")).status === 200);
     if (!isNginx) quiet = { socket: connect(ports.tcp, "127.0.0.1"), sinceMs: performance.now() };
     sandbox.onClose(async () => quiet?.socket.destroy());
-  }, 60_000);
+  });
 
   const countOf = (line: string) => seen.splice(0).filter((one) => one === line).length;
 

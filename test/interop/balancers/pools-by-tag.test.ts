@@ -49,7 +49,7 @@ async function startSite(...options: string[]) {
   };
 }
 
-describe.runIf(program !== undefined)("a run with a drain", { timeout: 60_000 }, () => {
+describe.runIf(program !== undefined)("a run with a drain", () => {
   test("keeps the last member of a pool by tag, unless -min-available is 0", async () => {
     const site = await startSite("tag=app=shop");
     expect(await site.run("-tag=app=shop", "-batch=1")).toMatch(/^0 /);

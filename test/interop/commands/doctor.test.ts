@@ -17,7 +17,7 @@ const soon = { timeout: 30_000, interval: 300 };
 /** No member is marked as failed while a test examines it. */
 const env = { SERF_SUSPICION_MULT: "100" };
 
-describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firewalls", { timeout: 90_000 }, () => {
+describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firewalls", () => {
   const sandbox = useSandbox();
   const agents: Agent[] = [];
   let network: HostNetwork;
@@ -115,7 +115,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
   });
 });
 
-describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty networks", { timeout: 90_000 }, () => {
+describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty networks", () => {
   const sandbox = useSandbox();
   const ip = ({ namespace }: NetworkHost, line: string) =>
     promisify(execFile)(requirePeer("ip")!, ["-n", namespace, ...line.split(" ")]);
@@ -200,7 +200,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
   });
 });
 
-describe.skipIf(requirePeer("serf") === undefined)("serf doctor with HashiCorp Serf", { timeout: 90_000 }, () => {
+describe.skipIf(requirePeer("serf") === undefined)("serf doctor with HashiCorp Serf", () => {
   const sandbox = useSandbox();
 
   test("serf doctor reports what it can detect on HashiCorp Serf, and lists the rest as not examined", async () => {

@@ -27,7 +27,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
   afterAll(async () => {
     await docker("network", "rm", "serf-test");
     await engine!.close();
-  }, 60_000);
+  });
 
   /** Starts an agent that joins `first`, with a volume of its own for its state. */
   async function start(name: string, first: string, options: readonly string[] = []): Promise<void> {
@@ -50,7 +50,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     await docker("rm", "--force", ...started);
     await docker("volume", "rm", "--force", ...[...started].map(volumeOf));
     started.clear();
-  }, 60_000);
+  });
 
   async function members(name: string): Promise<{ name: string; addr: string; status: string; tags: object }[]> {
     return JSON.parse(await docker("exec", name, "serf", "members", "-format=json")).members;
